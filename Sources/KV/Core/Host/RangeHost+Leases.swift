@@ -99,6 +99,8 @@ extension RangeHost {
         replica.lease.noteApplied(replica.logIndex)
         guard replica.lease.told < replica.lease.until else { return }
         replica.lease.told = replica.lease.until
+        // The lease says how fresh the roster is: one that was only loaded must be there before it.
+        (replica.machine as? RosterMachine)?.tell(output)
         tellWorkers(
             LeaseNews(
                 range: replica.descriptor.id, until: replica.lease.until, time: replica.lease.time))

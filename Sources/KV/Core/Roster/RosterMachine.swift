@@ -81,7 +81,8 @@ package final class RosterMachine: RangeMachine {
         return key.array
     }
 
-    private func tell(_ output: MachineOutput) {
+    /// Every loop of this node hears the roster, unless it has.
+    func tell(_ output: MachineOutput) {
         guard isUntold else { return }
         isUntold = false
         for loop in loops { output.outbox.send(.roster, to: loop) { roster.encode(into: &$0) } }
