@@ -9,7 +9,7 @@ SWIFT_FILES = Package.swift Sources Tests Perf
 .PHONY: run test conformance core deps format lint docs data fuzz sanitize bench bench-check \
 	bench-baselines clients mutants simulate simulate-coverage simulate-sessions simulate-cluster \
 	simulate-ranges simulate-groups simulate-gossip soak cluster-test any-node failover crashes \
-	power-cuts
+	power-cuts cluster-slice bad-input elections bench-targets
 
 run: deps ## serve on loopback; ARGS="…" are passed on
 	$(SWIFT) run -c release apus serve $(ARGS)
@@ -63,6 +63,12 @@ bench-check: deps ## fails above a ceiling of Perf/Baselines/micro.txt: instruct
 bench-baselines: deps ## writes what is measured as the new ceilings
 	$(BENCH) baselines
 
+bench-targets: ## the table of Docs/PERFORMANCE.md: MQLOAD=path [ARGS="--only fan"]
+	Packaging/install-deps.sh --clients
+	$(SWIFT) build -c release --product apus
+	$(SWIFT) build -c release --product apus-perf
+	Perf/targets.py --mqload $(MQLOAD) $(ARGS)
+
 simulate: deps ## ranges on 3 and on 5 nodes under faults, a process each [SEEDS=n] [SEED=first]
 	$(CORE) build -c release --build-path .build-core --product simulate-ranges
 	@run() { .build-core/release/simulate-ranges $(or $(SEED),1) $(or $(SEEDS),100) $$1; }; \
@@ -74,7 +80,7 @@ simulate-coverage: deps ## how many lines of the replicated core the simulations
 simulate-sessions: deps ## one node's clients, sessions and loops [SEED=n]
 	$(CORE) run -c release --build-path .build-core simulate $(SEED)
 
-simulate-cluster: deps ## 3, 5 and 7 nodes that die and come back, on all processors [SEEDS=n] [SEED=first]
+simulate-cluster: deps ## 3, 5 and 7 nodes under faults, on all processors [SEEDS=n] [SEED=first]
 	$(CORE) build -c release --build-path .build-core --product simulate
 	Tests/Simulation/cluster.sh .build-core/release/simulate $(or $(SEED),1) $(or $(SEEDS),20)
 
@@ -87,11 +93,29 @@ simulate-groups: deps ## single Raft groups under faults [SEED=n] [COUNT=n] [REP
 simulate-gossip: deps ## membership under faults [SEED=n] [COUNT=n] [NODES=n], or figures: SEED=measure
 	$(CORE) run -c release --build-path .build-core simulate-gossip $(SEED) $(COUNT) $(NODES)
 
-cluster-test: ## a cluster of processes under faults, judged by the history checker [SEEDS="1 2 3"] [ARGS=…]
-	Packaging/install-deps.sh --clients
+cluster-test: ## as root: clusters in network namespaces under all faults [NODES="3 5"] [SEEDS=1] [ARGS="--rounds 100"]
+	Packaging/install-deps.sh --cluster
 	$(SWIFT) build -c release --product apus
 	$(SWIFT) build -c release --product check-history
-	for seed in $(or $(SEEDS),1 2 3); do Tests/Checker/cluster.py --seed $$seed $(ARGS) || exit 1; done
+	for nodes in $(or $(NODES),3 5); do for seed in $(or $(SEEDS),1); do \
+		Tests/Checker/cluster.py --nodes $$nodes --voters $$nodes --seed $$seed --faults all \
+			--mqload $(ARGS) || exit 1; \
+	done; done
+
+cluster-slice: ## a short part of cluster-test, with what `make test` has built; skipped where it cannot run
+	@if Packaging/install-deps.sh --cluster; then \
+		Tests/Checker/cluster.py --faults kill,stop,rolling,cut,bridge,loss,delay,clock \
+			--rate 150 --busy --may-skip; \
+	else echo "skipped: the tools for network namespaces cannot be installed"; fi
+
+bad-input: ## as root: garbage, wrong keys, copied nodes and full disks in a cluster [ARGS=case]
+	Packaging/install-deps.sh --cluster
+	$(SWIFT) build -c release --product apus
+	Tests/Checker/badinput.py $(ARGS)
+
+elections: deps ## false elections of three nodes, in an hour [ARGS="--seconds 600 --cpu 80"]
+	$(SWIFT) build -c release --product apus
+	Tests/Checker/elections.py $(ARGS)
 
 clients: ## other people's MQTT clients against apus
 	Packaging/install-deps.sh --clients

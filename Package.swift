@@ -138,7 +138,8 @@ var targets: [Target] = [
         name: "Checker", path: "Tests/Checker",
         exclude: [
             "Run", "README.md", "record.py", "cluster.py", "anynode.py", "failover.py",
-            "network.py", "wire.py",
+            "network.py", "wire.py", "nodes.py", "faults.py", "load.py", "relay.py", "wallclock.c",
+            "badinput.py", "elections.py",
         ],
         swiftSettings: swiftSettings),
     tests("CheckerTests", ["Base", "Checker", "TestKit"]),
@@ -186,7 +187,7 @@ if !coreOnly {
         .target(
             name: "Admin",
             dependencies: [
-                "Base", "MQTT", "Policy", "Broker",
+                "Base", "MQTT", "KV", "Policy", "Broker",
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -210,6 +211,9 @@ if !coreOnly {
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin",
                 "ConfigurationFiles",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),
         .testTarget(

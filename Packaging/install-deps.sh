@@ -3,6 +3,7 @@
 #
 #   Packaging/install-deps.sh            libraries and tools for building and testing
 #   Packaging/install-deps.sh --clients  also the MQTT clients that `make clients` runs
+#   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #
 # Says nothing and changes nothing when everything is there.
 set -euo pipefail
@@ -43,6 +44,16 @@ if [ "${1:-}" = "--clients" ]; then
             missing+=(python3-asyncio-mqtt)
         fi
     fi
+fi
+
+if [ "${1:-}" = "--cluster" ]; then
+    PATH="$PATH:/usr/sbin:/sbin"
+    need_command tc iproute2
+    need_command nft nftables
+    need_command nsenter util-linux
+    need_command mount mount
+    need_command cc gcc
+    /usr/bin/python3 -c 'import paho.mqtt.client' 2>/dev/null || missing+=(python3-paho-mqtt)
 fi
 
 if ! command -v swift >/dev/null 2>&1; then

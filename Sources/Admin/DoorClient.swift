@@ -100,12 +100,16 @@ extension Problem {
         case .nodeDead:
             self.init(
                 .conflict, code, "the node does not live: it may be removed, and cannot leave")
-        case .nodeLast: self.init(.conflict, code, "no other living node would be left")
+        case .nodeLast: self.init(.conflict, code, "no other living node would be left to serve")
+        case .clusterExists:
+            self.init(
+                .conflict, code,
+                "the node belongs to a cluster already, or founds one with cluster.nodes")
         case .nodeNeeded:
             self.init(
                 .conflict, code,
                 "a range has no majority without the node: start it again, or, if its disk is "
-                    + "lost, give up what only it had with force=true")
+                    + "lost, give up what only it had with POST /api/v1/cluster/recover")
         case .tenantUnknown: self.init(.notFound, code, "there is no such tenant")
         case .topicInvalid:
             self.init(

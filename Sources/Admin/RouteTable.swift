@@ -56,7 +56,12 @@ package enum RouteTable {
             "DELETE", "/api/v1/sessions/{clientID}/subscriptions",
             SubscriptionEndpoint.unsubscribe),
         Route("GET", "/api/v1/cluster/nodes", ClusterEndpoint.list),
+        Route("GET", "/api/v1/cluster/ranges", ClusterEndpoint.ranges),
+        Route("POST", "/api/v1/cluster/init", ClusterEndpoint.initialize),
+        Route("POST", "/api/v1/cluster/nodes/{node}/drain", ClusterEndpoint.drain),
+        Route("DELETE", "/api/v1/cluster/nodes/{node}/drain", ClusterEndpoint.undrain),
         Route("POST", "/api/v1/cluster/nodes/{node}/leave", ClusterEndpoint.leave),
+        Route("POST", "/api/v1/cluster/recover", RecoveryEndpoint.recover),
         Route("DELETE", "/api/v1/cluster/nodes/{node}", ClusterEndpoint.remove),
     ]
 

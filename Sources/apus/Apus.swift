@@ -6,7 +6,10 @@ struct Apus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apus", abstract: "A clustered, multi-tenant MQTT broker.",
         version: Release.version,
-        subcommands: [ServeCommand.self, CheckCommand.self, PasswdCommand.self, APIKeyCommand.self])
+        subcommands: [
+            ServeCommand.self, CheckCommand.self, PasswdCommand.self, APIKeyCommand.self,
+            CtlCommand.self,
+        ])
 }
 
 /// Which Apus this is.

@@ -26,7 +26,7 @@ enum Rebirth {
     }
 
     /// Called by every loop, as often as it hears that this life is over.
-    static func begin(_ log: ProcessLog) {
+    static func begin(_ log: ProcessLog, _ reason: String) {
         var known = serving
         while !course.exchange(0, expected: &known, desired: over) {
             if known == over { return }
@@ -37,7 +37,7 @@ enum Rebirth {
             // Other threads are at work: nothing that they use may be taken down under them.
             _exit(0)
         }
-        log.write(.warning, "the other nodes have declared this node dead: restarting")
+        log.write(.warning, "\(reason): restarting")
         log.flush()
         releaseDescriptors()
         MainThread.resemble()

@@ -100,7 +100,9 @@ enum Serve {
         options.itself = Neighbours.Node(
             version: Release.version, clientAddress: configuration.cluster.clientAddress)
         options.votersMax = configuration.cluster.voters
-        options.lifeIsOver = { Rebirth.begin(log) }
+        options.copiesMax = configuration.cluster.replicas
+        options.lifeIsOver = { Rebirth.begin(log, "the other nodes have declared this node dead") }
+        options.hasRecovered = { Rebirth.begin(log, "the recovery of ranges has ended") }
         options.hasLeft = {
             log.write(.notice, "other nodes have taken over: this one leaves the cluster")
             _ = kill(getpid(), SIGTERM)

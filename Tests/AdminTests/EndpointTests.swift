@@ -119,6 +119,24 @@ struct EndpointTests {
         #expect(rig.request("GET", "/api/v1/sessions")?.status == 503)
     }
 
+    @Test(
+        "a range tolerates the failure of the living voters beyond its majority",
+        arguments: [
+            [1, 1, 0], [2, 2, 0], [3, 3, 1], [2, 3, 0], [1, 3, 0], [4, 4, 1], [5, 5, 2], [4, 5, 1],
+        ])
+    func tolerance(row: [Int]) {
+        #expect(DoorRange.toleratedFailures(living: row[0], of: row[1]) == row[2])
+    }
+
+    @Test("a node alone leads every range with a majority, and tolerates no failure")
+    func alone() throws {
+        let rig = try AdminRig()
+        let ranges = json(rig.request("GET", "/api/v1/cluster/ranges"))["ranges"]?.list ?? []
+        #expect(!ranges.isEmpty)
+        #expect(ranges.allSatisfy { $0["hasMajority"]?.flag == true && $0["leader"] != nil })
+        #expect(json(rig.request("GET", "/readyz"))["toleratedFailures"]?.integer == 0)
+    }
+
     @Test("HEAD is GET without the body, and a connection takes several requests")
     func head() throws {
         let rig = try AdminRig()

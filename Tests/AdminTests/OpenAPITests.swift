@@ -136,7 +136,13 @@ struct OpenAPITests {
         Exchange("endSession", 404, ["nobody"]),
         // Nodes: this one is alone.
         Exchange("listNodes", 200), Exchange("listNodes", 400, query: "?all=true"),
+        Exchange("listRanges", 200), Exchange("listRanges", 400, query: "?all=true"),
+        Exchange("initCluster", 409),
+        Exchange("drainNode", 409, ["1"]), Exchange("drainNode", 404, ["one"]),
+        Exchange("undrainNode", 409, ["1"]),
         Exchange("leaveCluster", 409, ["1"]), Exchange("leaveCluster", 404, ["one"]),
+        Exchange("recoverCluster", 409, json: #"{"lostNodes": [2]}"#),
+        Exchange("recoverCluster", 400, json: #"{"lostNodes": ["two"]}"#),
         Exchange("removeNode", 409, ["1"]), Exchange("removeNode", 404, ["-1"]),
         Exchange("removeNode", 409, ["1"], query: "?force=true"),
         Exchange("removeNode", 400, ["1"], query: "?force=maybe"),

@@ -188,6 +188,58 @@ struct ClusterTests {
         #expect(Rig.count(.ownerAnnounce, in: told) == 1)
     }
 
+    @Test("a session's credit goes to who has called the roll, whoever attached it")
+    func creditToCaller() throws {
+        let rig = Rig(seed: 7)
+        let name = SessionName(tenant: TenantName.standard.bytes, clientID: Array("client".utf8))
+        let range = try #require(
+            rig.places[0].worker.client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)))
+        let others = rig.places.indices.filter { rig.places[$0].worker.place != range.leader }
+        let (owner, caller) = (others[0], others[1])
+        let wanted = Outbox()
+        let place = rig.places[owner].worker.place
+        wanted.send(.ownersWanted, to: place) {
+            OwnersWanted(
+                range: range.id, bounds: range.bounds, term: 9,
+                leader: rig.places[caller].worker.place, isRelayed: true
+            ).encode(into: &$0)
+        }
+        rig.isolated = [caller]
+        _ = rig.reply(of: owner, to: wanted.block(to: place).bytes.array, from: caller)
+        let client = RigClient(rig, "client")
+        client.connect(to: owner, cleanStart: false, expirySeconds: 60)
+        #expect(rig.settle([client]) { client.isConnected })
+        let mail = rig.blocks(from: owner, to: caller).flatMap { $0 }
+        #expect(Rig.count(.inboxCredit, in: mail) == 1)
+    }
+
+    @Test("what is being retained comes once to a new subscriber whose node's clock is ahead")
+    func retainedWithClockAhead() {
+        let rig = Self.rig(3)
+        rig.kill(2, losesPower: false)
+        rig.setClock(of: 2, byMilliseconds: 600_000)
+        // Others lead by then, and keep the time.
+        let start = rig.now
+        #expect(rig.run(20_000) { rig.now - start > .seconds(5) })
+        rig.revive(2)
+        #expect(rig.run(20_000) { (0..<3).allSatisfy(rig.isServing) })
+        let publisher = RigClient(rig, "publisher")
+        let subscriber = RigClient(rig, "subscriber")
+        let all = [publisher, subscriber]
+        publisher.connect(to: 0)
+        subscriber.connect(to: 4)
+        #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
+        // At some distance the message is committed between the route and the replay.
+        for distance in 0..<20 {
+            let topic = "\(distance)"
+            _ = subscriber.subscribe([topic])
+            for _ in 0..<distance { rig.step() }
+            publisher.publish(topic, topic, qos: .atLeastOnce, retain: true)
+            _ = rig.settle(all, 200) { false }
+        }
+        #expect(subscriber.received.compactMap { Int($0.payload) }.sorted() == Array(0..<20))
+    }
+
     @Test("a subscription waits one lease for a node that is cut off, and no longer")
     func subscribeWithoutANode() {
         let rig = Self.rig(3)

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """What holds at one node of a cluster holds at all of them, at once and often.
 
     anynode.py [--nodes 3] [--subscriptions 10000] [--takeovers 1000] [--seed 1]
@@ -19,7 +19,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster  # noqa: E402
+from nodes import Cluster  # noqa: E402
 from wire import Connection, packet, serve, text  # noqa: E402
 
 PAIRS = 120

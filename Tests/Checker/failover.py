@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """How long a stored session is without messages when its node is killed, or told to end.
 
     failover.py [--nodes 3] [--rounds 20] [--sessions 20] [--seed 1] [--signal TERM]
@@ -20,7 +20,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster  # noqa: E402
+from nodes import Cluster  # noqa: E402
 from wire import Connection, packet, text  # noqa: E402
 
 EVERY_SECONDS = 0.02

@@ -2,8 +2,8 @@
 """Drives clients at random against any MQTT broker and writes the history for check-history.
 
     record.py --nodes 127.0.0.1:1883[,HOST:PORT...] --out FILE [--seed N] [--seconds S]
-              [--clients N] [--rate OPERATIONS_PER_SECOND] [--disjoint]
-              [--fault COMMAND --every S] [--calm S] [--limbo S]
+              [--clients N] [--rate OPERATIONS_PER_SECOND] [--disjoint] [--keepers N]
+              [--fault COMMAND --every S | --told] [--calm S] [--limbo S]
 
 One thread serves all clients, so the order of the events is the order in which they happened. Every
 connection of a client goes to a node chosen at random. A fault is a shell command (kill, restart,
@@ -11,6 +11,10 @@ cut a link …) that must have mended what it broke when it ends; in the last `c
 that stood still may read a CONNECT when its client has long gone: `limbo` seconds later at the latest, and until then
 nobody knows what the session holds, so that a run without a longer calm judges few losses. At the end every client is
 connected, publishes once more, and the run waits until nothing arrives any longer.
+
+With `--told` somebody else makes the faults, and writes 1 to the standard input before each and 0 behind it; the run
+ends `calm` seconds after that input. Losses are judged for subscriptions that last until the end, which few random ones do:
+`keepers` are further stored sessions that subscribe to everything once and keep it.
 
 Needs Debian's python3-paho-mqtt (1.6) or its successor.
 """
@@ -91,6 +95,8 @@ class Client:
         self.pending = {}  # packet id: (id, verb)
         self.published = {}  # packet id: message
         self.filters = []
+        self.is_keeper = False
+        self.has_subscribed = False
         self.last_seen = time.monotonic()
         self.paho = None
         self.make()
@@ -261,6 +267,7 @@ class Client:
         operation, asked = self.pending.pop(packet)
         qos = int(getattr(granted[0], "value", granted[0]))
         self.last_seen = time.monotonic()
+        self.has_subscribed |= qos <= 2
         if qos > 2:
             self.history.write(self.connection, "fail", operation)
         elif qos == asked:
@@ -304,14 +311,17 @@ class Run:
         self.filters = DISJOINT_FILTERS if options.disjoint else FILTERS
         self.groups = DISJOINT_GROUPS if options.disjoint else GROUPS
         self.clients = []
-        for number in range(options.clients):
+        for number in range(options.clients + options.keepers):
             version = mqtt.MQTTv5 if number % 2 else mqtt.MQTTv311
-            kind = "stored" if number % 4 < 2 else "transient"
+            is_keeper = number >= options.clients
+            kind = "stored" if is_keeper or number % 4 < 2 else "transient"
             name = f"{kind}-{number}-{os.getpid()}"
             client = Client(self.history, name, nodes, self.rng, version, kind)
             # A filter that ever had QoS 0 proves no loss.
             client.asks = [0, 1, 1, 2] if number % 3 == 0 else [1, 1, 2]
+            client.is_keeper = is_keeper
             self.clients.append(client)
+        self.end = float("inf") if options.told else time.monotonic() + options.seconds
         self.fault = None
         self.fault_ended = 0
         self.faults = 0
@@ -324,6 +334,8 @@ class Run:
         sockets = {c.paho.socket(): c for c in self.clients if c.paho.socket()}
         writing = [s for s, c in sockets.items() if c.paho.want_write()]
         readable, writable, _ = select.select(list(sockets), writing, [], timeout)
+        # Before any socket is read: what a fault does must not be seen earlier than the fault.
+        self.hear_of_faults()
         for sock in writable:
             if sockets[sock].paho.socket() is sock:
                 sockets[sock].paho.loop_write()
@@ -343,6 +355,16 @@ class Run:
             elif client.connection:
                 client.close()
 
+    def hear_of_faults(self):
+        while self.end == float("inf") and select.select([0], [], [], 0)[0]:
+            word, now = os.read(0, 1), time.monotonic()
+            if word == b"1":
+                self.fault, self.faults = "told", self.faults + 1
+            else:
+                self.fault, self.fault_ended = None, now
+            if not word:
+                self.end = now + self.options.calm
+
     def serve_fault(self):
         now = time.monotonic()
         if self.fault is not None and self.fault.poll() is not None:
@@ -358,7 +380,10 @@ class Run:
             self.revive(client)
             return
         chance = self.rng.random()
-        if chance < 0.80 and client.unanswered() < 50:
+        if client.is_keeper and chance < 0.96:
+            if not client.has_subscribed and not client.pending:
+                client.subscribe("#", 2)
+        elif chance < 0.80 and client.unanswered() < 50:
             client.publish(
                 self.rng.choice(TOPICS), self.rng.choice([0, 1, 1, 2]), self.rng.random() < 0.1)
         elif chance < 0.93:
@@ -372,18 +397,18 @@ class Run:
             client.fail()
 
     def run(self):
-        end = time.monotonic() + self.options.seconds
         pause = 1 / self.options.rate
         due = time.monotonic()
         if self.options.limbo:
             bounds = {"limbo": self.options.limbo}
-            if self.options.fault:
+            if self.options.fault or self.options.told:
                 bounds["fence"] = self.options.limbo
             self.history.write(0, "bounds", **bounds)
-        while time.monotonic() < end or self.fault is not None:
-            self.serve_fault()
+        while time.monotonic() < self.end or self.fault is not None:
+            if not self.options.told:
+                self.serve_fault()
             now = time.monotonic()
-            if now >= end - self.options.calm:
+            if now >= self.end - self.options.calm:
                 self.options.fault = None
             while due <= now:
                 self.operate()
@@ -454,6 +479,8 @@ def main():
     parser.add_argument("--disjoint", action="store_true", help="no overlapping subscriptions")
     parser.add_argument("--fault", metavar="COMMAND")
     parser.add_argument("--every", type=float, default=5)
+    parser.add_argument("--told", action="store_true", help="faults are told on the standard input")
+    parser.add_argument("--keepers", type=int, default=0)
     parser.add_argument("--calm", type=float, default=0)
     parser.add_argument("--limbo", type=int)
     parser.add_argument("--patience", type=float, default=60)

@@ -13,7 +13,7 @@ class Connection:
         host, port = address.split(":")
         self.socket = socket.create_connection((host, int(port)))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.buffer = b""
+        self.buffer, self.unread = b"", []
         head = text(b"MQTT") + bytes([4, is_clean << 1, 0, 0])
         self.send(packet(0x10, head + text(name.encode())))
 
@@ -41,9 +41,48 @@ class Connection:
             start = at + size
         self.buffer = data[start:]
 
+    def expect(self, kind, seconds=20):
+        """Waits for the next packet, which must be of this kind (0x20, 0x30 …), and returns its body."""
+        self.socket.settimeout(seconds)
+        while not self.unread:
+            self.unread += self.packets()
+        first, body = self.unread.pop(0)
+        if first & 0xF0 != kind:
+            raise ConnectionError(f"packet {first:#x} in the place of {kind:#x}")
+        return body
+
+    def is_alive(self):
+        try:
+            self.send(b"\xc0\x00")
+            self.expect(0xD0)
+            return True
+        except OSError:
+            return False
+
     def close(self):
         self.send(b"\xe0\x00")
         self.socket.close()
+
+
+class Pair:
+    """A publisher at one node, and a stored session at another that must get its messages."""
+
+    def __init__(self, name, source, sink):
+        self.topic, self.count = text(name.encode()), 0
+        self.publisher, self.subscriber = source.connect(f"{name}-publisher"), sink.connect(name, is_clean=False)
+        self.subscriber.send(packet(0x82, b"\0\1" + self.topic + b"\1"))
+        self.subscriber.expect(0x90)
+
+    def exchange(self, payload=b""):
+        """One message with QoS 1; raises OSError if it does not get through."""
+        self.count += 1
+        payload = b"%d " % self.count + payload
+        self.publisher.send(packet(0x32, self.topic + b"\0\1" + payload))
+        self.publisher.expect(0x40)
+        body = b""
+        while body[2:] != payload:
+            body = self.subscriber.expect(0x30)[len(self.topic) :]
+            self.subscriber.send(packet(0x40, body[:2]))
 
 
 def text(value):

@@ -91,6 +91,20 @@ struct LinkStrangerTests {
         #expect(told, "nobody was told of a stranger")
     }
 
+    @Test("a copy of a running node is turned away, also if it passes for a later life")
+    func copy() throws {
+        let rig = try LinkRig(.epoll, nodes: 2)
+        rig.meet()
+        #expect(
+            rig.run {
+                rig.nodes[0].handlers.allSatisfy { handler in
+                    handler.events.contains { if case .reachable = $0 { true } else { false } }
+                }
+            })
+        let hello = LinkHello(identity(life: 99), to: NodeID(1), from: .ip(.v4Loopback, port: 9))
+        #expect(greet(rig, hello).verdict == .duplicateID)
+    }
+
     @Test(
         "an old life of a node is turned away behind a new one, except before there is a cluster",
         arguments: [(false, LinkVerdict.outdated), (true, .welcome)])

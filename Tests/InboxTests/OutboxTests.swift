@@ -42,6 +42,17 @@ struct OutboxTests {
                     ])))
     }
 
+    @Test("A recovered range gives no sequence that it may have given before")
+    func recovered() throws {
+        var anna = TestClient("anna")
+        try anna.connect(host)
+        #expect(publish(anna, 1, "old")?.sequence == 1)
+        host.term += 1 << 16
+        #expect(publish(anna, 2, "new")?.sequence == 1 << 32)
+        done(anna, [1])
+        #expect(host.takeOutbox().map(\.source.sequence) == [1, 1 << 32])
+    }
+
     @Test("A QoS 2 publish is recorded once, until PUBREL frees its packet id")
     func once() throws {
         var anna = TestClient("anna")

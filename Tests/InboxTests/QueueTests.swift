@@ -133,6 +133,23 @@ struct QueueTests {
         #expect(host.takePushMessages().map(\.connectionToken) == clients.map(\.token) + [1])
     }
 
+    @Test("A large message is read for a few of its sessions at a time")
+    func largeReads() throws {
+        var clients = (0..<20).map { TestClient("client-\($0)", token: UInt64($0 + 1)) }
+        for at in clients.indices {
+            try clients[at].connect(
+                host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
+        }
+        let large = String(repeating: "x", count: InboxLimits.openReadBytesMax / 16)
+        host.insert(large, to: clients.map { $0.receiver() })
+        host.holdsReads = true
+        for client in clients { client.credit(host) }
+        #expect(host.reads.count == 16)
+        host.holdsReads = false
+        host.settle()
+        #expect(host.takePushMessages().map(\.connectionToken) == clients.map(\.token))
+    }
+
     @Test("A resumed session gets DUP for what was sent, and PUBREL for what was received")
     func resume() throws {
         var anna = TestClient("anna")

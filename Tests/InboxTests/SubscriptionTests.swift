@@ -36,18 +36,25 @@ struct SubscriptionTests {
                         .init(filter: Array($0.utf8), options: 1)
                     })))
         host.insert("kept", to: [anna.receiver()])
-        let held = ledger.amounts(of: InboxHarness.tenant)
+        var sum = UsageLedger.Amounts.zero
+        func counted() -> UsageLedger.Amounts {
+            ledger.drain { sum += $1 }
+            return sum
+        }
+        let held = counted()
         #expect(held.storedSessions == 1 && held.storedBytes > InboxLimits.sessionBytes)
         #expect(held.subscriptions == 2 && held.sharedSubscriptions == 1)
-        host.machine.takeBackUsage()
-        #expect(ledger.amounts(of: InboxHarness.tenant) == ledger.amounts(of: []))
+        let upper = try host.split(before: anna.session).machine
+        #expect(host.machine.holdings == [] && upper.holdings.map(\.amounts) == [held])
+        upper.takeBackUsage()
+        #expect(counted() == .zero)
         let next = InboxMachine(options: options)
         for key in host.store.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
             if let value = host.store[key] {
                 next.load(key: key.span.bytes, value: value.span.bytes)
             }
         }
-        #expect(ledger.amounts(of: InboxHarness.tenant) == held)
+        #expect(counted() == held)
     }
 
     func unsubscribe(_ client: TestClient, _ filters: [String]) -> SubscriptionResult? {

@@ -172,6 +172,15 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
     }
 
+    @Test("a roster that was only loaded has been told by the time of its first lease")
+    func loadedRoster() throws {
+        let loop = Place(node: NodeID(1), worker: WorkerIndex(1))
+        let stage = LeaderStage(.system, machine: RosterMachine(loops: [loop]), leader: 2)
+        stage.pass(RangeLimits.leaseRenewAfter)
+        try grant(requests(of: stage).last, behind: stage.index, to: stage)
+        #expect(stage.take(.roster, to: 1).count == 1)
+    }
+
     @Test("a renewal counts once what the leader had applied is applied here")
     func renewal() throws {
         let stage = LeaderStage(.dist)

@@ -163,6 +163,18 @@ struct RosterTests {
         #expect(rig.apply(.remove(NodeID(2))) == .unknown)
     }
 
+    @Test("an expelled node has gone with all its lives, whether it was known or not")
+    func expelled() {
+        let rig = Rig.founded()
+        for node in [2, 9] as [UInt64] {
+            rig.end(node, Roster.allLives.rawValue)
+            rig.begin(node, 5_000)
+            #expect(rig.apply(.admit(NodeID(node), Rig.address(node))) == .gone)
+            #expect(rig.machine.roster[NodeID(node)]?.ended.rawValue ?? 0 > 100)
+        }
+        #expect(rig.machine.roster.living == [NodeID(1), NodeID(3)])
+    }
+
     @Test("a full roster forgets who went first, and nobody else")
     func limit() {
         let rig = Rig.founded(2)
@@ -199,14 +211,15 @@ struct RosterTests {
     // MARK: Placement
 
     private static func place(
-        _ rig: Rig, _ number: UInt64, away: Set<NodeID> = [], voting: [NodeID] = []
+        _ rig: Rig, _ number: UInt64, away: Set<NodeID> = [], voting: [NodeID] = [],
+        store: StoreKind = .retain
     ) -> (voters: [NodeID], learners: [NodeID]) {
         Placement.members(
-            of: RangeID(store: .inbox, number: number), roster: rig.machine.roster, away: away,
-            voting: voting)
+            of: RangeID(store: store, number: number), roster: rig.machine.roster, away: away,
+            voting: voting, following: [])
     }
 
-    @Test("every node has a replica of every range, an odd number votes, and all get as many")
+    @Test("each of a few nodes has a replica, an odd number votes, and all get as many")
     func placement() {
         for count in 1...7 as ClosedRange<UInt64> {
             let rig = Rig.founded(count)
@@ -219,6 +232,34 @@ struct RosterTests {
             }
             #expect(Set(votes.values).count == 1 && votes.count == Int(count))
         }
+    }
+
+    @Test("of many nodes all have the roster, the same seven the routes, and voters the sessions")
+    func placementOfMany() {
+        let rig = Rig.founded(10)
+        func holders(_ store: StoreKind, away: Set<NodeID> = []) -> [Set<NodeID>] {
+            (0..<10 as Range<UInt64>).map {
+                let (voters, learners) = Self.place(rig, $0, away: away, store: store)
+                #expect(voters.count == 3)
+                return Set(voters + learners)
+            }
+        }
+        #expect(holders(.system).allSatisfy { $0.count == 10 })
+        #expect(Set(holders(.dist)) == [Set((1...7).map { NodeID($0) })])
+        #expect(Set(holders(.dist, away: [NodeID(1)])) == [Set((2...8).map { NodeID($0) })])
+        #expect(Set(holders(.retain)).map(\.count) == Array(repeating: 7, count: 10))
+        #expect(Set(holders(.inbox)).map(\.count) == Array(repeating: 3, count: 10))
+    }
+
+    @Test("the number of copies outlives a start, and is seven where the founders named none")
+    func copies() throws {
+        let command = RosterCommand.found([(NodeID(1), Rig.address(1))], votersMax: 3, copiesMax: 4)
+        let rig = Rig()
+        #expect(rig.apply(command) == .done)
+        rig.reload()
+        #expect(rig.machine.roster.copiesMax == 4)
+        let earlier = Array(command.encoded.dropLast())
+        #expect(earlier.withRawSpan { try? RosterCommand($0) }?.encoded == earlier + [7])
     }
 
     @Test("of two nodes the one that votes goes on doing so; what three voted in is shared")

@@ -112,4 +112,5 @@ let eventSamples: [(name: String, event: Event)] = [
     ("ACCEPT_RESUMED", .node(.acceptResumed(listener: "x"))),
     ("OVERLOAD_STARTED", .node(.overloadStarted(resource: "x", value: 1, limit: 1))),
     ("OVERLOAD_ENDED", .node(.overloadEnded(resource: "x"))),
+    ("RANGE_RECOVERED", .node(.rangeRecovered(range: "x", lastIndex: 1))),
 ]

@@ -48,7 +48,8 @@ struct SettingTests {
     @Test("every row reads and writes a field of its own", arguments: SettingTable.rows)
     func rowsAreIndependent(row: SettingRow) {
         var settings = TenantSettings()
-        let other = [0, 1, 2, 23, 1_024].first { $0 != row.defaultValue && row.allows($0) }
+        let values = [0, 1, 2, 23, 1_024].map(SettingValue.number) + [.text("jobs")]
+        let other = values.first { $0 != row.defaultValue && row.allows($0) }
         row.write(other ?? row.defaultValue, to: &settings)
         #expect(row.read(settings) == other)
         for another in SettingTable.rows where another.number != row.number {
@@ -81,7 +82,7 @@ struct SettingTests {
             ("TotalConnections", "unlimited", 0), ("MinKeepAliveSeconds", "90", 90),
         ])
     func units(name: String, text: String, value: Int) throws {
-        #expect(try SettingTable.row(named: name).parse(text) == value)
+        #expect(try SettingTable.row(named: name).parse(text) == .number(value))
     }
 
     @Test("an unknown setting is refused with a suggestion")
@@ -130,6 +131,26 @@ struct SettingTests {
         later.encode(into: &rewritten)
         #expect(rewritten.array.count == golden.count)
         #expect(later.applied(to: .standard).slowConsumerPolicy == .dropOldest)
+    }
+
+    @Test("names of groups are checked, and stored as a text")
+    func groupNames() throws {
+        var overrides = TenantOverrides()
+        let tooLong = [String(repeating: "a,", count: 129), String(repeating: "a", count: 256)]
+        for text in ["$share/a", "#"] + tooLong {
+            #expect(throws: SettingError.self) {
+                try overrides.set("ClusterWideSharedGroups", to: text)
+            }
+        }
+        try overrides.set("MaximumQoS", to: "1")
+        try overrides.set("ClusterWideSharedGroups", to: "a, b")
+        var writer = ByteWriter()
+        overrides.encode(into: &writer)
+        let golden: [UInt8] = [
+            2, 0, 2, 0, 13, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 130, 1, 0, 3, 97, 44, 98,
+        ]
+        #expect(writer.array == golden)
+        #expect(try decode(golden) == overrides)
     }
 
     @Test("damaged stored overrides are an error, never a trap", arguments: Seed.series(20))

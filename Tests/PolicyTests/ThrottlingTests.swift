@@ -66,7 +66,7 @@ struct ThrottlingTests {
     @Test("every resource is limited by the setting of its name", arguments: ResourceType.allCases)
     func resources(resource: ResourceType) throws {
         var settings = TenantSettings()
-        try SettingTable.row(named: resource.name).write(7, to: &settings)
+        try SettingTable.row(named: resource.name).write(.number(7), to: &settings)
         #expect(resource.limit(settings) == 7)
         #expect(resource.limit(.standard) == 0)
         #expect(resource.isRate == resource.name.contains("PerSecond"))

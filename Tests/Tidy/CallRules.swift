@@ -30,6 +30,8 @@ enum CallRules {
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore",
         "Sources/Admin/", "Sources/apus/",
+        // Answers of seeds, from the starting thread to a worker.
+        "Sources/Broker/Shell/SeedSearch",
     ]
     /// Where the process may be stopped on purpose.
     static let stoppers = ["Sources/Base/Diagnostics/"]

@@ -33,14 +33,14 @@ struct ClusterProcessTests {
     }
 
     private func request(
-        _ method: String, _ path: String, at address: String?
+        _ method: String, _ path: String, at address: String?, json: String? = nil
     ) throws -> (status: String, body: Any?) {
         let curl = try ChildProcess(
             path: "/usr/bin/curl",
             arguments: [
                 "-s", "-X", method, "-w", "\n%{http_code}",
                 "http://\(try #require(address))\(path)",
-            ])
+            ] + (json.map { ["-H", "Content-Type: application/json", "-d", $0] } ?? []))
         #expect(curl.waitForExit() == 0)
         let lines = curl.output.split(separator: "\n")
         return (
@@ -87,6 +87,71 @@ struct ClusterProcessTests {
         #expect(ghost.output.contains("belongs to its cluster no longer"))
         #expect(first.terminate() == 0)
         #expect(third.terminate() == 0)
+    }
+
+    @Test(
+        "[event rangeRecovered] the last of three nodes is told to go on, and others join",
+        arguments: [false, true])
+    func recover(isRestarted: Bool) throws {
+        let join = ["--set", "cluster.join=unix:" + directory.file("links-first")]
+        var first = try serve("first")
+        var http = try listeners("first", first)["http"]
+        let others = try ["second", "third"].map { try serve($0, join) }
+        #expect(try Patience.waits { try isSafe(at: http) })
+        let ids = try nodes(at: http).filter { $0["isAnswering"] as? Bool == false }
+            .compactMap { $0["id"] as? Int }
+        func ask(accepts: Bool) throws -> String {
+            let json = #"{"lostNodes": \#(ids), "acceptDataLoss": \#(accepts)}"#
+            return try request("POST", "/api/v1/cluster/recover", at: http, json: json).status
+        }
+        let message = #"{"topic": "kept", "qos": 1, "retain": true, "payload": "x"}"#
+        #expect(try request("POST", "/api/v1/publish", at: http, json: message).status == "200")
+        #expect(try ask(accepts: true) == "409")
+        for other in others { other.send(signal: SIGKILL) }
+        if isRestarted {
+            first.send(signal: SIGKILL)
+            _ = first.waitForExit()
+            first = try serve("first", ["--set", "listeners.http=" + (http ?? "")])
+            #expect(first.waitForOutput("waiting for"))
+        }
+        #expect(try Patience.waits { try ask(accepts: false) == "200" })
+        #expect(try ask(accepts: true) == "202")
+        #expect(first.waitForOutput("RANGE_RECOVERED range='system range"))
+        #expect(first.waitForOutput("the recovery of ranges has ended"))
+        unlink(directory.file("ready-first"))
+        http = try listeners("first", first)["http"]
+        #expect(try request("GET", "/api/v1/retained/kept", at: http).status == "200")
+        #expect(try serve("second", join).waitForExit() == 2)
+        let new = try ["fourth", "fifth"].map { try serve($0, join) }
+        #expect(try Patience.waits { try isSafe(at: http) })
+        withExtendedLifetime(new) {}
+    }
+
+    @Test(
+        "nodes that all come back at new addresses find each other", arguments: ["join", "nodes"])
+    func allMoved(option: String) throws {
+        let names = ["a", "b", "c"]
+        func start(_ option: String, at prefix: String) throws -> [ChildProcess] {
+            let links = names.map { "unix:" + directory.file(prefix + $0) }
+            let list = "cluster.\(option)=" + links.joined(separator: ",")
+            return try zip(names, links).map {
+                try serve($0, ["--set", list, "--set", "listeners.links=" + $1])
+            }
+        }
+        let old = try start("nodes", at: "old-")
+        for (name, node) in zip(names, old) { _ = try listeners(name, node) }
+        for node in old { node.send(signal: SIGTERM) }
+        for node in old { #expect(node.waitForExit() == 0) }
+        let new = try start(option, at: "new-")
+        for (name, node) in zip(names, new) {
+            let http = try listeners(name, node)["http"]
+            let knowsAll = try Patience.waits {
+                try nodes(at: http).compactMap { $0["address"] as? String }.sorted()
+                    == names.map { "unix:" + directory.file("new-" + $0) }
+            }
+            #expect(knowsAll)
+        }
+        withExtendedLifetime(new) {}
     }
 
     @Test("a node that is told to leave ends by itself, and is well")

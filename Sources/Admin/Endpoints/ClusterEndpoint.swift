@@ -5,10 +5,43 @@ import Broker
 enum ClusterEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
         try request.allowQuery()
-        guard case .nodes(let nodes) = try await request.client.demand(.nodes) else {
+        guard case .nodes(let nodes) = try await request.client.demand(.nodes),
+            case .health(let health) = try await request.client.demand(.health)
+        else {
             throw Problem(.unavailable)
         }
-        return .json(["nodes": .list(nodes.map(\.json))])
+        return .json([
+            "nodes": .list(nodes.map(\.json)),
+            "toleratedFailures": .integer(health.toleratedFailures),
+        ])
+    }
+
+    static func ranges(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+        try request.allowQuery()
+        guard case .ranges(let ranges) = try await request.client.demand(.ranges) else {
+            throw Problem(.unavailable)
+        }
+        return .json(["ranges": .list(ranges.map(\.json))])
+    }
+
+    /// An empty node that waits for its seeds begins a cluster, which they join.
+    static func initialize(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+        try request.allowQuery()
+        _ = try await request.client.demand(.clusterInit)
+        return .json(["node": request.client.door.node.json], status: .created)
+    }
+
+    /// The node gives away its leadership and its clients, and stays a member.
+    static func drain(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+        try request.allowQuery()
+        _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: true))
+        return HTTPAnswer(status: .accepted, contentType: nil)
+    }
+
+    static func undrain(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+        try request.allowQuery()
+        _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: false))
+        return .nothing
     }
 
     /// Others take over what the node has; then its process ends.
@@ -37,12 +70,31 @@ enum ClusterEndpoint {
 extension DoorNode {
     var json: JSONValue {
         [
-            "id": .integer(Int(clamping: node.rawValue)), "address": .text(address),
+            "id": node.json, "address": .text(address),
             "state": .text("\(state)"), "isAnswering": .flag(isAnswering),
+            "isDrained": .flag(isDrained), "isReachable": .flag(isReachable),
             "starts": .integer(Int(clamping: epoch.rawValue)),
             "rangesLed": .integer(Int(rangesLed)), "rangesVoted": .integer(Int(rangesVoted)),
             "rangesFollowed": .integer(Int(rangesFollowed)), "version": .text(itself.version),
             "clientAddress": .text(itself.clientAddress), "clients": .integer(Int(itself.clients)),
         ]
     }
+}
+
+extension DoorRange {
+    var json: JSONValue {
+        var members = [
+            JSONMember("name", .text(name)), JSONMember("voters", .list(voters.map(\.json))),
+            JSONMember("learners", .list(learners.map(\.json))),
+            JSONMember("livingVoters", .integer(livingVoters)),
+            JSONMember("hasMajority", .flag(hasMajority)),
+            JSONMember("toleratedFailures", .integer(toleratedFailures)),
+        ]
+        if let leader { members.append(JSONMember("leader", leader.json)) }
+        return .object(members)
+    }
+}
+
+extension NodeID {
+    fileprivate var json: JSONValue { .integer(Int(clamping: rawValue)) }
 }

@@ -10,7 +10,12 @@ enum HealthEndpoint {
 
     /// Whether clients should be sent here, and every reason why not.
     static func ready(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
-        let reasons = await reasons(request.client)
+        let answers = await request.client.askAll(.health)
+        let reasons = reasons(request.client.door, answers)
+        let tolerated = answers.compactMap { _, answer -> Int? in
+            guard case .health(let health) = answer else { return nil }
+            return health.toleratedFailures
+        }
         let body: JSONValue = [
             "status": .text(reasons.isEmpty ? "ready" : "notReady"),
             "reasons": .list(
@@ -19,22 +24,23 @@ enum HealthEndpoint {
                         JSONMember("code", .text($0.code)), JSONMember("detail", .text($0.detail)),
                     ])
                 }),
+            "toleratedFailures": .integer(tolerated.min() ?? 0),
         ]
         return .json(body, status: reasons.isEmpty ? .ok : .serviceUnavailable)
     }
 
-    private static func reasons(_ client: DoorClient) async -> [(code: String, detail: String)] {
-        let door = client.door
-        if door.places.isEmpty {
+    private static func reasons(
+        _ door: QueryDoor, _ answers: [(place: Place, answer: DoorAnswer)]
+    ) -> [(code: String, detail: String)] {
+        if answers.isEmpty {
             let obstacle = door.obstacle
             return [("starting", obstacle.isEmpty ? "the node is starting" : obstacle)]
         }
         var reasons: [(code: String, detail: String)] = []
-        var isDraining = false
-        var isShort = false
+        var (isDraining, isDrained, isShort) = (false, false, false)
         var leaderless: Set<String> = []
         var obstacles: Set<String> = []
-        for (place, answer) in await client.askAll(.health) {
+        for (place, answer) in answers {
             let loop = "loop \(place.worker.rawValue)"
             guard case .health(let health) = answer else {
                 if answer == .refused(.stopped) {
@@ -45,12 +51,14 @@ enum HealthEndpoint {
                 continue
             }
             isDraining = isDraining || health.isDraining
+            isDrained = isDrained || health.isOutOfService
             isShort = isShort || health.isShortOfMemory
             leaderless.formUnion(health.leaderless)
             obstacles.formUnion(health.obstacles)
             if health.isLate { reasons.append(("overloaded", "\(loop) is late")) }
         }
         if isDraining { reasons.append(("draining", "the node is stopping")) }
+        if isDrained { reasons.append(("drained", "an operator has drained the node")) }
         if isShort { reasons.append(("overloaded", "the node is short of memory")) }
         for range in leaderless.sorted() {
             reasons.append(("rangeWithoutLeader", "\(range) has no leader"))

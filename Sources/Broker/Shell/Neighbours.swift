@@ -49,9 +49,10 @@ package final class Neighbours: Sendable {
     }
 
     /// Where clients of a node go that ends, those with fewest clients first.
-    package func servers(besides node: NodeID) -> [String] {
+    package func servers(besides node: NodeID, drained: Set<NodeID> = []) -> [String] {
         let others = nodes.withLock { $0 }.filter {
             $0.key != node && $0.value.isAlive && !$0.value.clientAddress.isEmpty
+                && !drained.contains($0.key)
         }
         return others.sorted { ($0.value.clients, $0.key) < ($1.value.clients, $1.key) }
             .map(\.value.clientAddress)

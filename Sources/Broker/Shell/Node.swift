@@ -70,6 +70,8 @@ package struct NodeOptions: Sendable {
     package var notice: @Sendable (String) -> Void = { _ in }
     /// The others have ended this life of the node. Any loop, perhaps several times.
     package var lifeIsOver: @Sendable () -> Void = {}
+    /// The same after a recovery of ranges.
+    package var hasRecovered: @Sendable () -> Void = {}
     /// Others have taken over what this node had in its cluster: it is to end in good order.
     package var hasLeft: @Sendable () -> Void = {}
     /// This node belongs to its cluster no longer. Any loop, perhaps several times.
@@ -79,6 +81,8 @@ package struct NodeOptions: Sendable {
     package var founders: [NodeID: ListenAddress] = [:]
     /// Nodes whose word counts in each range of a new cluster; the others follow.
     package var votersMax = 3
+    /// Nodes that have its routes and retained messages; the others ask.
+    package var copiesMax = Roster.usualCopies
     /// Faults of the range hosts, for tests: per cent.
     package var faults: (percent: Int, splitsMax: Int)?
     /// Trie nodes that a range visits for one page of the routes of a topic.
@@ -96,6 +100,8 @@ package struct NodeOptions: Sendable {
     /// Passed by workers whose ranges answer.
     var readiness: Readiness?
     var departure: Departure?
+    /// Set if the node knows its cluster and has seeds.
+    var search: SeedSearch?
 
     package init() {}
 
@@ -166,10 +172,17 @@ package final class Node {
         handle = NodeHandle(
             handles: group.handles, beats: beats, limits: options.limits, load: options.load,
             sysTopics: options.sysPublisher)
-        if store != nil {
-            readiness.wait()
-            try group.open()
+        if store != nil { try open(after: readiness, options) }
+    }
+
+    /// Lets clients in once the ranges answer.
+    private func open(after readiness: Readiness, _ options: NodeOptions) throws(LoopError) {
+        if let search = options.search, let plan = options.cluster {
+            search.run(plan, until: readiness, waking: group.handles[0], notice: options.notice)
         }
+        readiness.wait()
+        try group.open()
+        door.completeInit()
     }
 
     /// Waits until the loops have ended, and for what is still to be written.
@@ -279,6 +292,7 @@ extension NodeOptions {
         options.isClustered = isClustered
         options.founders = founders
         options.votersMax = votersMax
+        options.copiesMax = copiesMax
         options.neighbours = neighbours
         return Worker(
             port: port,

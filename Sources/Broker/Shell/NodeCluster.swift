@@ -13,9 +13,10 @@ package struct ClusterError: Error, CustomStringConvertible {
 /// How a node comes to its cluster, before its loops run.
 ///
 /// ```
-///  its disk knows nodes of a cluster -> it is one of them, wherever they are now
+///  its disk knows nodes of a cluster -> it is one of them, wherever they are now (`SeedSearch`)
 ///  cluster.nodes -> founds a cluster with them, once
 ///  cluster.join  -> asks them what cluster they are, and is let in by them later
+///                   or, if none answers and an operator says so, begins a cluster of one
 ///  neither       -> begins a cluster of one, which others may join
 /// ```
 extension NodeOptions {
@@ -109,16 +110,16 @@ extension NodeOptions {
             plan.cluster = directory.identity.cluster
             plan.peers = known.filter { $0.key != plan.node }.mapValues { ListenerAddress($0) }
             try greet(seeds, &plan, directory, notice)
+            let listed = seeds + configuration.nodes.map { SeedAddress.address($0) }
+            if !listed.isEmpty { search = SeedSearch(listed) }
             return false
         }
         if !configuration.nodes.isEmpty {
+            door?.refuseInit()
             try found(configuration.nodes, &plan, directory, notice)
             return true
         }
-        if !configuration.join.isEmpty {
-            try join(seeds, &plan, directory, notice)
-            return false
-        }
+        if !configuration.join.isEmpty, try join(seeds, &plan, directory, notice) { return false }
         if !directory.hasState { try directory.join(Self.newClusterID) }
         plan.cluster = directory.identity.cluster
         return true
@@ -199,10 +200,11 @@ extension NodeOptions {
 
     // MARK: Joining
 
+    /// False if an operator has told the node to begin the cluster instead.
     private mutating func join(
         _ seeds: [SeedAddress], _ plan: inout ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void
-    ) throws(StoreError) {
+    ) throws(StoreError) -> Bool {
         guard !directory.hasState else {
             throw StoreError(
                 .foreign, directory.path,
@@ -212,14 +214,31 @@ extension NodeOptions {
         // The directory may bear the id of a founder that lost its data: it must not vote again.
         try directory.rename(Self.newID(seed))
         plan.node = directory.identity.node
-        guard let answer = try ask(seeds, plan, directory, notice) else { return }
+        if let address = plan.options.address { founders = [plan.node: address] }
+        guard let answer = try awaitSeed(seeds, plan, directory, notice) else { return false }
         try directory.join(answer.cluster)
         if let address = plan.options.address {
-            founders = [plan.node: address]
             try directory.save([plan.node: address, answer.node: answer.address])
         }
         plan.cluster = answer.cluster
         plan.peers = [answer.node: ListenerAddress(answer.address)]
+        return true
+    }
+
+    /// Waits for a seed that belongs to a cluster; nil if `clusterInit` comes first.
+    private func awaitSeed(
+        _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void
+    ) throws(StoreError) -> SeedShell.Answer? {
+        repeat {
+            if let answer = try ask(seeds, plan, directory, notice) { return answer }
+            // Attempts pause ever longer: a seed may have begun a cluster since the last one.
+            if let answer = try ask(seeds, plan, directory, notice, within: .seconds(2)) {
+                return answer
+            }
+        } while door?.takeInit() != true
+        notice("beginning a new cluster on an operator's request")
+        return nil
     }
 
     /// A node that knows its cluster looks whether its seeds are of the same, if they answer soon:
@@ -240,18 +259,24 @@ extension NodeOptions {
         plan.peers[answer.node] = ListenerAddress(answer.address)
     }
 
+    /// Nil after `limit`; without one, when `clusterInit` is asked for.
     private func ask(
         _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void, within limit: Duration? = nil
     ) throws(StoreError) -> SeedShell.Answer? {
+        let isCancelled: @Sendable () -> Bool = { [door] in
+            limit == nil && door?.isInitWanted == true
+        }
         while true {
             let (addresses, hasNames) = Self.lookUp(seeds, besides: plan.options.address, notice)
             do {
                 let answer = try SeedShell.ask(
-                    addresses, plan, kind: MessageKind.linked.rawValue,
-                    within: limit ?? (hasNames ? Self.lookupInterval : nil), notice: notice)
+                    addresses, plan, kind: MessageKind.linked.rawValue, for: .first,
+                    within: limit ?? (hasNames ? Self.lookupInterval : nil),
+                    isCancelled: isCancelled, notice: notice
+                ).first
                 // Behind a name there may be other nodes by now.
-                if answer != nil || limit != nil || !hasNames { return answer }
+                if answer != nil || limit != nil || !hasNames || isCancelled() { return answer }
             } catch {
                 throw StoreError(.inputOutput, directory.path, "\(error)")
             }
@@ -261,8 +286,8 @@ extension NodeOptions {
     /// How long the addresses of names are taken to stand.
     private static let lookupInterval = Duration.seconds(6)
 
-    /// Waits for name servers: the node's loops do not run yet.
-    private static func lookUp(
+    /// Waits for name servers: never called on a loop.
+    static func lookUp(
         _ seeds: [SeedAddress], besides own: ListenAddress?, _ notice: (String) -> Void
     ) -> (addresses: [ListenAddress], hasNames: Bool) {
         var addresses: [ListenAddress] = []

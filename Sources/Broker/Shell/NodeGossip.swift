@@ -77,7 +77,8 @@ enum NodeFacts {
     private static let version = "version"
     private static let clientAddress = "clientAddress"
     private static let clients = "clients"
-    /// Said while it is so.
+    /// Said while it is so, or memory is used up: who publishes for the sessions here may have no
+    /// replica of them, and would notice nothing.
     private static let diskFull = "diskFull"
 
     static func list(
@@ -87,7 +88,7 @@ enum NodeFacts {
             (version, Array(node.version.utf8)),
             (clientAddress, node.clientAddress.isEmpty ? nil : Array(node.clientAddress.utf8)),
             (clients, Array("\(load.clients)".utf8)),
-            (diskFull, load.isOwnDiskFull ? Array("yes".utf8) : nil),
+            (diskFull, load.isOwnDiskFull || load.pressure == .over ? Array("yes".utf8) : nil),
         ]
     }
 

@@ -62,6 +62,8 @@ extension NodeOptions {
                 perStore: rangesPerStore, node: node, workers: workers, founders: founders,
                 votersMax: votersMax)
         }
+        // After `clusterInit`: the next start must not take this for data that may not join.
+        if begins, !configuration.cluster.join.isEmpty { try directory.save(self.founders) }
         node = opened.directory.identity.node
         epoch = opened.directory.identity.epoch
         store = opened

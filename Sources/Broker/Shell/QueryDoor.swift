@@ -40,6 +40,12 @@ package final class QueryDoor: Sendable {
         var workers = 0
         var isClosed = false
         var obstacle = ""
+        /// The node has no cluster, as far as its start has found out.
+        var mayInit = true
+        /// Of a `clusterInit` that waits for the thread that starts the node.
+        var initTicket: UInt64?
+
+        var isInitWanted: Bool { initTicket.flatMap { open[$0] } != nil }
     }
 
     private let table = Guarded(Table())
@@ -51,6 +57,7 @@ package final class QueryDoor: Sendable {
 
     /// The loops' handles, once they run.
     func connect(_ loops: [LoopHandle], node: NodeID, workers: Int) {
+        refuseInit()
         table.withLock { table in
             table.handles = loops
             table.node = node
@@ -78,6 +85,7 @@ package final class QueryDoor: Sendable {
     package func ask(
         _ request: DoorRequest, _ target: Target, _ completion: @escaping Completion
     ) -> UInt64? {
+        if case .clusterInit = request { return askInit(completion) }
         let outcome = table.withLock { table in admit(request, target, completion, &table) }
         switch outcome {
         case .failure(let refusal):
@@ -159,5 +167,51 @@ package final class QueryDoor: Sendable {
             return table.open.values.map(\.completion)
         }
         for completion in left { completion(.refused(.stopped)) }
+    }
+}
+
+/// `clusterInit` comes before there are loops: the thread that starts the node takes it.
+///
+/// ```
+///  ask -> isInitWanted -> the seeds are asked once more -> none answers: takeInit -> completeInit
+///                                                       -> one answers: refuseInit
+/// ```
+extension QueryDoor {
+    private func askInit(_ completion: @escaping Completion) -> UInt64? {
+        let outcome = table.withLock { table -> Result<UInt64, DoorRefusal> in
+            guard table.mayInit else { return .failure(.clusterExists) }
+            guard !table.isInitWanted else { return .failure(.busy) }
+            let ticket = table.nextTicket
+            table.nextTicket += 1
+            table.open[ticket] = Open(byteCount: 0, completion: completion)
+            table.initTicket = ticket
+            return .success(ticket)
+        }
+        if case .failure(let refusal) = outcome { completion(.refused(refusal)) }
+        return try? outcome.get()
+    }
+
+    var isInitWanted: Bool { table.withLock { $0.isInitWanted } }
+
+    /// The node begins a cluster; false if whoever asked for it has given up.
+    func takeInit() -> Bool {
+        table.withLock { table in
+            if table.isInitWanted { table.mayInit = false }
+            return table.isInitWanted
+        }
+    }
+
+    /// The node has come to a cluster in another way. Does nothing after `takeInit`.
+    func refuseInit() {
+        let ticket = table.withLock { table in
+            defer { table.mayInit = false }
+            return table.mayInit ? table.initTicket : nil
+        }
+        if let ticket { finish(ticket, .refused(.clusterExists)) }
+    }
+
+    /// The node listens: a later `clusterInit` of another node finds this cluster.
+    func completeInit() {
+        if let ticket = table.withLock({ $0.initTicket }) { finish(ticket, .done) }
     }
 }

@@ -16,5 +16,7 @@ final class Readiness: Sendable {
         if passed.add(0, 1) + 1 == UInt64(workers) { gate.open() }
     }
 
+    var isComplete: Bool { passed.acquire(0) == UInt64(workers) }
+
     func wait() { gate.wait() }
 }

@@ -30,10 +30,18 @@ extension WorkerShell: LinkOwner {
             worker.peerEnded(node, epoch)
         case .greeted(let node, let address): worker.nodeGreeted(node, from: address)
         case .turnedAway(let hello, let verdict):
+            // A node that joins is turned away at first, and that is no fault.
+            if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
+                let peer = hello?.address?.description ?? "an unknown peer"
+                options.notice("link from \(peer) refused: \(verdict)")
+            }
             guard verdict == .unknownNode, let hello, let address = hello.address else { return }
             worker.nodeKnocked(hello.identity.place.node, from: address)
         case .refusedBy(_, let verdict, _): if verdict == .removed { options.isRemoved() }
-        case .unreachable, .misaddressed: break
+        case .unreachable(let node, let failure):
+            guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
+            options.notice("no link to node \(node.rawValue): \(failure)")
+        case .misaddressed: break
         }
     }
 
@@ -88,6 +96,14 @@ extension WorkerShell: LinkOwner {
 
     func nodeMoved(_ moved: MovedNode) {
         if let links { rosterLinks.follow(moved, links) }
+    }
+
+    /// A link that works stays as it is: a seed may be a second address of the same node.
+    func followSeeds() {
+        guard loop.worker == WorkerIndex(0), let links, let search = options.search else { return }
+        for answer in search.take() where !links.isReachable(answer.node) {
+            worker.nodeGreeted(answer.node, from: answer.address)
+        }
     }
 
     /// The node is to leave: the cluster is told once none of its loops has a range that needs its

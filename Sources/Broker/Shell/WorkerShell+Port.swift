@@ -72,7 +72,7 @@ extension WorkerShell {
         loop.setInputLimit(id(connection), byteCount + room + FixedHeader.sizeMax)
     }
 
-    func lifeIsOver() { options.lifeIsOver() }
+    func lifeIsOver() { worker.isRecovering ? options.hasRecovered() : options.lifeIsOver() }
 
     func backlog(to place: Place) -> Int {
         place.node == options.node

@@ -279,6 +279,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerIndex) {
         beginTurn()
         if sender == .outside {
+            if bytes.isEmpty { followSeeds() }
             worker.receiveOutside(bytes)
         } else {
             let place = Place(node: options.node, worker: sender)
@@ -465,7 +466,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
     }
 
     private func publishSysTopics() {
-        if let publisher = options.sysPublisher, let door = options.door, !worker.isDraining {
+        if let publisher = options.sysPublisher, let door = options.door, isReady,
+            !worker.isDraining
+        {
             publisher.tick(door, now: loop.now)
         }
         armSysTimer()

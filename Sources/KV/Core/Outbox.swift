@@ -109,6 +109,11 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Inbox leader to a worker: a new entry that the queues of several of its sessions share.
     case inboxPushShared = 55
 
+    /// Range leader to the first worker of other nodes: see `RangeReport`.
+    case rangeReport = 64
+    /// That worker to every worker of its node: what the reports say of the range map.
+    case remoteRanges = 65
+
     /// In mail between loops of a node: what came by a link for another loop. See `LinkDesk`.
     case linked = 60
 
@@ -120,6 +125,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 
     /// One node's cluster loop to another's: where its gossip is.
     case gossipAddress = 63
+
+    /// Recovery of ranges that have lost their majority: see `RecoveryMessage`.
+    case recovery = 69
 
     /// Only a replica that leads heeds it; another one passes it on.
     package var isForLeader: Bool {

@@ -70,6 +70,9 @@ package protocol RangeMachine: AnyObject {
     /// worker's `UsageLedger` is taken back. Nothing is applied afterwards.
     func takeBackUsage()
 
+    /// What it has counted there, for nodes that have no replica.
+    var holdings: [UsageLedger.Holding] { get }
+
     /// A key in the middle of this machine's load, already normalised; nil if it cannot be cut.
     var middleKey: [UInt8]? { get }
 
@@ -91,6 +94,7 @@ extension RangeMachine {
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
     /// Nothing, for machines that count nothing.
     package func takeBackUsage() {}
+    package var holdings: [UsageLedger.Holding] { [] }
     package var isWhole: Bool { true }
     package var summary: [UInt8] { [] }
     package func load(summary: RawSpan) {}

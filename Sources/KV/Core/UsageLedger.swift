@@ -3,11 +3,11 @@ import Base
 /// What the tenants hold in the ranges homed on one worker: counted by the machines as commands
 /// are applied, taken by the worker once per turn.
 ///
-/// One per worker, shared by its machines, so that what moves from one half of a cut to the other
-/// changes nothing. Bounded by the tenants that hold something.
+/// One per worker, shared by its machines; that of a node's first worker also counts the ranges of
+/// other nodes (`RemoteRanges`). Bounded by the tenants that hold something.
 package final class UsageLedger {
     /// Amounts of one tenant, or what they have changed by.
-    package struct Amounts: Equatable {
+    package struct Amounts: AdditiveArithmetic {
         package var storedSessions = 0
         package var storedBytes = 0
         package var subscriptions = 0
@@ -15,15 +15,29 @@ package final class UsageLedger {
         package var retainedTopics = 0
         package var retainedBytes = 0
 
-        static func - (left: Amounts, right: Amounts) -> Amounts {
-            var difference = Amounts()
-            difference.storedSessions = left.storedSessions - right.storedSessions
-            difference.storedBytes = left.storedBytes - right.storedBytes
-            difference.subscriptions = left.subscriptions - right.subscriptions
-            difference.sharedSubscriptions = left.sharedSubscriptions - right.sharedSubscriptions
-            difference.retainedTopics = left.retainedTopics - right.retainedTopics
-            difference.retainedBytes = left.retainedBytes - right.retainedBytes
-            return difference
+        package static var zero: Amounts { Amounts() }
+        package static func + (left: Amounts, right: Amounts) -> Amounts { left.adding(1, right) }
+        package static func - (left: Amounts, right: Amounts) -> Amounts { left.adding(-1, right) }
+
+        private func adding(_ times: Int, _ other: Amounts) -> Amounts {
+            Amounts(
+                storedSessions: storedSessions + times * other.storedSessions,
+                storedBytes: storedBytes + times * other.storedBytes,
+                subscriptions: subscriptions + times * other.subscriptions,
+                sharedSubscriptions: sharedSubscriptions + times * other.sharedSubscriptions,
+                retainedTopics: retainedTopics + times * other.retainedTopics,
+                retainedBytes: retainedBytes + times * other.retainedBytes)
+        }
+    }
+
+    /// What one tenant has in one range.
+    package struct Holding: Equatable {
+        package let tenant: [UInt8]
+        package var amounts: Amounts
+
+        package init(tenant: [UInt8], amounts: Amounts = .zero) {
+            self.tenant = tenant
+            self.amounts = amounts
         }
     }
 
@@ -62,7 +76,10 @@ package final class UsageLedger {
         return line
     }
 
-    /// What a tenant holds.
+    /// A further line of a tenant, for a machine that wants to know its own part.
+    package func separateLine(of tenant: [UInt8]) -> Line { Line(tenant, self) }
+
+    /// What a tenant holds, separate lines apart.
     package func amounts(of tenant: [UInt8]) -> Amounts { lines[tenant]?.amounts ?? Amounts() }
 
     /// Hands out what has changed since the last call.
@@ -73,7 +90,7 @@ package final class UsageLedger {
             line.told = line.amounts
             if changes != Amounts() { body(line.tenant, changes) }
             // A machine that still has the line may go on with it: changes add up all the same.
-            if line.amounts == Amounts() { lines[line.tenant] = nil }
+            if line.amounts == Amounts(), lines[line.tenant] === line { lines[line.tenant] = nil }
         }
         changed.removeAll(keepingCapacity: true)
     }

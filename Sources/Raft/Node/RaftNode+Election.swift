@@ -15,9 +15,9 @@ extension RaftNode {
     }
 
     /// Whether it may lead: a voter with a log of its own.
-    var isPromotable: Bool {
+    package var isPromotable: Bool {
         guard let own = table.position(of: id) else { return false }
-        return !table.members[own].isLearner && !log.unstable.hasSnapshot
+        return !table.members[own].isLearner && !log.unstable.hasSnapshot && !lacksImposedEntry
     }
 
     mutating func campaignIfAllowed(_ reason: CampaignReason) {

@@ -188,6 +188,17 @@ package final class RetainMachine: RangeMachine {
         line.amounts.retainedBytes += bytes
     }
 
+    package var holdings: [UsageLedger.Holding] {
+        var holdings: [UsageLedger.Holding] = []
+        for case let tenant? in index.tenants {
+            var holding = UsageLedger.Holding(tenant: tenant.name)
+            holding.amounts.retainedTopics = tenant.topics
+            holding.amounts.retainedBytes = Int(tenant.bytes)
+            holdings.append(holding)
+        }
+        return holdings
+    }
+
     package func takeBackUsage() {
         for case let tenant? in index.tenants {
             count(tenant.name, topics: -tenant.topics, bytes: -Int(tenant.bytes))

@@ -25,7 +25,7 @@ final class LeaderStage {
     }
     private var permits: [[UInt8]] = []
 
-    init(_ store: StoreKind, machine: any RangeMachine = JournalMachine()) {
+    init(_ store: StoreKind, machine: any RangeMachine = JournalMachine(), leader: UInt64 = 1) {
         var range = RangeMap.initialRanges(store: store, count: 1, node: place.node, workers: 1)[0]
         range.voters = (1...3).map { NodeID($0) }
         self.range = range
@@ -37,7 +37,7 @@ final class LeaderStage {
         host.isClustered = true
         host.open(state, machine: machine)
         hear(.leadership, from: consensus) {
-            Leadership(range: range.id, term: 2, isHere: true, leader: place.node)
+            Leadership(range: range.id, term: 2, isHere: leader == 1, leader: NodeID(leader))
                 .encode(into: &$0)
         }
     }

@@ -166,16 +166,18 @@ package struct Journal: Sendable {
     package mutating func judgeDelivered(_ actor: SimulatedActor) {
         guard let since = actor.subscribedSince else { return }
         let received = Set(actor.client.received.map(\.payload))
-        for (payload, one) in sent.sorted(by: { $0.key < $1.key })
-        where one.step > since && one.code != nil {
-            guard Self.matches(actor.filter, one.topic) else { continue }
+        let topics = Set(sent.values.map(\.topic)).filter { Self.matches(actor.filter, $0) }
+        var lost: [(payload: String, one: Sent)] = []
+        for (payload, one) in sent
+        where one.step > since && one.code != nil && topics.contains(one.topic) {
             owedCount += 1
-            if !received.contains(payload) {
-                fail(
-                    "\(actor.client.clientID) never received \(payload), acknowledged with "
-                        + "\(one.code.map { "\($0)" } ?? ""), subscribed at step \(since), "
-                        + "sent at \(one.step)")
-            }
+            if !received.contains(payload) { lost.append((payload, one)) }
+        }
+        for (payload, one) in lost.sorted(by: { $0.payload < $1.payload }) {
+            fail(
+                "\(actor.client.clientID) never received \(payload), acknowledged with "
+                    + "\(one.code.map { "\($0)" } ?? ""), subscribed at step \(since), "
+                    + "sent at \(one.step)")
         }
     }
 

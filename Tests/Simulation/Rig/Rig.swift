@@ -9,9 +9,17 @@ package struct RigOptions: Sendable {
     /// Nodes with as many workers each, which replicate every range.
     package var nodes = 1
     package var workers = 3
+    /// Nodes that vote in each range.
+    package var votersMax = 3
+    /// Loops do as the shell's: a worker has a turn only when something has come or its deadline is
+    /// there, and the cluster loop tells its life. Otherwise each has a turn in every step, so that
+    /// a test may reach into a worker at any time.
+    package var mimicsShell = false
     /// Milliseconds by which the clocks of nodes, from 0, are behind those of the others.
     package var clocksBehind: [Int: UInt64] = [:]
     package var rangesPerStore = 4
+    /// Nodes that replicate routes and retained messages.
+    package var copiesMax = Roster.usualCopies
     /// Per cent of proposals, questions and answers that the range hosts lose, refuse or delay.
     package var hostFaultPercent = 0
     /// Ranges that are cut while the rig runs.
@@ -56,9 +64,24 @@ package final class Rig {
         package let key: ConnectionKey
     }
 
-    private struct Mail {
-        var from: Place
-        var bytes: [UInt8]
+    /// The way from one node to another, both from 0.
+    struct Direction: Hashable {
+        var from: Int
+        var to: Int
+    }
+
+    /// What the rig knows of a node beside its loops.
+    private struct NodeState {
+        var lives = 0
+        /// Neither dead nor paused.
+        var isRunning = true
+        var isServing = false
+        /// The step in which it was last out of somebody's reach.
+        var apartAt: Int?
+        /// Milliseconds by which its wall clock is ahead.
+        var clockLead: Int64 = 0
+        /// What its loops go by, once the wall clock has been set under them.
+        var clock: SteadyClock?
     }
 
     package private(set) var places: [RigWorker] = []
@@ -68,19 +91,29 @@ package final class Rig {
     package let options: RigOptions
     /// What the tenants use.
     package let accounts: TenantAccountTable
-    /// Mail on its way, by sender and receiver.
-    private var mail: [[[Mail]]]
+    /// Mail on its way, by receiver.
+    private let mail: [RigMailbox]
+    private var nodes: [NodeState]
+    /// The node of each loop.
+    private let loopNodes: [Int]
+    /// Whether mail waits, by sending and receiving loop.
+    private var cuts: [Bool]
+    /// Kept for their memory: orders of workers, of senders and of connections.
+    private var order: [Int] = []
+    private var senders: [Int] = []
+    private var connections: [RigPort.Connection] = []
     /// Of several nodes: their disks, and their cluster loops, whose mail stands behind that of all
     /// workers.
     private var disks: [RigDisk] = []
     private var consensus: [RigConsensus] = []
     /// What each node is started with.
     private var settings = NodeOptions()
-    /// Nodes, from 0, whose process has ended, and those that take clients.
-    package private(set) var dead: Set<Int> = []
+    /// Nodes, from 0, whose process has ended.
+    package private(set) var dead: Set<Int> = [] { didSet { noteFaults() } }
     /// Processes that have ended.
     package private(set) var deaths = 0
-    private var serving: Set<Int> = []
+    /// Checkpoints of processes that have been followed by others.
+    private(set) var earlierCheckpoints = 0
     /// What it took several nodes to be ready.
     package private(set) var startedAfter = Duration.zero
     private var nextKey: UInt64 = 1
@@ -92,14 +125,20 @@ package final class Rig {
     /// Changes whenever a range's leader does.
     package var leaderChanges: UInt64 { places.reduce(0) { $0 &+ $1.worker.host.homeChanges } }
     /// Workers whose mail, in both directions, waits: their ranges are out of reach.
-    package var isolated: Set<Int> = []
+    package var isolated: Set<Int> = [] { didSet { noteFaults() } }
     /// Nodes, from 0, that no other hears and that hear nobody.
-    package var cutOff: Set<Int> = []
+    package var cutOff: Set<Int> = [] { didSet { noteFaults() } }
+    /// Ways on which mail waits.
+    var severed: Set<Direction> = [] { didSet { noteFaults() } }
+    /// Nodes whose process stands still.
+    var paused: Set<Int> = [] { didSet { noteFaults() } }
+    /// How long mail takes between a node and any other.
+    var latencies: [Int: Duration] = [:]
+    /// When the last block of a slow link arrives.
+    private var slowUntil = Instant.zero
     /// Workers whose links to a life that begins are late: they know of it by the roster alone.
     package var lateLinks: Set<Int> = []
-    private var lives: [Int: Int] = [:]
-    /// The step in which a node was last cut off, and steps until it must know of what it missed.
-    private var cutOffAt: [Int: Int] = [:]
+    /// Steps until a node that is within reach again must know of what it missed.
     private static let learningSteps = 3_000
     /// What the workers reported, where that is kept.
     package private(set) var events: [EventRecord] = []
@@ -108,10 +147,16 @@ package final class Rig {
         random = SeededRandom(seed: seed)
         self.options = options
         let loops = options.nodes * options.workers + (options.nodes > 1 ? options.nodes : 0)
-        mail = Array(repeating: Array(repeating: [], count: loops), count: loops)
+        mail = (0..<loops).map { _ in RigMailbox(loops: loops) }
+        cuts = Array(repeating: false, count: loops * loops)
+        let numbers = 0..<options.nodes
+        loopNodes = numbers.flatMap { repeatElement($0, count: options.workers) } + numbers
+        nodes = numbers.map { NodeState(clockLead: -Int64(options.clocksBehind[$0] ?? 0)) }
         var node = NodeOptions()
+        node.votersMax = options.votersMax
         node.loops.workers = options.workers
         node.rangesPerStore = options.rangesPerStore
+        node.copiesMax = options.copiesMax
         node.seed = seed
         node.tenants = options.tenants
         if options.keepsEvents { node.sinks = [CountingEventSink()] }
@@ -125,36 +170,36 @@ package final class Rig {
             node.faults = (options.hostFaultPercent, options.splitsMax)
         }
         settings = node
-        guard options.nodes > 1 else {
-            for index in 0..<options.workers {
-                let port = RigPort(random: SeededRandom(seed: random.next()), options)
-                places.append(
-                    RigWorker(
-                        worker: node.makeWorker(
-                            port: port, index: WorkerIndex(UInt16(index)), now: now, wallTime),
-                        port: port))
-            }
-            return
+        if options.nodes > 1 { beginCluster() } else { beginAlone() }
+    }
+
+    private func beginAlone() {
+        for index in 0..<options.workers {
+            let port = RigPort(random: SeededRandom(seed: random.next()), options)
+            let worker = settings.makeWorker(
+                port: port, index: WorkerIndex(UInt16(index)), now: now, wallTime)
+            places.append(RigWorker(worker: worker, port: port))
         }
-        beginCluster()
-        // A node takes clients when it is ready.
-        let isReady = run(20_000) { places.allSatisfy { $0.worker.isReady } }
-        precondition(isReady, "no cluster came to be")
-        startedAfter = now - Instant(nanoseconds: 1_000_000_000)
+    }
+
+    private static func address(of id: NodeID) -> ListenAddress {
+        .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: id.rawValue))
     }
 
     private func beginCluster() {
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
-        settings.founders = Dictionary(
-            uniqueKeysWithValues: ids.map {
-                ($0, .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: $0.rawValue)))
-            })
+        for id in ids { settings.founders[id] = Self.address(of: id) }
         let ranges = NodeOptions.initialRanges(
-            perStore: options.rangesPerStore, node: ids[0], workers: options.workers, founders: ids)
+            perStore: options.rangesPerStore, node: ids[0], workers: options.workers, founders: ids,
+            votersMax: options.votersMax)
         for (index, id) in ids.enumerated() {
             disks.append(RigDisk(id, ranges, seed: random.next()))
             start(index)
         }
+        // A node takes clients when it is ready.
+        let isReady = run(20_000) { places.allSatisfy { $0.worker.isReady } }
+        precondition(isReady, "no cluster came to be")
+        startedAfter = now - Instant(nanoseconds: 1_000_000_000)
     }
 
     // MARK: Lives of nodes
@@ -163,8 +208,8 @@ package final class Rig {
     private func start(_ node: Int) {
         let disk = disks[node]
         let stage = SnapshotStage(disk.store)
-        let loop = RigConsensus(
-            disk, stage, workers: options.workers, seed: random.next(), now: now)
+        let loop = RigConsensus(disk, stage, options, seed: random.next(), now: now)
+        nodes[node].clock = nil
         settings.node = disk.node
         settings.epoch = disk.epoch
         // What is addressed to a connection of an earlier life must not find one of this.
@@ -180,24 +225,54 @@ package final class Rig {
         }
         if node < consensus.count {
             consensus[node] = loop
-            places.replaceSubrange(
-                node * options.workers..<(node + 1) * options.workers, with: workers)
+            for place in places[self.workers(of: node)] {
+                earlierCheckpoints += Int(place.worker.host.metrics.checkpoints)
+            }
+            places.replaceSubrange(self.workers(of: node), with: workers)
         } else {
             consensus.append(loop)
             places += workers
         }
-        // Links lead to the new process, and from it.
-        for (index, place) in places.enumerated() where !lateLinks.contains(index) {
-            let own = index / options.workers
-            if own != node {
-                place.worker.peerChanged(disk.node, to: disk.epoch)
-                continue
-            }
-            for other in disks
-            where other !== disk && !dead.contains(Int(other.node.rawValue) - 1) {
-                place.worker.peerChanged(other.node, to: other.epoch)
+        openLinks(of: node)
+    }
+
+    /// Links lead to a new process, and from it.
+    private func openLinks(of node: Int) {
+        for index in places.indices where !lateLinks.contains(index) {
+            let own = self.node(of: index)
+            let peers =
+                own == node ? disks.indices.filter { $0 != node && !dead.contains($0) } : [node]
+            let worker = places[index].worker
+            if options.mimicsShell { beginTurn(index) }
+            for peer in peers {
+                worker.peerChanged(disks[peer].node, to: disks[peer].epoch)
+                if options.mimicsShell { worker.tellRoster(to: disks[peer].node) }
             }
         }
+    }
+
+    private func workers(of node: Int) -> Range<Int> {
+        node * options.workers..<(node + 1) * options.workers
+    }
+
+    func id(of node: Int) -> NodeID { disks[node].node }
+
+    /// A node with an empty disk and a new id knocks, to take the place of a dead one. It starts
+    /// once all others would take its links: true then.
+    func replace(_ node: Int) -> Bool {
+        let id = NodeID(id(of: node).rawValue + UInt64(options.nodes))
+        let unaware = places.indices.filter {
+            !dead.contains(self.node(of: $0)) && places[$0].worker.host.roster[id] == nil
+        }
+        if let asked = unaware.randomElement(using: &random) {
+            beginTurn(asked)
+            places[asked].worker.nodeKnocked(id, from: Self.address(of: id))
+            return false
+        }
+        settings.founders[id] = Self.address(of: id)
+        disks[node] = RigDisk(id, [], seed: random.next())
+        revive(node)
+        return true
     }
 
     /// A node gives away what it leads, before its process ends.
@@ -210,13 +285,13 @@ package final class Rig {
     package func kill(_ node: Int, losesPower: Bool) {
         deaths += 1
         dead.insert(node)
-        serving.remove(node)
+        nodes[node].isServing = false
         for index in places.indices where self.node(of: index) == node { places[index].port.die() }
         if losesPower { disks[node].losePower() }
     }
 
     /// How often a worker's node has begun anew: what it was asked before, it no longer knows.
-    package func life(of worker: Int) -> Int { lives[node(of: worker), default: 0] }
+    package func life(of worker: Int) -> Int { nodes[node(of: worker)].lives }
 
     /// Whether the process that a connection was made to still runs.
     package func isAlive(_ link: Link, in life: Int) -> Bool {
@@ -225,11 +300,11 @@ package final class Rig {
 
     /// Its next life begins; what was sent to the last one never arrives.
     package func revive(_ node: Int) {
-        lives[node, default: 0] += 1
+        nodes[node].lives += 1
         for loop in mail.indices where self.node(of: loop) == node {
             for other in mail.indices {
-                mail[loop][other] = []
-                mail[other][loop] = []
+                mail[loop].drop(from: other)
+                mail[other].drop(from: loop)
             }
         }
         start(node)
@@ -237,30 +312,58 @@ package final class Rig {
         isMoving = true
     }
 
-    /// Nodes that the others have given up begin anew, as their processes would.
-    package func reviveEnded() {
-        for node in consensus.indices where !dead.contains(node) {
-            let workers = places[node * options.workers..<(node + 1) * options.workers]
-            guard workers.contains(where: { $0.port.isLifeOver }) else { continue }
+    /// Nodes that the others have given up begin anew, as their processes would. Returns them.
+    @discardableResult
+    package func reviveEnded() -> [Int] {
+        var ended: [Int] = []
+        for node in consensus.indices where nodes[node].isRunning {
+            guard workers(of: node).contains(where: { places[$0].port.isLifeOver }) else {
+                continue
+            }
             kill(node, losesPower: false)
             revive(node)
+            ended.append(node)
         }
+        return ended
     }
 
     /// Whether a node takes clients: from the moment on at which it was ready first.
     package func isServing(_ node: Int) -> Bool {
-        if consensus.isEmpty || serving.contains(node) { return true }
-        let workers = places[node * options.workers..<(node + 1) * options.workers]
-        guard !dead.contains(node), workers.allSatisfy({ $0.worker.isReady }) else { return false }
-        serving.insert(node)
-        return true
+        if consensus.isEmpty { return true }
+        guard nodes[node].isRunning else { return false }
+        if !nodes[node].isServing {
+            nodes[node].isServing = workers(of: node).allSatisfy { places[$0].worker.isReady }
+        }
+        return nodes[node].isServing
     }
 
-    /// Where the mail of a place is kept.
-    private func index(of place: Place) -> Int {
-        let node = Int(place.node.rawValue) - 1
+    /// Where the mail of a place is kept; nil if its node was replaced, or has not started yet.
+    private func index(of place: Place) -> Int? {
+        let node = (Int(place.node.rawValue) - 1) % nodes.count
+        guard disks.isEmpty || disks[node].node == place.node else { return nil }
         return place.worker == .consensus
             ? places.count + node : node * options.workers + Int(place.worker.rawValue)
+    }
+
+    /// Fills the tables that every step reads.
+    private func noteFaults() {
+        for node in nodes.indices {
+            nodes[node].isRunning = !dead.contains(node) && !paused.contains(node)
+        }
+        for sender in mail.indices {
+            for receiver in mail.indices {
+                let (from, to) = (node(of: sender), node(of: receiver))
+                cuts[sender * mail.count + receiver] =
+                    isolated.contains(sender) || isolated.contains(receiver)
+                    || from != to && (cutOff.contains(from) || cutOff.contains(to))
+                    || severed.contains(Direction(from: from, to: to))
+            }
+        }
+    }
+
+    /// Whether something that a node has sent, or was about to, is being held up.
+    var isHoldingMail: Bool {
+        !cutOff.isEmpty || !severed.isEmpty || !paused.isEmpty || now < slowUntil
     }
 
     // MARK: Clients' side
@@ -272,7 +375,7 @@ package final class Rig {
         let key = ConnectionKey(nextKey)
         nextKey += 1
         place.port.open(key)
-        place.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: worker)))
+        beginTurn(worker)
         let slot = place.worker.accepted(
             key, listener: 0,
             peer: PeerName(
@@ -323,9 +426,15 @@ package final class Rig {
         return !connection.isClosing && !connection.isLost
     }
 
-    /// Whether a connection's node may not know yet that the others have given it up.
+    /// Whether the others have given a connection's node up, and it may not know yet.
     package func isBehind(_ link: Link) -> Bool {
-        cutOffAt[node(of: link.worker)].map { steps < $0 + Self.learningSteps } ?? false
+        let node = node(of: link.worker)
+        guard let apartAt = nodes[node].apartAt, steps < apartAt + Self.learningSteps else {
+            return false
+        }
+        return places.contains { place in
+            place.worker.host.roster[id(of: node)].map { $0.ended >= disks[node].epoch } ?? false
+        }
     }
 
     /// Closed, and everything it said has been taken.
@@ -339,7 +448,7 @@ package final class Rig {
 
     /// Blocks of frames on their way between two workers.
     package func blocks(from sender: Int, to receiver: Int) -> [[UInt8]] {
-        mail[sender][receiver].map(\.bytes)
+        mail[receiver].lanes[sender].waiting
     }
 
     // MARK: Time
@@ -347,11 +456,14 @@ package final class Rig {
     /// One turn of every worker.
     package func step() {
         advance()
-        for node in cutOff { cutOffAt[node] = steps }
-        var order = Array(places.indices)
+        for node in cutOff { nodes[node].apartAt = steps }
+        for node in paused { nodes[node].apartAt = steps }
+        for way in severed { (nodes[way.from].apartAt, nodes[way.to].apartAt) = (steps, steps) }
+        order.removeAll(keepingCapacity: true)
+        order += places.indices
         order.shuffle(using: &random)
-        for index in order where !dead.contains(node(of: index)) { turn(index) }
-        for index in consensus.indices where !dead.contains(index) { turnConsensus(index) }
+        for index in order where nodes[node(of: index)].isRunning && isAwake(index) { turn(index) }
+        for index in consensus.indices where nodes[index].isRunning { turnConsensus(index) }
         steps += 1
     }
 
@@ -370,32 +482,60 @@ package final class Rig {
         isMoving = true
     }
 
-    /// What a node's clock shows.
+    /// Somebody sets a node's wall clock.
+    package func setClock(of node: Int, byMilliseconds jump: Int64) {
+        let time = wallTime(of: node)
+        nodes[node].clock = SteadyClock(now: now, wallTime: time)
+        nodes[node].clockLead += jump
+    }
+
+    /// The time of a node's loops.
     private func wallTime(of node: Int) -> WallTime {
-        WallTime(milliseconds: wallTime.milliseconds - options.clocksBehind[node, default: 0])
+        let shown = WallTime(
+            milliseconds: UInt64(Int64(wallTime.milliseconds) + nodes[node].clockLead))
+        return nodes[node].clock?.time(at: now) { shown } ?? shown
     }
 
     private func advance() {
         var next = now + .milliseconds(1)
-        if !isMoving {
-            let living = places.indices.filter { !dead.contains(node(of: $0)) }
-            let loops = consensus.indices.filter { !dead.contains($0) }
+        if !isMoving, slowUntil <= now {
+            let living = places.indices.filter { nodes[node(of: $0)].isRunning }
+            let loops = consensus.indices.filter { nodes[$0].isRunning }
             let deadlines =
                 living.map { places[$0].deadline } + loops.map { consensus[$0].nextDeadline }
             let earliest = deadlines.min() ?? next
             // In steps, so that what a test waits for does not lie far behind it.
             next = max(next, min(earliest, now + .milliseconds(250)))
         }
-        wallTime.milliseconds += ((next - now).nanoseconds.magnitude + 999_999) / 1_000_000
-        now = next
+        let milliseconds = (next.nanoseconds(since: now) + 999_999) / 1_000_000
+        wallTime.milliseconds += milliseconds
+        // A poller waits for whole milliseconds.
+        now = options.mimicsShell ? now + .milliseconds(milliseconds) : next
         isMoving = false
     }
 
     // MARK: A turn
 
+    /// Something is about to be handed to a worker; its turn ends in the next step at the latest.
+    func beginTurn(_ index: Int) {
+        let place = places[index]
+        place.wakesAt = .zero
+        place.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
+    }
+
+    private func isAwake(_ index: Int) -> Bool {
+        !options.mimicsShell || places[index].wakesAt <= now || hasMail(index)
+            || places[index].port.hasNews
+    }
+
+    private func hasMail(_ loop: Int) -> Bool {
+        let box = mail[loop]
+        return box.senders.contains { !isCut($0, loop) && box.lanes[$0].due <= now }
+    }
+
     private func turn(_ index: Int) {
         let place = places[index]
-        place.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
+        beginTurn(index)
         deliverMail(index)
         for question in place.port.takeQuestions() {
             place.worker.completeAuthentication(token: question.token, question.result)
@@ -403,55 +543,58 @@ package final class Rig {
         for answer in place.port.takeVerdicts() {
             place.worker.completeJudgement(token: answer.token, answer.verdict)
         }
-        var keys = place.port.keys
-        keys.shuffle(using: &random)
-        for key in keys { handle(key, of: place) }
+        for connection in place.port.connections where !options.mimicsShell || connection.hasNews {
+            connections.append(connection)
+        }
+        connections.shuffle(using: &random)
+        for connection in connections { handle(connection, of: place) }
+        connections.removeAll(keepingCapacity: true)
         place.door?.deliver(to: place.worker.host, at: steps)
-        if place.worker.endTurn() { isMoving = true }
-        events += place.worker.events.flush()
-        carry(place.worker.outbox, from: place.worker.place)
+        if place.worker.endTurn() { isMoving = true } else { place.wakesAt = place.deadline }
+        if options.keepsEvents { events += place.worker.events.flush() }
+        carry(place.worker.outbox, from: place.worker.place, index)
     }
 
     private func turnConsensus(_ index: Int) {
         let own = places.count + index
-        for sender in mail.indices where !mail[sender][own].isEmpty && !isCut(sender, own) {
-            for block in mail[sender][own] {
-                consensus[index].receive(block.bytes, from: block.from)
-            }
-            mail[sender][own] = []
+        let (loop, box) = (consensus[index], mail[own])
+        guard !options.mimicsShell || loop.nextDeadline <= now || hasMail(own) else { return }
+        for sender in box.senders where !isCut(sender, own) {
+            let lane = box.lanes[sender]
+            while lane.due <= now { lane.takeFirst { loop.receive($0, from: $1) } }
         }
-        consensus[index].endTurn(now: now)
-        carry(consensus[index].outbox, from: consensus[index].place)
+        box.settle()
+        loop.endTurn(now: now)
+        carry(loop.outbox, from: loop.place, own)
     }
 
     private func isCut(_ sender: Int, _ receiver: Int) -> Bool {
-        if isolated.contains(sender) || isolated.contains(receiver) { return true }
-        let (from, to) = (node(of: sender), node(of: receiver))
-        return from != to && (cutOff.contains(from) || cutOff.contains(to))
+        cuts[sender * mail.count + receiver]
     }
 
-    private func node(of loop: Int) -> Int {
-        loop < places.count ? loop / options.workers : loop - places.count
-    }
+    private func node(of loop: Int) -> Int { loopNodes[loop] }
 
     private func deliverMail(_ index: Int) {
-        var senders = mail.indices.filter { !mail[$0][index].isEmpty }
+        let (worker, box) = (places[index].worker, mail[index])
+        senders.removeAll(keepingCapacity: true)
+        senders += box.senders
         senders.shuffle(using: &random)
         for sender in senders where !isCut(sender, index) {
-            while let first = mail[sender][index].first {
+            let lane = box.lanes[sender]
+            while lane.due <= now {
                 if random.chance(percent: options.lateMailPercent) {
                     lateBlocks += 1
                     isMoving = true
                     break
                 }
-                mail[sender][index].removeFirst()
-                first.bytes.withUnsafeBytes { places[index].worker.mail($0, from: first.from) }
+                lane.takeFirst { worker.mail($0, from: $1) }
             }
         }
+        box.settle()
     }
 
-    private func handle(_ key: ConnectionKey, of place: RigWorker) {
-        guard let connection = place.port[key] else { return }
+    private func handle(_ connection: RigPort.Connection, of place: RigWorker) {
+        let key = connection.key
         if connection.isLost {
             place.port.remove(key)
             place.worker.closed(connection.slot, connection.loss)
@@ -482,22 +625,42 @@ package final class Rig {
         if count - consumed > connection.inputLimit { connection.isLost = true }
     }
 
-    private func carry(_ outbox: Outbox, from place: Place) {
+    private func carry(_ outbox: Outbox, from place: Place, _ sender: Int) {
+        guard outbox.mayHaveMail || !options.mimicsShell else { return }
         for block in outbox.blocks where !block.bytes.isEmpty {
-            mail[index(of: place)][index(of: block.place)].append(
-                Mail(from: place, bytes: block.bytes.array))
+            if let receiver = index(of: block.place) {
+                let due = arrival(from: node(of: sender), at: node(of: receiver))
+                mail[receiver].append(block.bytes.bytes, by: sender, from: place, due: due)
+            }
             block.bytes.removeAll()
             isMoving = true
         }
+        outbox.settled()
+    }
+
+    private func arrival(from sender: Int, at receiver: Int) -> Instant {
+        guard !latencies.isEmpty, sender != receiver,
+            let latency = latencies[sender] ?? latencies[receiver]
+        else { return .zero }
+        slowUntil = max(slowUntil, now + latency)
+        return now + latency
     }
 }
 
 /// One worker of a rig and its outside.
-package struct RigWorker {
+package final class RigWorker {
     package let worker: Worker<RigPort>
     package let port: RigPort
     /// To the node's state store, if it has a disk.
-    var door: SimulatedStateDoor?
+    let door: SimulatedStateDoor?
+    /// The deadline that its last turn has left.
+    fileprivate var wakesAt = Instant.zero
+
+    init(worker: Worker<RigPort>, port: RigPort, door: SimulatedStateDoor? = nil) {
+        self.worker = worker
+        self.port = port
+        self.door = door
+    }
 
     fileprivate var deadline: Instant { door?.isIdle == false ? .zero : worker.nextDeadline }
 }

@@ -12,13 +12,14 @@ final class RigConsensus {
     private var nextTick: Instant
     private var step = 0
 
-    init(_ disk: RigDisk, _ stage: SnapshotStage, workers: Int, seed: UInt64, now: Instant) {
+    init(_ disk: RigDisk, _ stage: SnapshotStage, _ rig: RigOptions, seed: UInt64, now: Instant) {
         place = Place(node: disk.node, worker: .consensus)
         var options = ConsensusOptions()
         options.seed = seed
-        options.workers = workers
+        options.workers = rig.workers
         options.orphanTimeouts = 5
         let (log, recovery) = disk.open()
+        if rig.mimicsShell { options.epoch = disk.epoch }
         self.log = SimulatedLogDoor(log)
         snapshots = SimulatedSnapshotDoor(stage, seed: seed ^ 0x5A4E)
         machine = ConsensusMachine(
@@ -29,10 +30,8 @@ final class RigConsensus {
 
     var nextDeadline: Instant { log.isIdle && snapshots.isIdle ? nextTick : .zero }
 
-    func receive(_ bytes: [UInt8], from sender: Place) {
-        let isWhole = bytes.withUnsafeBytes { block in
-            Outbox.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }
-        }
+    func receive(_ block: UnsafeRawBufferPointer, from sender: Place) {
+        let isWhole = Outbox.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }
         precondition(isWhole, "a damaged block")
     }
 

@@ -14,7 +14,7 @@ package final class RigDoor {
         let ticket = nextTicket
         nextTicket += 1
         let place = rig.places[asked ?? worker]
-        place.worker.beginTurn(now: rig.now, wallTime: rig.wallTime)
+        rig.beginTurn(asked ?? worker)
         let letter = request.letter(ticket: ticket, to: rig.places[worker].worker.place)
         letter.withUnsafeBytes { place.worker.receiveOutside($0) }
         return ticket
@@ -22,7 +22,7 @@ package final class RigDoor {
 
     /// Every answer with this ticket: there must be one.
     package func answers(_ ticket: UInt64) -> [DoorAnswer] {
-        rig.places.flatMap(\.port.doorAnswers).filter { $0.ticket == ticket }
+        rig.places.flatMap { $0.port.doorAnswers.filter { $0.ticket == ticket } }
             .compactMap { DoorAnswer.decode($0.answer) }
     }
 

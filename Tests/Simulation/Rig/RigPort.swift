@@ -11,6 +11,7 @@ import Policy
 package final class RigPort: WorkerPort {
     /// One connection as its worker sees it.
     package final class Connection {
+        let key: ConnectionKey
         package var slot: Int32 = -1
         /// Sent by the client and not yet consumed by the worker.
         package var input: [UInt8] = []
@@ -26,11 +27,21 @@ package final class RigPort: WorkerPort {
         package var loss = ConnectionEnd.peerClosed
         /// Output was above the low watermark's height, so that draining it is news.
         package var wasFull = false
+
+        init(_ key: ConnectionKey) { self.key = key }
+
+        /// A poller would report it.
+        var hasNews: Bool {
+            isLost || (isClosing || wasFull) && output.isEmpty
+                || !isClosing && !isPaused && !input.isEmpty
+        }
     }
 
-    private var connections: [ConnectionKey: Connection] = [:]
-    /// Of the connections, in the order of their opening.
-    package private(set) var keys: [ConnectionKey] = []
+    /// In the order of their opening.
+    private(set) var connections: [Connection] = []
+    /// The same at the numbers of their keys, which a rig counts up.
+    private var table: [Connection?] = []
+    package var keys: [ConnectionKey] { connections.map(\.key) }
     /// Questions to the authenticator that are answered later.
     package private(set) var questions: [(token: UInt64, result: AuthenticationResult)] = []
     /// Answers of the query door in the order in which they came.
@@ -47,7 +58,7 @@ package final class RigPort: WorkerPort {
     private let lateResults = Guarded<[(token: UInt64, result: AuthenticationResult)]>([])
     private let verdicts = Guarded<[(token: UInt64, verdict: AccessVerdict)]>([])
     /// Room that the worker is writing into.
-    private var claims: [ConnectionKey: UnsafeMutableRawPointer] = [:]
+    private var claims: [(key: ConnectionKey, room: UnsafeMutableRawBufferPointer)] = []
     private static let outputHigh = 1 << 20
 
     package init(random: SeededRandom, _ options: RigOptions) {
@@ -57,28 +68,39 @@ package final class RigPort: WorkerPort {
         authoriser = options.authoriser
     }
 
-    deinit { for place in claims.values { place.deallocate() } }
+    deinit { for claim in claims { claim.room.deallocate() } }
 
     // MARK: For the rig
 
     package func open(_ key: ConnectionKey) {
-        connections[key] = Connection()
-        keys.append(key)
+        let connection = Connection(key)
+        while table.count <= key.rawValue { table.append(nil) }
+        table[Int(key.rawValue)] = connection
+        connections.append(connection)
     }
 
     package func remove(_ key: ConnectionKey) {
-        connections[key] = nil
-        keys.removeAll { $0 == key }
+        if key.rawValue < table.count { table[Int(key.rawValue)] = nil }
+        connections.removeAll { $0.key == key }
     }
 
     /// The process has ended: its connections are gone, and what was under way in them.
-    package func die() { (connections, keys) = ([:], []) }
+    package func die() { (connections, table) = ([], []) }
 
-    package subscript(key: ConnectionKey) -> Connection? { connections[key] }
+    package subscript(key: ConnectionKey) -> Connection? {
+        key.rawValue < table.count ? table[Int(key.rawValue)] : nil
+    }
+
+    /// Whether something would wake the worker. A test's authenticator or authoriser may at any
+    /// time.
+    var hasNews: Bool {
+        !questions.isEmpty || authenticator != nil || authoriser != nil
+            || connections.contains { $0.hasNews }
+    }
 
     /// Everything written so far that the client has not had.
     package func takeOutput(_ key: ConnectionKey) -> [UInt8] {
-        guard let connection = connections[key], !connection.output.isEmpty else { return [] }
+        guard let connection = self[key], !connection.output.isEmpty else { return [] }
         defer { connection.output = [] }
         if connection.output.count > Self.outputHigh { connection.wasFull = true }
         return connection.output
@@ -86,6 +108,7 @@ package final class RigPort: WorkerPort {
 
     package func takeQuestions() -> [(token: UInt64, result: AuthenticationResult)] {
         defer { questions = [] }
+        guard authenticator != nil else { return questions }
         return questions
             + lateResults.withLock { results in
                 defer { results = [] }
@@ -94,7 +117,8 @@ package final class RigPort: WorkerPort {
     }
 
     package func takeVerdicts() -> [(token: UInt64, verdict: AccessVerdict)] {
-        verdicts.withLock { verdicts in
+        guard authoriser != nil else { return [] }
+        return verdicts.withLock { verdicts in
             defer { verdicts = [] }
             return verdicts
         }
@@ -105,12 +129,12 @@ package final class RigPort: WorkerPort {
     package func claimOutput(
         _ connection: ConnectionKey, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer {
-        invariant(claims[connection] == nil, "output is claimed twice")
+        invariant(!isClaimed(connection), "output is claimed twice")
         // Often just what was asked for, so that claims end at every place.
         let room = UnsafeMutableRawBufferPointer.allocate(
             byteCount: random.chance(percent: 50) ? count : count + random.below(200),
             alignment: 16)
-        claims[connection] = room.baseAddress
+        claims.append((connection, room))
         return room
     }
 
@@ -119,8 +143,11 @@ package final class RigPort: WorkerPort {
         sharedCount: Int
     ) {
         append(connection, UnsafeRawBufferPointer(start: start, count: count))
-        claims.removeValue(forKey: connection)?.deallocate()
+        guard let index = claims.firstIndex(where: { $0.key == connection }) else { return }
+        claims.remove(at: index).room.deallocate()
     }
+
+    private func isClaimed(_ key: ConnectionKey) -> Bool { claims.contains { $0.key == key } }
 
     package func appendShared(
         _ connection: ConnectionKey, _ block: SharedBlock, _ part: Range<Int>
@@ -129,30 +156,30 @@ package final class RigPort: WorkerPort {
     }
 
     private func append(_ key: ConnectionKey, _ bytes: UnsafeRawBufferPointer) {
-        if let connection = connections[key], !connection.isClosing { connection.output += bytes }
+        if let connection = self[key], !connection.isClosing { connection.output += bytes }
     }
 
     package func outputCount(_ connection: ConnectionKey) -> Int {
-        invariant(claims[connection] == nil, "output is asked for while it is claimed")
-        return connections[connection]?.output.count ?? 0
+        invariant(!isClaimed(connection), "output is asked for while it is claimed")
+        return self[connection]?.output.count ?? 0
     }
 
     package func close(_ connection: ConnectionKey, afterFlush: Bool) {
-        invariant(claims[connection] == nil, "closed while output is claimed")
-        if !afterFlush { connections[connection]?.output = [] }
-        connections[connection]?.isClosing = true
+        invariant(!isClaimed(connection), "closed while output is claimed")
+        if !afterFlush { self[connection]?.output = [] }
+        self[connection]?.isClosing = true
     }
 
     package func pauseInput(_ connection: ConnectionKey) {
-        connections[connection]?.isPaused = true
+        self[connection]?.isPaused = true
     }
 
     package func resumeInput(_ connection: ConnectionKey) {
-        connections[connection]?.isPaused = false
+        self[connection]?.isPaused = false
     }
 
     package func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {
-        connections[connection]?.inputLimit = byteCount
+        self[connection]?.inputLimit = byteCount
     }
 
     package func backlog(to place: Place) -> Int { backlog }

@@ -161,8 +161,9 @@ package final class SimulatedActor {
         }
         abandoned.removeAll { rig.isForgotten($0.link) }
         // One on a node that is cut off does not count.
-        let isOwned = abandoned.contains { rig.isOpen($0.link) && !rig.isBehind($0.link) }
-        if client.isConnected, isOwned {
+        if client.isConnected,
+            abandoned.contains(where: { rig.isOpen($0.link) && !rig.isBehind($0.link) })
+        {
             journal.fail("\(client.clientID) has two owners at step \(step)")
         }
     }

@@ -3,6 +3,9 @@ package struct SimulationOptions: Sendable {
     /// Steps in which clients act; quiet ones follow.
     package var steps = 1_200
     package var nodes = 1
+    package var votersMax = 3
+    /// Nodes that replicate the routes; further ones ask them.
+    package var copiesMax = 7
     package var workers = 3
     package var publishers = 3
     package var subscribers = 8
@@ -30,14 +33,12 @@ package struct SimulationOptions: Sendable {
     package var takeoverPerMille = 4
     /// Bytes of changes between two checkpoints of a worker; 0 for what a node has.
     package var checkpointBytes = 0
-    /// Steps between the return of one node and the death of the next; 0 for none. Of several nodes
-    /// a minority is dead at a time.
+    /// Steps between the end of one fault of nodes and the next; 0 for none.
     package var stepsBetweenDeaths = 0
 
     package init() {}
 
-    /// A cluster whose nodes die, with their power or without, and come back from their disks; or
-    /// are cut off from the others for a while.
+    /// A cluster whose nodes suffer every `NodeFault`.
     package static var dying: SimulationOptions {
         var options = SimulationOptions()
         options.nodes = 3
@@ -63,6 +64,8 @@ package struct SimulationOptions: Sendable {
         var options = self
         if seed.isMultiple(of: 3) { options.hostFaultPercent = 0 }
         if seed % 3 == 1 { options.matchVisits = 3 }
+        if nodes >= 5, seed % 4 < 2 { options.votersMax = 5 }
+        if nodes >= 5, seed % 7 < 4 { options.copiesMax = 3 + Int(seed % 7) / 2 }
         guard nodes == 1 else { return options }
         if seed.isMultiple(of: 6) { options.workers = 1 }
         if seed % 20 == 18 { options.crowd = 160 }

@@ -36,6 +36,7 @@ package final class SimulationRun {
     private var testators: [Testator] = []
     private let door: RigDoor
     private let news: BriefNews
+    private var fresh: FreshSubscriber?
     private let manager: SimulatedOperator
     private let tenants: TenantStore
     private var step = 0
@@ -44,12 +45,7 @@ package final class SimulationRun {
     private var takeovers = 0
     private var deaths = 0
     private var leaderChanges: UInt64 = 0
-    /// How often a node heard nobody for a while, and nobody heard it.
-    private var separations = 0
-    /// The node that has begun to end in good order.
-    private var ending: Int?
-    /// When the next node dies, or the dead one comes back.
-    private var fateStep: Int
+    private let disturber: NodeDisturber
 
     /// Steps until everything open must have ended.
     private static let quietStepsMax = 40_000
@@ -61,6 +57,9 @@ package final class SimulationRun {
         random = SeededRandom(seed: seed ^ 0xAC70)
         var parts = RigOptions()
         parts.nodes = options.nodes
+        parts.votersMax = options.votersMax
+        parts.copiesMax = options.copiesMax
+        parts.mimicsShell = options.nodes > 1
         parts.workers = options.workers
         parts.matchVisits = options.matchVisits
         parts.hostFaultPercent = options.hostFaultPercent
@@ -83,7 +82,8 @@ package final class SimulationRun {
             wanderers.append(Wanderer(rig, door, "wanderer-\(number)"))
         }
         journal.allowsRefusals = options.stepsBetweenDeaths > 0
-        fateStep = options.stepsBetweenDeaths
+        disturber = NodeDisturber(
+            rig, door, restSteps: options.stepsBetweenDeaths, seed: seed ^ 0xFA17)
         addActors()
     }
 
@@ -103,6 +103,7 @@ package final class SimulationRun {
     }
 
     private func addActors() {
+        if options.nodes > 1 { fresh = FreshSubscriber(rig, door) }
         for number in 0..<options.publishers {
             actors.append(SimulatedActor(rig, "publisher-\(number)", .publisher, isStored: true))
         }
@@ -144,11 +145,7 @@ package final class SimulationRun {
         while step < options.steps {
             advance(isQuiet: false)
             for actor in actors { disturb(actor) }
-            if options.stepsBetweenDeaths > 0 { disturbNodes() }
         }
-        if !rig.dead.isEmpty || !rig.cutOff.isEmpty { journal.noteReturn(step) }
-        for node in rig.dead { rig.revive(node) }
-        rig.cutOff = []
         var left = Self.quietStepsMax
         while left > 0, !isSettled {
             advance(isQuiet: true)
@@ -178,7 +175,8 @@ package final class SimulationRun {
             journal.fail("\(connected) clients are counted, \(actors.count) are connected")
         }
         for wanderer in wanderers { wanderer.judge(&journal) }
-        let reader = options.testators > 0 ? [(news.client, true)] : []
+        var reader = options.testators > 0 ? [(news.client, true)] : []
+        if let fresh { reader.append((fresh.client, true)) }
         manager.judge(
             actors.map { ($0.client, $0.isStored) } + wanderers.map { ($0.client, true) }
                 + probers.map { ($0.client, false) }
@@ -228,7 +226,7 @@ package final class SimulationRun {
         // Settings change under clients that are connected: their sessions hear of it.
         if step % 500 == 0 { Self.setQueues(tenants, 65_000 + step / 500 % 2) }
         rig.step()
-        if options.stepsBetweenDeaths > 0 { rig.reviveEnded() }
+        if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
         if rig.deaths > deaths {
             deaths = rig.deaths
             journal.noteDeath(step)
@@ -252,6 +250,7 @@ package final class SimulationRun {
             testator.act(step, isQuiet: isQuiet, &random, &journal)
         }
         if options.testators > 0 { news.act(isQuiet: isQuiet, &random, &journal) }
+        fresh?.act(step, isQuiet: isQuiet, &random, &journal)
         for prober in probers {
             prober.act(
                 step, worker: Int(prober.start) % rig.places.count, settled: settledQoS1)
@@ -300,43 +299,15 @@ package final class SimulationRun {
         }
     }
 
-    /// One node at a time dies, or is cut off: the next one when all serve again.
-    private func disturbNodes() {
-        guard step >= fateStep else { return }
-        if let node = ending {
-            ending = nil
-            return die(node)
-        }
-        if let node = rig.dead.first {
-            rig.revive(node)
-            journal.noteReturn(step)
-        } else if !rig.cutOff.isEmpty {
-            rig.cutOff = []
-            journal.noteReturn(step)
-        } else if (0..<options.nodes).allSatisfy(rig.isServing) {
-            let node = random.below(options.nodes)
-            if random.chance(percent: 40) {
-                separations += 1
-                rig.cutOff = [node]
+    private func disturbNodes(isQuiet: Bool) {
+        disturber.act(step, isQuiet: isQuiet) { news in
+            switch news {
+            case .separated:
                 journal.noteDeath(step)
                 for testator in testators { testator.noteDeath() }
-                // Some are back before anybody has noticed.
-                fateStep = step + random.below(4_000)
-            } else if random.chance(percent: 40) {
-                rig.beginEnd(node)
-                ending = node
-                fateStep = step + random.below(500)
-            } else {
-                die(node)
+            case .returned: journal.noteReturn(step)
             }
-            return
         }
-        fateStep = step + options.stepsBetweenDeaths
-    }
-
-    private func die(_ node: Int) {
-        rig.kill(node, losesPower: random.chance(percent: 50))
-        fateStep = step + random.below(4_000)
     }
 
     private var isSettled: Bool {
@@ -346,7 +317,7 @@ package final class SimulationRun {
             && rig.places.allSatisfy {
                 $0.worker.load.trackers == 0 && $0.worker.load.questions == 0
             }
-            && unfinished == 0
+            && fresh?.client.isConnected != false && disturber.isSettled && unfinished == 0
     }
 
     private var openEnds: [String] {
@@ -354,6 +325,7 @@ package final class SimulationRun {
             "\($0.client.clientID): connected \($0.client.isConnected), "
                 + "sending \($0.client.sending.count)"
         } + rig.places.map { "\($0.worker.load)" } + ["\(unfinished) left to do by ranges"]
+            + disturber.openEnds
     }
 
     // MARK: Judging
@@ -385,7 +357,7 @@ package final class SimulationRun {
         let wanted = [
             ("cuts", options.cutPerMille, cuts), ("departures", options.leavePerMille, departures),
             ("takeovers", options.takeoverPerMille, takeovers),
-            ("deaths", options.stepsBetweenDeaths, deaths + separations),
+            ("faults of nodes", options.stepsBetweenDeaths, disturber.counts.count),
             ("checkpoints", options.checkpointBytes, checkpointCount),
             ("late mail", rig.places.count > 1 ? options.lateMailPercent : 0, rig.lateBlocks),
             ("acknowledged publishes", 1, journal.acknowledgedCount),
@@ -421,7 +393,7 @@ package final class SimulationRun {
     private var wandererChanges: Int { wanderers.reduce(0) { $0 + $1.changes } }
 
     private var checkpointCount: Int {
-        rig.places.reduce(0) { $0 + Int($1.worker.host.metrics.checkpoints) }
+        rig.places.reduce(rig.earlierCheckpoints) { $0 + Int($1.worker.host.metrics.checkpoints) }
     }
 
     private var slicedCount: Int {
@@ -442,7 +414,7 @@ package final class SimulationRun {
             ("steps", step), ("published", journal.sentCount),
             ("acknowledged", journal.acknowledgedCount), ("received", received),
             ("connections", connections), ("cuts", cuts), ("departures", departures),
-            ("takeovers", takeovers), ("deaths", deaths), ("separations", separations),
+            ("takeovers", takeovers), ("deaths", deaths),
             ("checkpoints", checkpointCount),
             ("late blocks", rig.lateBlocks),
             ("ranges", ranges),
@@ -453,7 +425,17 @@ package final class SimulationRun {
             ("wills", willCount), ("retained", retained.writeCount),
             ("retained looked for", retained.lookedFor),
         ]
+        if options.stepsBetweenDeaths > 0 {
+            report.counts += NodeFault.allCases.map { ($0.rawValue, disturber.counts[$0] ?? 0) }
+            report.counts += [
+                ("faults of several nodes", disturber.multipleCount), ("voters", options.votersMax),
+                ("published behind SUBACK", fresh?.publishCount ?? 0),
+            ]
+        }
         report.failures = journal.failures
+        if !report.failures.isEmpty, !disturber.history.isEmpty {
+            report.failures.append("by step: " + disturber.history.joined(separator: ", "))
+        }
         return report
     }
 }

@@ -68,7 +68,7 @@ package final class Wanderer {
             client.connect(to: worker, cleanStart: false, expirySeconds: 3_600)
         }
         // What a node sends that is cut off arrives when it is not any more.
-        if !rig.cutOff.isEmpty { restsUntil = max(restsUntil, step + Self.commandSteps) }
+        if rig.isHoldingMail { restsUntil = max(restsUntil, step + Self.commandSteps) }
         if let change {
             see(change, step)
         } else if step < restsUntil, standings.values.contains(.unknown) {

@@ -4,8 +4,8 @@ import Simulation
 // simulate                 runs 20 seeds
 // simulate SEED [COUNT]    runs COUNT seeds from SEED on (1 unless told); the same seed does the
 //                          same again
-// simulate cluster SEED [COUNT [NODES [STEPS]]]   the same with three nodes unless told, which die,
-//                          or are cut off, and come back
+// simulate cluster SEED [COUNT [NODES [STEPS]]]   the same with three nodes unless told, which
+//                          suffer the faults of `NodeFault`
 
 let isCluster = CommandLine.arguments.dropFirst().first == "cluster"
 var options = isCluster ? SimulationOptions.dying : SimulationOptions()
@@ -26,6 +26,8 @@ for seed in first..<(first + count) {
     let report = SimulationRun(seed: seed, options).run()
     line(report.text)
     if !report.failures.isEmpty { failed += 1 }
+    // One seed is enough to catch a mutant.
+    if failed > 0, getenv("APUS_MUTANT") != nil { exit(1) }
 }
 line("\(count) runs, \(failed) failed")
 exit(failed == 0 ? 0 : 1)

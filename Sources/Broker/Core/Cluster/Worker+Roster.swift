@@ -30,6 +30,7 @@ extension Worker {
         }
         port.rosterChanged(host.roster)
         noteLives()
+        followDrain()
         introduceNode()
     }
 
@@ -56,7 +57,7 @@ extension Worker {
                 ? .admit(place.node, address)
                 : .found(
                     options.founders.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
-                    votersMax: options.votersMax),
+                    votersMax: options.votersMax, copiesMax: options.copiesMax),
             .own)
     }
 
@@ -68,8 +69,8 @@ extension Worker {
         }
     }
 
-    /// A node has opened a link and says where it listens: it knows better than the roster, which
-    /// may be of earlier times, or not be there yet.
+    /// A node has opened a link and says where it listens, or has answered there as a seed: the
+    /// roster may be of earlier times, or not be there yet.
     package func nodeGreeted(_ node: NodeID, from address: ListenAddress) {
         let moved = MovedNode(node: node, address: address)
         tellLoops(.nodeMoved) { moved.encode(into: &$0) }
@@ -152,7 +153,8 @@ extension Worker {
             DoorNode(
                 node: node, address: known.address?.description ?? "", epoch: known.epoch,
                 state: known.isOver ? .down : known.isLeaving ? .leaving : .up,
-                isAnswering: node == place.node,
+                isAnswering: node == place.node, isDrained: known.isDrained,
+                isReachable: isReachable(node),
                 rangesLed: UInt32(ranges.count { $0.leader?.node == node }),
                 rangesVoted: UInt32(ranges.count { $0.voters.contains(node) }),
                 rangesFollowed: UInt32(ranges.count { $0.learners.contains(node) }),

@@ -11,6 +11,8 @@ struct UnleasedPublishes {
     var waiting: [(since: Instant, publish: ParkedPublish)] = []
     /// Until when each range's patches hold here.
     var leases: [RangeID: Instant] = [:]
+    /// Every range of sessions has been heard of. Outboxes publish before the node is ready.
+    var knowsInboxes = false
 }
 
 extension Worker {
@@ -28,6 +30,7 @@ extension Worker {
     /// What is missing beside leaders of ranges, in words for people.
     package var obstacles: [String] {
         var obstacles: [String] = []
+        if isRecovering { obstacles.append("the recovery of ranges to end") }
         if !host.isKnown { obstacles.append("the other nodes to know this one") }
         if now >= routesHoldUntil { obstacles.append("a lease on the routes") }
         return obstacles
@@ -42,11 +45,30 @@ extension Worker {
         guard news.range.store == .dist else { return }
         if news.until == .zero { routes.forgetEverything() }
         unleased.leases[news.range] = news.until
+        reviewRouteLeases()
+    }
+
+    /// A node that lacks a range of routes needs no lease: it asks the leaders for every publish,
+    /// until it has all of them again, each with its lease.
+    func reviewRouteLeases() {
         // A node that has just joined gets its ranges one by one.
-        var until = client.map.tiling(.dist, .all) == nil ? .zero : Instant.distantFuture
+        if !unleased.knowsInboxes { unleased.knowsInboxes = client.map.tiling(.inbox, .all) != nil }
+        let isWhole = unleased.knowsInboxes && client.map.tiling(.dist, .all) != nil
+        var until = isWhole ? Instant.distantFuture : .zero
         for range in client.map[.dist] { until = min(until, unleased.leases[range.id] ?? .zero) }
-        routesHoldUntil = until
-        guard readTime < until, !unleased.waiting.isEmpty else { return }
+        let asksLeaders =
+            client.map[.dist].contains { !$0.hasReplica(on: place.node) }
+            || client.asksLeadersForRoutes && until <= readTime
+        if asksLeaders != client.asksLeadersForRoutes {
+            client.asksLeadersForRoutes = asksLeaders
+            routes.heedsPatches = !asksLeaders
+            routes.forgetEverything()
+        }
+        routesHoldUntil = asksLeaders && isWhole ? .distantFuture : until
+        if readTime < routesHoldUntil, !unleased.waiting.isEmpty { routeUnleased() }
+    }
+
+    private func routeUnleased() {
         let waiting = unleased.waiting
         unleased.waiting = []
         for (_, parked) in waiting {

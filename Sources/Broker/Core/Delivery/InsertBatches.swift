@@ -113,23 +113,22 @@ final class InsertBatches {
         isLarge = false
     }
 
-    /// False if no range holds the receiver.
+    /// Receivers whose range is not known yet share a command, which will be refused.
     func add(
         _ receiver: StoredReceiver, _ options: Inbox.DeliveryOptions,
-        _ message: borrowing Message, map: RangeMap
-    ) -> Bool {
+        _ message: borrowing Message, by client: RangeClient
+    ) {
         let bucket = tenant.withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: receiver.clientID)
         }
-        guard let range = InboxKeys.withRoutingKey(bucket, { map.range(.inbox, at: $0) }) else {
-            return false
+        let range = InboxKeys.withRoutingKey(bucket) {
+            client.range(.inbox, at: $0) ?? RangeID(store: .inbox, number: 0)
         }
         let batch = open(range, bucket, message)
         batch.encoder.addReceiver(
             clientID: receiver.clientID, incarnation: receiver.incarnation, options: options,
             subscriptionIDs: receiver.subscriptionIDs)
         batch.receivers.append(receiver.clientID)
-        return true
     }
 
     /// Hands out the finished commands.

@@ -1,4 +1,5 @@
 import Base
+import KV
 import MQTT
 import Policy
 
@@ -23,6 +24,8 @@ package enum DoorAnswer: Equatable, Sendable {
     case figures(WorkerFigures)
     case health(WorkerHealth)
     case nodes([DoorNode])
+    case ranges([DoorRange])
+    case recovery(RecoveryAnswer)
 }
 
 /// Why a request was not carried out.
@@ -62,6 +65,8 @@ package enum DoorRefusal: UInt8, CaseIterable, Sendable, Error {
     case nodeLast
     /// A range has no majority without the dead node.
     case nodeNeeded
+    /// The node belongs to a cluster, or founds one with others.
+    case clusterExists
 }
 
 /// How a publish ended.
@@ -167,7 +172,7 @@ extension DoorAnswer {
 
     private enum Kind: UInt8 {
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
-        case subscriptionPage, subscribed, figures, health, nodes
+        case subscriptionPage, subscribed, figures, health, nodes, ranges, recovery
     }
 
     private var kind: Kind {
@@ -182,8 +187,10 @@ extension DoorAnswer {
         case .connection: .connection
         case .subscriptionPage: .subscriptionPage
         case .subscribed: .subscribed
+        case .recovery: .recovery
         case .figures: .figures
         case .health: .health
+        case .ranges: .ranges
         case .nodes: .nodes
         }
     }
@@ -211,8 +218,10 @@ extension DoorAnswer {
         case .subscribed(let qos, let isNew):
             writer.append(qos.rawValue)
             writer.append(flag: isNew)
+        case .recovery(let answer): answer.encode(into: &writer)
         case .figures(let figures): figures.encode(into: &writer)
         case .health(let health): health.encode(into: &writer)
+        case .ranges(let ranges): writer.append(list: ranges) { $1.encode(into: &$0) }
         case .nodes(let nodes): writer.append(list: nodes) { $1.encode(into: &$0) }
         }
         return writer.array
@@ -264,8 +273,10 @@ extension DoorAnswer {
             return .subscriptionPage(items, hasMore: try reader.flag(bytes))
         case .subscribed:
             return .subscribed(maximumQoS: try reader.qos(bytes), isNew: try reader.flag(bytes))
+        case .recovery: return .recovery(try RecoveryAnswer(bytes, &reader))
         case .figures: return .figures(try WorkerFigures(bytes, &reader))
         case .health: return .health(try WorkerHealth(bytes, &reader))
+        case .ranges: return .ranges(try DoorRange.list(bytes, &reader))
         case .nodes:
             return .nodes(
                 try reader.list(bytes) { reader throws(ByteShortage) in

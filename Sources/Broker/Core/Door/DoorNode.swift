@@ -18,6 +18,10 @@ package struct DoorNode: Equatable, Sendable {
     package var state: State
     /// It is the one that was asked.
     package var isAnswering: Bool
+    /// An operator has taken it out of service.
+    package var isDrained: Bool
+    /// It lives, and answers. Without a majority `state` cannot change; this can.
+    package var isReachable: Bool
     package var rangesLed: UInt32
     /// Ranges of which it has a replica with a vote, and without.
     package var rangesVoted: UInt32
@@ -33,6 +37,8 @@ extension DoorNode {
         writer.append(bigEndian: epoch.rawValue)
         writer.append(state.rawValue)
         writer.append(flag: isAnswering)
+        writer.append(flag: isDrained)
+        writer.append(flag: isReachable)
         writer.append(bigEndian: rangesLed)
         writer.append(bigEndian: rangesVoted)
         writer.append(bigEndian: rangesFollowed)
@@ -51,6 +57,8 @@ extension DoorNode {
         }
         self.state = state
         isAnswering = try reader.flag(bytes)
+        isDrained = try reader.flag(bytes)
+        isReachable = try reader.flag(bytes)
         rangesLed = try reader.readUInt32(bytes)
         rangesVoted = try reader.readUInt32(bytes)
         rangesFollowed = try reader.readUInt32(bytes)

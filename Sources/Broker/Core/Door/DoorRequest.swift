@@ -1,4 +1,5 @@
 import Base
+import KV
 import MQTT
 import Policy
 
@@ -46,10 +47,18 @@ package enum DoorRequest: Equatable, Sendable {
     case health
     /// The nodes of the cluster.
     case nodes
+    /// The ranges of all stores.
+    case ranges
+    /// Takes a node out of service, or puts it back.
+    case nodeDrain(NodeID, isDrained: Bool)
+    /// A node that waits for its seeds begins a cluster. Answered by `QueryDoor`, before loops run.
+    case clusterInit
     /// Others take over what a node has; then it ends.
     case nodeLeave(NodeID)
     /// A dead node does not come back. If a range has no majority without it, only by force.
     case nodeRemove(NodeID, isForced: Bool = false)
+    /// Nodes are lost for good: ranges that have no majority without them are to go on.
+    case recover(RecoveryRequest)
 }
 
 /// A session by its tenant and client id.
@@ -129,6 +138,7 @@ extension DoorRequest {
         case connectedSessions, session, connection, subscriptions, connectionSubscriptions
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
         case unsubscribeConnection, figures, health, nodes, nodeLeave, nodeRemove
+        case ranges, nodeDrain, clusterInit, recover
     }
 
     private var kind: Kind {
@@ -149,9 +159,13 @@ extension DoorRequest {
         case .unsubscribe: .unsubscribe
         case .subscribeConnection: .subscribeConnection
         case .unsubscribeConnection: .unsubscribeConnection
+        case .recover: .recover
         case .figures: .figures
         case .health: .health
         case .nodes: .nodes
+        case .ranges: .ranges
+        case .nodeDrain: .nodeDrain
+        case .clusterInit: .clusterInit
         case .nodeLeave: .nodeLeave
         case .nodeRemove: .nodeRemove
         }
@@ -210,11 +224,12 @@ extension DoorRequest {
         case .unsubscribeConnection(let name, let filter):
             name.encode(into: &writer)
             writer.append(lengthPrefixed16: filter)
+        case .recover(let request): request.encode(into: &writer)
         case .nodeLeave(let node): writer.append(bigEndian: node.rawValue)
-        case .nodeRemove(let node, let isForced):
+        case .nodeRemove(let node, let flag), .nodeDrain(let node, let flag):
             writer.append(bigEndian: node.rawValue)
-            writer.append(flag: isForced)
-        case .figures, .health, .nodes: break
+            writer.append(flag: flag)
+        case .figures, .health, .nodes, .ranges, .clusterInit: break
         }
     }
 
@@ -281,6 +296,11 @@ extension DoorRequest {
         case .figures: .figures
         case .health: .health
         case .nodes: .nodes
+        case .ranges: .ranges
+        case .clusterInit: .clusterInit
+        case .nodeDrain:
+            .nodeDrain(NodeID(try reader.readUInt64(bytes)), isDrained: try reader.flag(bytes))
+        case .recover: .recover(try RecoveryRequest(bytes, &reader))
         case .nodeLeave: .nodeLeave(NodeID(try reader.readUInt64(bytes)))
         case .nodeRemove:
             .nodeRemove(NodeID(try reader.readUInt64(bytes)), isForced: try reader.flag(bytes))

@@ -11,7 +11,7 @@ package enum Figure: UInt8, CaseIterable, Sendable {
     case deliveriesSent, deliveriesReceived, deliveriesLost, publishesStale, groupPushes
     // Ranges.
     case storedMessages, storedMessageBytes
-    case rangesLed, rangesWithoutLeader, retainedTopics, retainedBytes, retainedSet
+    case rangesLed, rangeTerms, rangesWithoutLeader, retainedTopics, retainedBytes, retainedSet
     case publishesOpen, operationsOpen, routeQuestionsOpen
     case staleRoutes, insertsRefused, routesLeftBehind, outcomesUnknown, damagedFrames
     case eventsOverflowed, doorRequests
@@ -25,6 +25,8 @@ package enum Figure: UInt8, CaseIterable, Sendable {
     case memorySubscriptions, memoryRoutes, memoryRouteCache, memoryOwners, memoryStoredSessions
     case memoryRetained, memoryPublishes, memoryMail
     case memoryBlocksUsed, memoryBlocksKept, memoryReceiveBuffers
+    // The cluster.
+    case toleratedFailures
 }
 
 /// How a figure is named, explained and added up.
@@ -139,8 +141,14 @@ package enum FigureTable {
             .storedMessageBytes, "message_bytes_stored", .gauge, "Bytes of those messages."),
         FigureRow(.rangesLed, "ranges_led", .gauge, "Ranges whose leader is on this node."),
         FigureRow(
+            .rangeTerms, "range_terms", .gauge,
+            "Sum of the Raft terms of the replicas on this node: it rises with every election."),
+        FigureRow(
             .rangesWithoutLeader, "ranges_without_leader", .common,
             "Ranges that nobody leads, as far as this node knows."),
+        FigureRow(
+            .toleratedFailures, "cluster_tolerated_failures", .common,
+            "Further nodes that may fail with a majority left in every range."),
         FigureRow(
             .retainedTopics, "retained_topics", .gauge,
             "Topics with a retained message" + ofReplicas),

@@ -95,9 +95,13 @@ extension Worker {
             subscribeConnection(name, subscription, ticket)
         case .unsubscribeConnection(let name, let filter):
             unsubscribeConnection(name, filter, ticket)
+        case .recover(let request): recover(request, ticket)
         case .figures: answerDoor(ticket, .figures(figures))
         case .health: answerDoor(ticket, .health(health))
         case .nodes: answerDoor(ticket, .nodes(nodeList))
+        case .ranges: answerDoor(ticket, .ranges(rangeList))
+        case .clusterInit: answerDoor(ticket, .refused(.clusterExists))
+        case .nodeDrain(let node, let flag): changeNode(.drain(node, isDrained: flag), ticket)
         case .nodeLeave(let node): changeNode(.leave(node), ticket)
         case .nodeRemove(let node, let isForced): removeNode(node, isForced: isForced, ticket)
         }
@@ -196,6 +200,8 @@ extension Worker {
     private var health: WorkerHealth {
         var health = WorkerHealth(worker: place.worker)
         health.isDraining = isDraining || host.roster[place.node]?.isLeaving == true
+        health.isOutOfService = isOutOfService
+        health.toleratedFailures = toleratedFailures
         health.isLate = now < lateUntil
         health.isShortOfMemory = nodeLoad.pressure != .none
         health.leaderless = leaderless.prefix(100).map { $0 }
@@ -208,6 +214,7 @@ extension Worker {
         StoreKind.allCases.flatMap { store -> [String] in
             let unled = client.map[store].filter {
                 $0.leader == nil || host.isWithoutLeader($0.id)
+                    || remoteRanges.isSilent($0, at: now)
             }.map { "\(store) range \($0.id.number)" }
             let hasHole = client.map.tiling(store, .all) == nil
             return unled + (hasHole ? ["\(store): a part of the keys"] : [])
@@ -265,8 +272,10 @@ extension Worker {
 
     private func fillRanges(_ figures: inout WorkerFigures) {
         figures[.rangesWithoutLeader] = UInt64(leaderless.count)
+        figures[.toleratedFailures] = UInt64(toleratedFailures)
         host.forEachMachine { descriptor, machine in
             if descriptor.leader == place { figures[.rangesLed] += 1 }
+            figures[.rangeTerms] &+= descriptor.leaderTerm
             if let inbox = machine as? InboxMachine {
                 figures[.storedSessions] += inbox.storedSessions
                 figures[.storedSubscriptions] += inbox.subscriptionTotal

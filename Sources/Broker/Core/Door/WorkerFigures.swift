@@ -85,6 +85,10 @@ package struct WorkerFigures: Equatable, Sendable {
 package struct WorkerHealth: Equatable, Sendable {
     package var worker: WorkerIndex
     package var isDraining = false
+    /// An operator has drained the node.
+    package var isOutOfService = false
+    /// Further nodes that may fail with a majority left in every range.
+    package var toleratedFailures = 0
     /// Its last turns took too long.
     package var isLate = false
     /// The node is short of memory: new clients are refused.
@@ -99,6 +103,8 @@ package struct WorkerHealth: Equatable, Sendable {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: worker.rawValue)
         writer.append(flag: isDraining)
+        writer.append(flag: isOutOfService)
+        writer.append(UInt8(clamping: toleratedFailures))
         writer.append(flag: isLate)
         writer.append(flag: isShortOfMemory)
         writer.append(list: leaderless) { $0.append(text: $1) }
@@ -108,6 +114,8 @@ package struct WorkerHealth: Equatable, Sendable {
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         worker = WorkerIndex(try reader.readUInt16(bytes))
         isDraining = try reader.flag(bytes)
+        isOutOfService = try reader.flag(bytes)
+        toleratedFailures = Int(try reader.readUInt8(bytes))
         isLate = try reader.flag(bytes)
         isShortOfMemory = try reader.flag(bytes)
         leaderless = try reader.list(bytes) { reader throws(ByteShortage) in

@@ -27,9 +27,7 @@ extension Worker {
                 qos: min(message.qos, receiver.maximumQoS).rawValue,
                 retain: receiver.retainAsPublished && message.retain,
                 queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
-            if !inserts.add(receiver, options, message, map: client.map) {
-                metrics.insertsRefused &+= 1
-            }
+            inserts.add(receiver, options, message, by: client)
         }
         let isLogged = isLogged(message, groups)
         inserts.forEach { batch in
@@ -73,11 +71,12 @@ extension Worker {
         if let leader, isCrowded(leader) {
             return dropBeforeReceivers(.mailboxFull, message, batch.receivers.count)
         }
-        _ = InboxKeys.withRoutingKey(batch.bucket) { key in
+        let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
             client.send(.inboxUnlogged, .inbox, key: key, outbox: outbox) {
                 $0.append(batch.encoder.bytes)
             }
         }
+        if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
     }
 
     func source(of origin: PublishOrigin) -> OutboxSource? {

@@ -144,7 +144,8 @@ extension Worker {
             sentThrough: stored?.sentThrough ?? 0)
         let task = DepartureTask(owner: owner(session, index), command: command)
         departing[task.owner.connectionToken] = task.owner
-        depart(task)
+        if waitingPublishers[session.pointee.publisherHash] == nil { return depart(task) }
+        waitingPublishers[session.pointee.publisherHash]?.departures.append(task)
     }
 
     func depart(_ task: DepartureTask) {
@@ -181,7 +182,7 @@ extension Worker {
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
-        if isDraining, settings.noWillWhenServerShuttingDown {
+        if isDraining || isOutOfService, settings.noWillWhenServerShuttingDown {
             if session.pointee.rare?.will != nil {
                 events.metrics.count(.willSuppressed, session.pointee.tenant)
             }

@@ -145,16 +145,15 @@ extension Worker {
         inserts.begin(
             tenant: membership.group.tenant, source: source,
             expiry: message.remainingSeconds(messageTime))
-        let isAdded = membership.clientID.withUnsafeBytes { clientID in
+        membership.clientID.withUnsafeBytes { clientID in
             let receiver = StoredReceiver(
                 clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
                 retainAsPublished: lease.retain,
                 subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
             let options = DeliveryOptions(
                 qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
-            return inserts.add(receiver, options, message, map: client.map)
+            inserts.add(receiver, options, message, by: client)
         }
-        guard isAdded else { return retryLater(.transfer(lease, incarnation)) }
         inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
             task.lease = lease

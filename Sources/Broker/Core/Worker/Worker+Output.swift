@@ -151,9 +151,10 @@ extension Worker {
 
     func writeConnack(
         _ session: UnsafeMutablePointer<Session>, _ version: ProtocolVersion,
-        _ reasonCode: ReasonCode, reason: String? = nil
+        _ reasonCode: ReasonCode, reason: String? = nil, serverReference: [UInt8]? = nil
     ) {
         var packet = ConnackPacket(sessionPresent: false, reasonCode: reasonCode)
+        packet.properties.serverReference = serverReference
         packet.properties.reasonString = reason.map { Array($0.utf8) }
         let limit = Int(session.pointee.packetSizeMax)
         send(session) { packet.encode(version, limit: limit, into: &$0) }

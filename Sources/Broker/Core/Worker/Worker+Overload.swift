@@ -106,6 +106,8 @@ extension Worker {
     func mayEnter(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         if isDraining {
             refuseEntry(.serverUnavailable, "the node stops", session, index)
+        } else if isOutOfService {
+            turnAway(session, index)
         } else if session.pointee.flags.contains(.tooFast) {
             refuseEntry(
                 .connectionRateExceeded, "the address connects too often", session, index)
@@ -141,7 +143,7 @@ extension Worker {
         refuseEntry(.serverBusy, "the node is short of memory", session, index)
     }
 
-    private func refuseEntry(
+    func refuseEntry(
         _ code: ReasonCode, _ reason: String, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {

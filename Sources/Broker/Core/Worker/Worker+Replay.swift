@@ -483,7 +483,8 @@ extension Worker {
         if let live, live.version > version { return true }
         let freshUntil = RetainMachine.moment(of: version).advanced(
             bySeconds: UInt64(ReplayedVersions.spanSeconds))
-        guard wallTime < freshUntil else { return false }
+        // This node's clock may be far ahead of the time by which ranges go.
+        guard min(wallTime, messageTime) < freshUntil else { return false }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
         replayedVersions.note(
             replayKey(message, session), version: version, qos: qos.rawValue, now: now)
@@ -526,7 +527,7 @@ extension Worker {
             maximumQoS: delivery.qos,
             retainAsPublished: true,
             subscriptionIDs: task.subscriptionID == 0 ? [] : [task.subscriptionID])
-        _ = inserts.add(receiver, options, message, map: client.map)
+        inserts.add(receiver, options, message, by: client)
         inserts.forEach { batch in
             let insert = InsertTask(
                 tracker: nil, tenant: session.pointee.tenant, receivers: batch.receivers)

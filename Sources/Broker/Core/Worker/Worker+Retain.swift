@@ -259,10 +259,7 @@ extension Worker {
         }
         guard lane.retaining.isEmpty, lane.waiters.isEmpty else { return }
         retainLanes[task.lane] = nil
-        for owner in lane.leaving {
-            departing[owner.connectionToken] = nil
-            release(owner.session, owner.ownerEpoch)
-        }
+        for owner in lane.leaving { freeClientID(of: owner) }
     }
 }
 

@@ -11,14 +11,8 @@ struct ParkedPublish {
     var record: SharedBlock
     var origin: PublishOrigin
     var tenant: TenantSlot
-}
-
-/// An open question about a topic: its attempt, and who waits behind it.
-struct MatchState {
-    /// Answers of an earlier attempt are ignored.
-    var attempt: UInt32 = 1
-    var parts: QuestionParts
-    var parked: [ParkedPublish] = []
+    /// Where it is counted in `waitingPublishers`, if it is.
+    var publisher: UInt64?
 }
 
 /// From a message to the plan of its topic: a look-up, a call of the machines where all ranges of
@@ -57,7 +51,7 @@ extension Worker {
             homeChanges = host.homeChanges
             nearRanges = host.homes(of: .dist).flatMap { NearRanges($0) }
         }
-        guard let nearRanges else { return nil }
+        guard let nearRanges, !client.asksLeadersForRoutes else { return nil }
         return routes.answer(
             tenant: UInt32(bitPattern: message.tenant.index),
             tenantName: tenantNames[Int(message.tenant.index)], topic: message.topicName,
@@ -84,8 +78,12 @@ extension Worker {
         record.retain()
         parkedBytes += record.count
         metrics.parked &+= 1
-        matches[id]?.parked.append(
-            ParkedPublish(record: record, origin: origin, tenant: message.tenant))
+        var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
+        if client.asksLeadersForRoutes {
+            parked.publisher = message.publisherHash
+            waitingPublishers[message.publisherHash, default: WaitingPublisher()].messages += 1
+        }
+        matches[id].parked.append(parked)
         if reading >= 0, isAheadOfRoutes { yieldToRoutes(sessions[pointer: reading], reading) }
     }
 
@@ -110,18 +108,18 @@ extension Worker {
     /// No answer came in time: what waited has had no effect, and its publishers are told so.
     func giveUp(_ id: QuestionID) {
         routes.failQuestion(id)
-        guard let state = matches.removeValue(forKey: id) else { return }
+        guard let state = matches.close(id) else { return }
         for parked in state.parked {
             parkedBytes -= parked.record.count
             let message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
             refuseUnrouted(message, parked.origin, .storeError)
-            parked.record.release()
+            endWait(of: parked)
         }
     }
 
     func unpark(_ id: QuestionID) {
-        guard let state = matches.removeValue(forKey: id), let first = state.parked.first else {
+        guard var state = matches.close(id), let first = state.parked.first else {
             return
         }
         let sample = Message(record: first.record.bytes, tenant: first.tenant)
@@ -130,13 +128,29 @@ extension Worker {
             invariantFailed("no plan behind a question that is done")
         }
         plan.retain()
+        if client.asksLeadersForRoutes {
+            routes.forget(tenant: tenant, topic: sample.topicName)
+            askAgain(about: sample, forLatecomersOf: &state)
+        }
         for parked in state.parked {
             parkedBytes -= parked.record.count
             var message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
             fanOut(&message, plan, parked.origin)
-            parked.record.release()
+            endWait(of: parked)
         }
         plan.release()
+    }
+
+    /// No patch keeps the answer of another node true: it holds only for what was published before
+    /// the question left. Whatever came later may have come after a SUBACK that it does not show.
+    private func askAgain(about sample: borrowing Message, forLatecomersOf state: inout MatchState)
+    {
+        guard state.askedCount < state.parked.count else { return }
+        guard let next = openQuestion(sample) else {
+            invariantFailed("no room for a question in the place of one that is done")
+        }
+        matches[next].parked = Array(state.parked[state.askedCount...])
+        state.parked.removeSubrange(state.askedCount...)
     }
 }

@@ -45,33 +45,43 @@ final class TopicBatch {
 extension Worker {
     func openQuestion(_ message: borrowing Message) -> QuestionID? {
         let name = tenantBytes(message.tenant)
-        let ranges = client.map.overlapping(.dist, DistKeys.wildcardBounds(tenant: name))
-        let parts = QuestionParts(ranges: ranges.count)
+        let known = lastParts?.tenant == message.tenant.index ? lastParts?.parts : nil
+        let parts = known ?? questionParts(of: name)
+        lastParts = (message.tenant.index, parts)
         let id = routes.beginQuestion(
             tenant: UInt32(bitPattern: message.tenant.index), tenantName: name,
             topic: message.topicName, parts: parts.count)
         guard let id else { return nil }
-        matches[id] = MatchState(parts: parts)
+        matches.open(id, MatchState(parts: parts))
         newTopics.append(id)
         return id
+    }
+
+    private func questionParts(of tenant: [UInt8]) -> QuestionParts {
+        let bounds = DistKeys.wildcardBounds(tenant: tenant)
+        return QuestionParts(ranges: client.map.overlapping(.dist, bounds).count)
     }
 
     /// End of turn: one question to each range that may know.
     func askNewTopics() {
         guard !newTopics.isEmpty else { return }
+        lastParts = nil
         var exact = BatchList<DistRangeStamp>()
         var wildcards = BatchList<[UInt8]>()
         for id in newTopics {
-            guard let state = matches[id], let (tenant, topic) = routes.topic(of: id) else {
+            guard matches.isOpen(id), let (tenant, topic) = routes.topic(of: id) else {
                 continue
             }
             let key = DistKeys.exactKey(tenant: tenant, topic: topic)
-            guard let range = client.map.descriptor(.dist, at: key) else {
+            // Nobody waits where the message that asked found no room.
+            guard !matches[id].parked.isEmpty, let range = client.map.descriptor(.dist, at: key)
+            else {
                 giveUp(id)
                 continue
             }
+            matches[id].askedCount = matches[id].parked.count
             let stamp = DistRangeStamp(range: range.id, boundaryVersion: range.boundaryVersion)
-            let asked = TopicBatch.Topic(id: id, attempt: state.attempt)
+            let asked = TopicBatch.Topic(id: id, attempt: matches[id].attempt)
             exact.add(asked, topic.count, stamp) { TopicBatch(part: 0, stamp: stamp, key: key) }
             wildcards.add(asked, topic.count, tenant) {
                 TopicBatch(part: -1, stamp: nil, key: tenant)
@@ -116,7 +126,7 @@ extension Worker {
         let isCut = batch.topics.count > 1 && batch.stamp.map { $0 != answer.stamp } == true
         for asked in batch.topics {
             let topic = answer.nextTopic(result)
-            guard matches[asked.id]?.attempt == asked.attempt else { continue }
+            guard matches.isOpen(asked) else { continue }
             if isCut {
                 beginAgain(asked.id)
             } else if let topic {
@@ -128,7 +138,7 @@ extension Worker {
     }
 
     private func giveUp(_ batch: TopicBatch) {
-        for asked in batch.topics where matches[asked.id]?.attempt == asked.attempt {
+        for asked in batch.topics where matches.isOpen(asked) {
             giveUp(asked.id)
         }
     }
@@ -138,13 +148,11 @@ extension Worker {
         _ completion: Completion, _ result: RawSpan
     ) {
         let id = asked.id
-        guard var state = matches[id] else { return }
         var part = part
         if part < 0 {
-            let next = state.parts.take(outstanding: Int(completion.outstanding))
+            let next = matches[id].parts.take(outstanding: Int(completion.outstanding))
             guard let next else { return beginAgain(id) }
             part = next
-            matches[id] = state
         }
         let progress = routes.receiveAnswer(
             id, part: part, stamp: answer.stamp, patchNumber: answer.patchNumber, topic: topic,
@@ -173,12 +181,11 @@ extension Worker {
 
     /// What was answered is void: the topic is asked for like a new one.
     private func beginAgain(_ id: QuestionID) {
-        guard var state = matches[id], let (tenant, _) = routes.topic(of: id) else { return }
-        let ranges = client.map.overlapping(.dist, DistKeys.wildcardBounds(tenant: tenant))
-        state.attempt += 1
-        state.parts = QuestionParts(ranges: ranges.count)
-        matches[id] = state
-        routes.restartQuestion(id, parts: state.parts.count)
+        guard matches.isOpen(id), let (tenant, _) = routes.topic(of: id) else { return }
+        let parts = questionParts(of: tenant)
+        matches[id].attempt += 1
+        matches[id].parts = parts
+        routes.restartQuestion(id, parts: parts.count)
         newTopics.append(id)
     }
 }
@@ -187,11 +194,12 @@ extension Worker {
 private struct BatchList<Key: Hashable> {
     private(set) var batches: [TopicBatch] = []
     private var newest: [Key: TopicBatch] = [:]
+    private var last: (key: Key, batch: TopicBatch)?
 
     mutating func add(
         _ topic: TopicBatch.Topic, _ size: Int, _ key: Key, _ make: () -> TopicBatch
     ) {
-        var batch = newest[key]
+        var batch = last?.key == key ? last?.batch : newest[key]
         if let known = batch,
             known.topics.count >= TopicBatch.topicsMax
                 || known.bytes + size > TopicBatch.bytesMax
@@ -203,6 +211,7 @@ private struct BatchList<Key: Hashable> {
             batches.append(chosen)
             newest[key] = chosen
         }
+        last = (key, chosen)
         chosen.topics.append(topic)
         chosen.bytes += size
     }

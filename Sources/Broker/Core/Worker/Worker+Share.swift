@@ -10,6 +10,7 @@ import Policy
 /// | group | its message goes to |
 /// |---|---|
 /// | `$share` | the next member in turn with room, of this node; else into the group's inbox |
+/// | `$share`, in `ClusterWideSharedGroups` | the same, of any node |
 /// | `$oshare` | the member with the highest hash of (publisher, member), whatever its room |
 ///
 /// A stored member's turn means the group's inbox, too: its leader knows which of them are online.
@@ -29,7 +30,7 @@ extension Worker {
             switch group.kind {
             case .ordered:
                 plan.members[plan.orderedMember(of: group, publisherHash: message.publisherHash)]
-            case .unordered: nextMember(message.qos, plan, index)
+            case .unordered: nextMember(message.qos, message.tenant, plan, index)
             }
         guard let member else {
             return storeForGroup(&message, groupID(plan, group), origin, &groups)
@@ -64,11 +65,11 @@ extension Worker {
                 case .ordered:
                     plan.members[
                         plan.orderedMember(of: group, publisherHash: message.publisherHash)]
-                case .unordered: memberInTurn(message.qos, plan, index).member
+                case .unordered: memberInTurn(message.qos, message.tenant, plan, index).member
                 }
             guard let member, !member.isStored, !isLost(member.place.node) else {
                 // Its turn passes all the same, or every later message would be refused for it.
-                if !group.isOrdered { _ = nextMember(message.qos, plan, index) }
+                if !group.isOrdered { _ = nextMember(message.qos, message.tenant, plan, index) }
                 return true
             }
             if group.isOrdered, member.place == place,
@@ -88,8 +89,10 @@ extension Worker {
 
     /// The next member in turn that can take a message; nil if it is a stored one's turn, or none
     /// has room.
-    func nextMember(_ qos: QoS, _ plan: RoutePlan, _ index: Int) -> PlanMember? {
-        let next = memberInTurn(qos, plan, index)
+    func nextMember(
+        _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
+    ) -> PlanMember? {
+        let next = memberInTurn(qos, tenant, plan, index)
         // Many at once could be more than another worker's member has room for.
         plan.groups[index].turn.give(
             to: next.position, of: next.count, mayRun: next.member?.place == place)
@@ -99,10 +102,13 @@ extension Worker {
     /// The same without giving it the turn; its position among `count`.
     @inline(__always)
     private func memberInTurn(
-        _ qos: QoS, _ plan: RoutePlan, _ index: Int
+        _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
     ) -> (position: Int, count: Int, member: PlanMember?) {
         let group = plan.groups[index]
-        let near = Int(group.nodeCount > 0 ? group.nodeCount : group.transientCount)
+        let staysHere =
+            group.nodeCount != group.transientCount && group.nodeCount > 0
+            && !isClusterWide(plan.string(group.name), tenant)
+        let near = Int(staysHere ? group.nodeCount : group.transientCount)
         let count = near + Int(group.memberCount - group.transientCount)
         let first = plan.groups[index].turn.first(of: count, now: now)
         for step in 0..<count {
@@ -116,6 +122,12 @@ extension Worker {
             return (position, count, member)
         }
         return (first, count, nil)
+    }
+
+    /// Asked only for groups with members both on this node and on others.
+    @inline(never)
+    private func isClusterWide(_ name: UnsafeRawBufferPointer, _ tenant: TenantSlot) -> Bool {
+        tenants[tenant].pointee.settings.clusterWideGroups.contains(name)
     }
 
     private func hasRoom(_ token: FilterToken, _ qos: QoS) -> Bool {

@@ -18,7 +18,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) -> Int? {
         let qos = run.first.qos
-        guard let member = nextMember(qos, plan, 0) else { return nil }
+        guard let member = nextMember(qos, session.pointee.tenant, plan, 0) else { return nil }
         let token = FilterToken(member.token)
         guard let index = filters.subscribers(token).first?.session,
             let share = sessions[pointer: index].pointee.rare?.share,

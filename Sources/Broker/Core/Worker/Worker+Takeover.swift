@@ -91,7 +91,7 @@ extension Worker {
     }
 
     /// The connection has gone and its inbox knows. Another may have the client id as soon as no
-    /// retained message of this one is under commitment: it would overtake a newer one.
+    /// message of this one is being retained, or routed by others: a newer one would overtake it.
     func freeClientID(of owner: OwnerAnnounceMessage) {
         let publisher = MessageRecord.publisherHash(
             tenant: owner.session.tenant, clientID: owner.session.clientID)
@@ -99,6 +99,9 @@ extension Worker {
         if retainLanes[key] != nil {
             departing[owner.connectionToken] = owner
             retainLanes[key]?.leaving.append(owner)
+        } else if waitingPublishers[publisher] != nil {
+            departing[owner.connectionToken] = owner
+            waitingPublishers[publisher]?.owners.append(owner)
         } else {
             departing[owner.connectionToken] = nil
             release(owner.session, owner.ownerEpoch)

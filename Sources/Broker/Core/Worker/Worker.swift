@@ -34,7 +34,7 @@ package final class Worker<Port: WorkerPort> {
     private var isInTurn = false
     /// Ranges may have changed in this turn: at its end members of shared groups say again what
     /// they may hold.
-    private var hasRangeNews = false
+    var hasRangeNews = false
     package private(set) var now: Instant
     package private(set) var wallTime: WallTime
     /// When a message that arrives now is published, and by what time others expire.
@@ -60,6 +60,9 @@ package final class Worker<Port: WorkerPort> {
     var drainsAt = Instant.distantFuture
     /// Where the clients of a node that ends are served from then on.
     var otherServers: [String] = []
+    var otherServersHoldUntil = Instant.zero
+    /// The roster says that this node is drained: it sends clients away, and keeps running.
+    var isOutOfService = false
 
     // Limits of the node; see Worker+Overload.
     let limitStore: NodeLimitStore
@@ -167,6 +170,7 @@ package final class Worker<Port: WorkerPort> {
     package let outbox: Outbox
     package let client: RangeClient
     package let host: RangeHost
+    var remoteRanges: RemoteRanges
     let completions = CompletionList()
     var operations = Slab<Operation>()
     var acknowledging: [SessionRef] = []
@@ -212,10 +216,14 @@ package final class Worker<Port: WorkerPort> {
     /// Replays whose next page is sent at the end of the turn; see Worker+Replay.
     var nearReplays: [ReplayTask] = []
     /// Open questions about topics, and who waits behind them.
-    var matches: [QuestionID: MatchState] = [:]
+    var matches = MatchTable()
     /// Those to be asked for at the end of the turn.
     var newTopics: [QuestionID] = []
+    /// Into how many parts the questions of this turn's last tenant fall.
+    var lastParts: (tenant: Int32, parts: QuestionParts)?
     var parkedBytes = 0
+    /// By the publisher's hash; no more than there are parked publishes.
+    var waitingPublishers: [UInt64: WaitingPublisher] = [:]
     /// Until then this node knows every route; see `Worker+RouteLease`. For ever on a node alone.
     var routesHoldUntil: Instant
     /// No earlier than what clients have sent was read, nor than `now`: by then the lease on the
@@ -224,6 +232,8 @@ package final class Worker<Port: WorkerPort> {
     var unleased = UnleasedPublishes()
     /// This node has proposed to say where it is.
     var isIntroducing = false
+    /// Ranges are being recovered: this life of the node ends when that is done.
+    package internal(set) var isRecovering = false
     /// The latest life of each other node that a link or the roster has told of.
     var peerEpochs: [NodeID: LivenessEpoch] = [:]
     /// Nodes whose latest life is over, until there is another.
@@ -261,6 +271,7 @@ package final class Worker<Port: WorkerPort> {
         outbox = parts.outbox
         client = parts.client
         host = parts.host
+        remoteRanges = RemoteRanges(node: options.place.node, usage: parts.usage)
         routes = RouteCache(own: options.place, seed: options.seed)
         filters = FilterTable(seed: options.seed)
         // Slot 0 counts what happens before a tenant is known.
@@ -309,6 +320,7 @@ package final class Worker<Port: WorkerPort> {
         if hasRangeNews {
             hasRangeNews = false
             regrantGroups(isTimer: false)
+            remoteRanges.forgetLocal(in: client.map)
         }
         drainSome()
         let isFanningOut = advanceFanOuts()
@@ -422,12 +434,15 @@ package final class Worker<Port: WorkerPort> {
             host.receive(kind, body, from: sender, now: now)
             client.receive(kind, body, from: sender, now: now, completions: completions)
             hasRangeNews = true
+        case .rangeReport: receiveRangeReport(body)
+        case .remoteRanges: receiveRemoteRanges(body, from: sender)
         case .routePatch: routes.applyPatch(body, from: sender)
         case .routeLease:
             host.receive(kind, body, from: sender, now: now)
             receiveRouteLease(body)
         case .roster: receiveRoster(body, from: sender)
         case .nodeMoved: receiveMove(body)
+        case .recovery: receiveRecovery(body, from: sender)
         case .ownersWanted: announceOwners(body)
         case .founding:
             outbox.send(.founding, to: sender) { FoundingNews.encode(.founded, into: &$0) }
@@ -495,6 +510,8 @@ package struct WorkerOptions: Sendable {
     package var founders: [NodeID: ListenAddress] = [:]
     /// Nodes that vote in each range of a new cluster.
     package var votersMax = 3
+    /// Nodes that have its routes and retained messages.
+    package var copiesMax = Roster.usualCopies
     package var neighbours = Neighbours()
 
     package init(

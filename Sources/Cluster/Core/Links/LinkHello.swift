@@ -12,7 +12,7 @@ package enum LinkVerdict: UInt8, Sendable, CaseIterable {
     case unknownNode = 4
     /// A later life of the greeting node is known.
     case outdated = 5
-    /// Somebody uses the greeted node's own id.
+    /// Somebody uses the greeted node's own id, or that of a node which runs elsewhere.
     case duplicateID = 6
     /// Too many links, or a loop number that no node has.
     case limit = 7
@@ -51,16 +51,20 @@ package struct LinkHello: Equatable, Sendable {
 /// ```
 ///  magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
 ///          | cluster 16 | node u64 | incarnation u64 | worker u16 | verdict u8
+///          | where the greeted node listens, if it says so: length u16, text
 /// ```
 package struct LinkWelcome: Equatable, Sendable {
     package var identity: LinkIdentity
     package var verdict: LinkVerdict
+    package var address: ListenAddress?
     package var version = LinkFormat.version
     package var compatibleFrom = LinkFormat.compatibleFrom
 
-    package init(_ identity: LinkIdentity, _ verdict: LinkVerdict) {
+    package init(_ identity: LinkIdentity, _ verdict: LinkVerdict, at address: ListenAddress? = nil)
+    {
         self.identity = identity
         self.verdict = verdict
+        self.address = address
     }
 }
 
@@ -77,9 +81,10 @@ extension LinkParse: Equatable where Value: Equatable {}
 /// Versions and sizes of the links' bytes: Docs/FORMATS.md.
 package enum LinkFormat {
     /// 2: messages that came together travel together, and retained ones name their outbox.
-    package static let version: UInt16 = 2
+    /// 3: not every node has every range; nodes are drained, and ranges recovered.
+    package static let version: UInt16 = 3
     /// The oldest version that this one can speak with.
-    package static let compatibleFrom: UInt16 = 2
+    package static let compatibleFrom: UInt16 = 3
     static let magic: StaticString = "APUSLINK"
     static let openingSize = 14
     private static let identitySize = 34
@@ -98,9 +103,12 @@ package enum LinkFormat {
     }
 
     package static func encode(_ welcome: LinkWelcome, into bytes: inout ByteWriter) {
-        open(welcome.version, welcome.compatibleFrom, count: identitySize + 1, &bytes)
+        let address = welcome.address.map { Array($0.description.utf8) }
+        let count = identitySize + 1 + (address.map { 2 + $0.count } ?? 0)
+        open(welcome.version, welcome.compatibleFrom, count: count, &bytes)
         append(welcome.identity, &bytes)
         bytes.append(welcome.verdict.rawValue)
+        if let address { bytes.append(lengthPrefixed16: address) }
     }
 
     private static func open(
@@ -138,6 +146,9 @@ package enum LinkFormat {
                 throw ByteShortage()
             }
             var welcome = LinkWelcome(identity, verdict)
+            if let text = try? reader.takeLengthPrefixed16(span) {
+                welcome.address = ListenAddress(String(decoding: span.array(text), as: UTF8.self))
+            }
             (welcome.version, welcome.compatibleFrom) = versions
             return welcome
         }

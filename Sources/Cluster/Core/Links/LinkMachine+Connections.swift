@@ -200,12 +200,22 @@ extension LinkMachine {
         guard let index = find(sender.node), peers[pointer: index].pointee.isSet else {
             return .unknownNode
         }
+        if isCopy(hello, of: peers[pointer: index]) { return .duplicateID }
         return isOver(peers[pointer: index], hello.identity.incarnation) ? .outdated : .welcome
+    }
+
+    /// The node answers at another address right now: its data directory was copied. Two processes
+    /// that acknowledge entries under one id would make a false majority. A node that has moved is
+    /// let in once the link to its old place has ended.
+    private func isCopy(_ hello: LinkHello, of peer: UnsafeMutablePointer<LinkPeer>) -> Bool {
+        let slot = peer.pointee.connection
+        return slot >= 0 && connections[pointer: slot].pointee.phase == .open
+            && peer.pointee.address != hello.address
     }
 
     private func answer(_ slot: Int32, _ verdict: LinkVerdict) {
         control.removeAll()
-        LinkFormat.encode(LinkWelcome(identity, verdict), into: &control)
+        LinkFormat.encode(LinkWelcome(identity, verdict, at: options.address), into: &control)
         say(slot)
     }
 
@@ -261,6 +271,7 @@ extension LinkMachine {
             let index = connections[pointer: slot].pointee.peer
             let verdict = judge(welcome, of: index)
             if verdict == .welcome {
+                peers[pointer: index].pointee.address = welcome.address
                 begin(slot, index, welcome.identity)
                 return size
             }

@@ -93,6 +93,11 @@ package final class LinkMachine<Port: LinkPort> {
         openAnew(index)
     }
 
+    func isReachable(_ node: NodeID) -> Bool {
+        guard let index = find(node) else { return false }
+        return peers[pointer: index].pointee.isReachable == true
+    }
+
     /// The cluster has taken in a life of the node: what is sent from now on is for that one. If an
     /// earlier one was known, what it has not confirmed is dropped.
     package func meet(_ node: NodeID, _ incarnation: LivenessEpoch) {

@@ -11,6 +11,8 @@ struct LinkPeer: ~Copyable {
     var incarnation: LivenessEpoch?
     /// Our connection to it, or -1.
     var connection: Int32 = -1
+    /// Where it said that it listens when it last welcomed us.
+    var address: ListenAddress?
     /// When a new one is opened, while there is none.
     var retryAt = Instant.zero
     /// Attempts in a row that came to nothing.

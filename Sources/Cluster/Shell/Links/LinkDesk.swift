@@ -128,6 +128,9 @@ package final class LinkDesk {
     /// The same for all nodes; zero when everything that was sent has arrived.
     package var backlog: Int { machine.unconfirmed }
 
+    /// Whether the link of this loop to a node is open.
+    package func isReachable(_ node: NodeID) -> Bool { machine.isReachable(node) }
+
     package var counters: LinkCounters { machine.counters }
 
     // MARK: From the loop

@@ -28,9 +28,9 @@ struct CachedTenants {
     private var last: (name: [UInt8], number: UInt32)?
 
     mutating func learn(_ name: [UInt8], _ number: UInt32) {
-        if numbers[name] == number { return }
+        if let last, last.number == number, last.name == name { return }
         numbers[name] = number
-        last = nil
+        last = (name, number)
     }
 
     mutating func number(_ name: UnsafeRawBufferPointer) -> UInt32? {
@@ -56,6 +56,7 @@ extension RouteCache {
             let first = try reader.readUInt64(body)
             let count = UInt64(try reader.readUInt32(body))
             note(stamp, home, first: first, count: count)
+            guard heedsPatches else { return }
             for number in first..<first + count {
                 try applyItem(body, &reader, stamp.range, number)
             }

@@ -45,6 +45,9 @@ package struct QuestionID: Hashable, Sendable {
     @usableFromInline package var rawValue: UInt64
     @inlinable
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+
+    /// A small number that no other open question has.
+    @inlinable package var slot: Int { Int(rawValue & 0xFFFF_FFFF) }
 }
 
 /// Topics to plans, for one worker: a hit costs one look-up and no reference count.
@@ -101,6 +104,8 @@ package struct RouteCache: ~Copyable {
     /// The question that is answered in one page, if there is one.
     var wholeQuestion: QuestionID?
     var tenants = CachedTenants()
+    /// False while other nodes answer: patches of replicas here say nothing about their answers.
+    package var heedsPatches = true
     /// How far each range's patches were applied, to be told to it.
     var progress: [PatchProgress] = []
     package internal(set) var metrics = RouteCacheMetrics()
@@ -283,6 +288,12 @@ package struct RouteCache: ~Copyable {
         let topic = topic(entry)
         index.remove(tag(tenant(entry), topic), entry)
         arena.free(entry, Entry.topic + topic.count)
+    }
+
+    /// Drops the plan of one topic.
+    package mutating func forget(tenant: UInt32, topic: UnsafeRawBufferPointer) {
+        let entry = find(tenant, topic)
+        if entry != 0, state(entry) == Entry.ready { drop(entry) }
     }
 
     /// Drops every plan; open questions stay open.

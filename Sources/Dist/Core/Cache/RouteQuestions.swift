@@ -63,9 +63,8 @@ struct QuestionTable {
     }
 
     private func slot(_ id: QuestionID) -> Int? {
-        let slot = Int(id.rawValue & 0xFFFF_FFFF)
-        guard slot < slots.count, let question = slots[slot],
-            question.generation == UInt32(id.rawValue >> 32)
+        let slot = id.slot
+        guard slot < slots.count, slots[slot]?.generation == UInt32(id.rawValue >> 32)
         else { return nil }
         return slot
     }

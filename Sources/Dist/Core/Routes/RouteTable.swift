@@ -25,8 +25,8 @@ struct RouteTable: ~Copyable {
     let revisions = FilterRevisions()
     let hasher: TableHash
     /// Rises whenever a set of receivers shrinks or is laid out anew in another order: a cursor
-    /// from before must begin again.
-    var layoutNumber: UInt32 = 1
+    /// from before must begin again. It begins by chance, so that a cursor of another replica does.
+    var layoutNumber: UInt32
     /// Routes and filters in the table, fenced but not yet swept ones included.
     var routeCount = 0
     var filterCount = 0
@@ -39,6 +39,7 @@ struct RouteTable: ~Copyable {
 
     init(seed: UInt64) {
         hasher = TableHash(seed: seed)
+        layoutNumber = UInt32(truncatingIfNeeded: seed)
     }
 
     static var leafBit: UInt32 { 1 << 31 }

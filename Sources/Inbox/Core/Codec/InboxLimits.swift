@@ -11,6 +11,9 @@ package enum InboxLimits {
     /// Entries of one push page: with `pushPageBytes` the slice of one read from storage.
     package static let pushPageEntries = 512
     package static let pushPageBytes = 256 * 1024
+    /// Bytes of the pages that a range reads at once, beyond which further ones wait: a message
+    /// that is stored once is read for each session that has fallen behind.
+    package static let openReadBytesMax = 16 << 20
     /// Mail of one turn to one worker above which QoS 0 is not pushed to its sessions.
     package static let unloggedMailMax = 128 << 20
 

@@ -59,6 +59,8 @@ package final class InboxMachine: RangeMachine {
     /// When unfinished work is next looked at, in range time.
     var nextRetry = UInt64.max
     var reads: [UInt64: PendingRead] = [:]
+    /// Bytes of messages that those for owners will bring.
+    var readBytes = 0
     var lastReadToken: UInt64 = 0
     /// Records whose owners wait for room for a read, from `nextPump` on: see `pumpWaiting`.
     var waitingPumps: [SessionParts] = []
@@ -88,7 +90,6 @@ package final class InboxMachine: RangeMachine {
     /// What a tenant has in this range.
     struct TenantCounts {
         var stored: UInt64 = 0
-        /// Of the whole worker.
         var line: UsageLedger.Line
     }
 
@@ -188,11 +189,12 @@ package final class InboxMachine: RangeMachine {
                 .entriesCovered, .replicaOpened, .raft, .nodeAlive, .readRequest, .readPermit,
                 .snapshotPart, .snapshotNews, .replicaQuestion, .replicaGone, .membersWish,
                 .checkpointWish, .snapshotReady, .snapshotUnused, .replicaRemoved,
-                .replicaStopped, .replicaForgotten, .nodeSilent,
+                .replicaStopped, .replicaForgotten, .nodeSilent, .recovery,
                 .routePatch, .routePatchApplied, .inboxPush, .outboxReady, .ownerEvict,
                 .groupPush, .delivery, .deliveryDone, .deliveryReturned,
                 .deliveryDeferred, .deliveryFinished, .linked, .founding, .nodeMoved, .intentReady,
-                .inboxDropped, .gossipAddress, .doorRequest, .doorAnswer, .inboxPushShared:
+                .inboxDropped, .gossipAddress, .doorRequest, .doorAnswer, .inboxPushShared,
+                .rangeReport, .remoteRanges:
                 break
             }
         }
@@ -206,6 +208,7 @@ package final class InboxMachine: RangeMachine {
             return completeCopy(slice, values, output)
         }
         guard let read = reads.removeValue(forKey: token) else { return }
+        readBytes -= read.byteCount
         // Before this one asks for its next page.
         pumpWaiting(output)
         let index = read.parts.session
@@ -220,7 +223,7 @@ package final class InboxMachine: RangeMachine {
 
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
         bodies.finishLoading()
-        reads = [:]
+        (reads, readBytes) = ([:], 0)
         (waitingPumps, nextPump) = ([], 0)
         forgetOwners()
         dropVolatileSessionState()
@@ -267,6 +270,8 @@ struct PendingRead {
     /// They know the record, as long as it has a use for the read.
     var parts: SessionParts
     var purpose: Purpose
+    /// Its part of `InboxMachine.readBytes`.
+    var byteCount: Int
 }
 
 /// An entry whose row, body or both were asked for.

@@ -112,6 +112,8 @@ extension InboxMachine {
         _ position: ApplyPosition, _ output: MachineOutput
     ) -> UInt64 {
         let extras = extras(index)
+        // Receivers may know sequences that a recovered range has forgotten.
+        extras.outboxNext = max(extras.outboxNext, position.recoveries << 32)
         let sequence = extras.outboxNext
         extras.outboxNext += 1
         if extras.outboxOrigin == 0 {

@@ -203,21 +203,23 @@ extension InboxMachine {
         }
         if page.entries.isEmpty {
             if isCaughtUp { pusher.nextSequence = session.pointee.nextSequence }
-        } else if reads.count >= RangeLimits.openReadsMax, !page.keys.isEmpty,
-            let parts = session.pointee.parts
-        {
+        } else if !hasRoomForRead, !page.keys.isEmpty, let parts = session.pointee.parts {
             parts.session = index
             pusher.waitsForRoom = true
             waitingPumps.append(parts)
         } else {
             let purpose = PendingRead.Purpose.push(epoch: pusher.epoch, page.entries)
-            pusher.readToken = read(index, page.keys, purpose, output)
+            pusher.readToken = read(index, page.keys, byteCount: page.bytes, purpose, output)
         }
+    }
+
+    private var hasRoomForRead: Bool {
+        reads.count < RangeLimits.openReadsMax && readBytes < InboxLimits.openReadBytesMax
     }
 
     /// Goes on with those that found no room for a read, in their order, as far as there is some.
     func pumpWaiting(_ output: MachineOutput) {
-        while nextPump < waitingPumps.count, reads.count < RangeLimits.openReadsMax {
+        while nextPump < waitingPumps.count, hasRoomForRead {
             let parts = waitingPumps[nextPump]
             nextPump += 1
             // The record may have gone since, or its owner.
@@ -257,14 +259,16 @@ extension InboxMachine {
     }
 
     func read(
-        _ index: Int32, _ keys: [[UInt8]], _ purpose: PendingRead.Purpose, _ output: MachineOutput
+        _ index: Int32, _ keys: [[UInt8]], byteCount: Int = 0, _ purpose: PendingRead.Purpose,
+        _ output: MachineOutput
     ) -> UInt64 {
         guard let parts = sessions[index].pointee.parts else {
             invariantFailed("a read for a record that has nothing to be read for")
         }
         parts.session = index
         lastReadToken += 1
-        reads[lastReadToken] = PendingRead(parts: parts, purpose: purpose)
+        reads[lastReadToken] = PendingRead(parts: parts, purpose: purpose, byteCount: byteCount)
+        readBytes += byteCount
         output.read(lastReadToken, keys: keys)
         return lastReadToken
     }

@@ -129,13 +129,11 @@ extension InboxMachine {
     /// A tenant's number with one more user, and room for its counts.
     func retainTenant(_ name: [UInt8]) -> UInt32 {
         let tenant = tenants.retain(name)
-        if Int(tenant) >= tenantCounts.count {
-            let line = options.usage.line(of: name)
-            while tenantCounts.count <= Int(tenant) {
-                tenantCounts.append(TenantCounts(line: line))
-            }
-        } else if tenantCounts[Int(tenant)].line.tenant != name {
-            tenantCounts[Int(tenant)].line = options.usage.line(of: name)
+        while tenantCounts.count <= Int(tenant) {
+            tenantCounts.append(TenantCounts(line: options.usage.separateLine(of: name)))
+        }
+        if tenantCounts[Int(tenant)].line.tenant != name {
+            tenantCounts[Int(tenant)].line = options.usage.separateLine(of: name)
         }
         return tenant
     }
@@ -179,17 +177,11 @@ extension InboxMachine {
         line.amounts.storedBytes += change * InboxLimits.sessionBytes
     }
 
-    package func takeBackUsage() {
-        for bucket in 0..<65_536 where !sessions.isEmpty(bucket: bucket) {
-            sessions.forEach(inBucket: bucket) { index in
-                let session = sessions[index]
-                if session.pointee.kind == .stored { countStored(Int(session.pointee.tenant), -1) }
-                session.pointee.queue?.forgetBytes()
-                session.pointee.bytes.forEachSubscription {
-                    countSubscription(index, $0.filter, -1)
-                    return true
-                }
-            }
+    package func takeBackUsage() { for counts in tenantCounts { counts.line.amounts = .zero } }
+
+    package var holdings: [UsageLedger.Holding] {
+        tenantCounts.filter { $0.line.amounts != .zero }.map {
+            UsageLedger.Holding(tenant: $0.line.tenant, amounts: $0.line.amounts)
         }
     }
 
@@ -206,6 +198,14 @@ extension InboxMachine {
             filter.starts(with: "$share/".utf8) || filter.starts(with: "$oshare/".utf8)
         {
             line.amounts.sharedSubscriptions += change
+        }
+    }
+
+    /// The same for all subscriptions of a session.
+    func countSubscriptions(_ index: Int32, _ change: Int) {
+        sessions[index].pointee.bytes.forEachSubscription {
+            countSubscription(index, $0.filter, change)
+            return true
         }
     }
 

@@ -105,11 +105,14 @@ extension InboxMachine {
         let count = UInt64(sessions[index].pointee.subscriptionCount)
         subscriptionTotal -= count
         right.subscriptionTotal += count
-        sessions[index].pointee.queue?.move(to: right.queueTotals)
+        countSubscriptions(index, -1)
         var session = sessions.remove(index)
         tenants.release(session.tenant)
         session.tenant = right.retainTenant(name.tenant)
         let there = right.sessions.adopt(session)
+        let queue = right.sessions[there].pointee.queue
+        queue?.move(to: right.queueTotals, right.line(there))
+        right.countSubscriptions(there, 1)
         right.setKind(there, kind)
         right.setAttached(there, connection)
         if hasWork { right.addWork(there) }

@@ -50,7 +50,7 @@ final class SessionQueue {
     /// No entry expires before it (it may be too early); `UInt64.max` if none does.
     var nextExpiry = UInt64.max
     /// Where the bytes count towards the tenant's space.
-    private let line: UsageLedger.Line
+    private var line: UsageLedger.Line
     /// The machine's, in which this queue is counted.
     private var totals: QueueTotals
 
@@ -68,7 +68,10 @@ final class SessionQueue {
     func forgetBytes() { line.amounts.storedBytes -= Int(bytes) }
 
     /// The session goes to another machine.
-    func move(to other: QueueTotals) {
+    func move(to other: QueueTotals, _ otherLine: UsageLedger.Line) {
+        forgetBytes()
+        line = otherLine
+        line.amounts.storedBytes += Int(bytes)
         totals.messages -= UInt64(messages)
         totals.bytes -= bytes
         other.messages += UInt64(messages)

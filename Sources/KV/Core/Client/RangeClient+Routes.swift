@@ -16,6 +16,12 @@ extension RangeClient {
         return KeyOrder.compare(end, key) > 0 ? route : nil
     }
 
+    /// The range that commands for a key go to. The map may have a hole behind a split, while the
+    /// lane of the whole still serves.
+    package func range(_ store: StoreKind, at key: RawSpan) -> RangeID? {
+        map.range(store, at: key) ?? route(store, key)?.descriptor.id
+    }
+
     /// Index of the last route that starts at or before the key; -1 if there is none.
     private func lastRoute(_ store: StoreKind, atOrBefore key: UnsafeRawBufferPointer) -> Int {
         let list = routes[Int(store.rawValue)]
@@ -48,9 +54,10 @@ extension RangeClient {
         }
     }
 
-    /// Takes newer descriptors and lets every route follow that may.
-    func learn(_ descriptors: [RangeDescriptor]) {
-        guard map.insert(descriptors) else { return }
+    /// Takes newer descriptors and lets every route follow that may. False if none was newer.
+    @discardableResult
+    package func learn(_ descriptors: [RangeDescriptor]) -> Bool {
+        guard map.insert(descriptors) else { return false }
         for store in Set(descriptors.map(\.id.store)) {
             for descriptor in map[store] where overlapping(store, descriptor.bounds).isEmpty {
                 // Nothing was ever proposed to this part: its lane starts at 1.
@@ -58,6 +65,7 @@ extension RangeClient {
             }
             for route in routes[Int(store.rawValue)] { follow(route) }
         }
+        return true
     }
 
     func follow(_ route: ClientRoute) {

@@ -38,6 +38,8 @@ package final class RangeClient {
     var routeByRange: [RangeID: ClientRoute] = [:]
     /// Where this node has its own replicas of `dist`, which answer questions whoever leads.
     var homes: [RangeID: Place] = [:]
+    /// This node lacks some of them: those questions go to the leaders like any other.
+    package var asksLeadersForRoutes = false
     private var dirty: [ClientRoute] = []
     /// No route has a deadline before this; corrected when it is reached.
     private var wakeAt = Instant.distantFuture
@@ -171,7 +173,9 @@ package final class RangeClient {
         dirty.removeAll(keepingCapacity: true)
         for route in work {
             route.isDirty = false
-            if !route.questions.isEmpty, let home = homes[route.descriptor.id] {
+            if !route.questions.isEmpty, !asksLeadersForRoutes,
+                let home = homes[route.descriptor.id]
+            {
                 sendQuestions(of: route, to: home, outbox)
             }
             if route.descriptor.leader == nil { route.askNextMember() }

@@ -122,9 +122,11 @@ extension ConsensusMachine {
         ask(group)
     }
 
-    /// Asks the nodes that it knows, and one that may know more.
+    /// Asks every node that is known here, since the range may have left all members that this
+    /// replica knows of; and one that may know more.
     func ask(_ group: RangeGroup, besides other: NodeID? = nil) {
-        let others = Set(group.members.nodes.map(\.node) + [other].compactMap { $0 })
+        let others = Set(
+            group.members.nodes.map(\.node) + neighbours.nodes + [other].compactMap { $0 })
         for node in others.sorted() where node != place.node {
             outbox.send(.replicaQuestion, to: Place(node: node, worker: .consensus)) { writer in
                 ReplicaName(range: group.range, replica: group.node.id).encode(into: &writer)
@@ -169,6 +171,7 @@ extension ConsensusMachine {
     /// A replica is no more: the one here, or one that this replica counts on.
     func receiveGone(_ gone: ReplicaName) {
         guard let group = groups[gone.range] else { return }
+        if group.node.id == gone.replica, gone.lastIndex < group.imposedIndex { return }
         applyKnown(gone.history, upTo: gone.lastIndex, group)
         if group.node.id == gone.replica { return retire(group) }
         guard group.node.role == .leader, group.members.node(of: gone.replica) != nil else {

@@ -102,6 +102,7 @@ extension ConsensusMachine {
         node.dropsForeignProposals = true
         node.stepsDownOnRemoval = true
         node.isQuiescenceAllowed = true
+        node.imposedTermLeap = RecoveryLimits.termLeap
         return node
     }
 

@@ -92,6 +92,7 @@ package final class ConsensusMachine {
     /// Tick in which a living node was found not to answer this one: see `noteApart`.
     var apartSince: Int?
     var traffic = SnapshotTraffic()
+    var recovery = RecoveryState()
     /// The highest replica id of each range that this node had and has no more.
     var removed: [RangeID: UInt64]
     /// Ranges whose replica here was given up in this life: the next one is certainly new.
@@ -150,7 +151,10 @@ package final class ConsensusMachine {
     package func receive(_ kind: MessageKind, _ body: RawSpan, from sender: Place) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
-            if sender.node == place.node {
+            if !recovery.shunned.isEmpty, recovery.shunned.contains(sender.node) { return }
+            if kind == .recovery {
+                receive(try RecoveryMessage(body), from: sender)
+            } else if sender.node == place.node {
                 try receiveFromHome(kind, body, &reader, sender)
             } else {
                 neighbours.hear(sender.node)
@@ -179,7 +183,9 @@ package final class ConsensusMachine {
         } else if kind == .replicaStopped {
             forget(try reader.readRangeID(body))
         } else if kind == .roster {
-            neighbours.remove(try Roster(body).all(.gone))
+            let roster = try Roster(body)
+            neighbours.remove(roster.all(.gone))
+            recovery.note(roster)
         } else if kind == .nodeSilent {
             noteApart()
         } else if kind != .nodeMoved, kind != .gossipAddress {
@@ -216,6 +222,7 @@ package final class ConsensusMachine {
         tickNeighbours()
         tickSending()
         tickReceiving()
+        tickRecovery()
         for group in groups.values.sorted(by: { $0.range < $1.range }) {
             askWhetherMember(group)
             if group.node.isQuiescent { wakeOrphan(group) }
@@ -471,7 +478,10 @@ package final class ConsensusMachine {
 
     /// Puts a change of the configuration into force; returns the members that follow from it.
     private func change(_ entry: RaftEntry, of group: RangeGroup) -> [UInt8] {
-        if let change = ConfigurationChange(payload: entry.payload) {
+        let change = ConfigurationChange(payload: entry.payload)
+        if let imposed = change.flatMap(ImposedChange.init) {
+            imposed.apply(to: group)
+        } else if let change {
             do throws(ConfigurationError) {
                 group.members.follow(
                     try group.node.apply(change), newcomers: GroupMembers.newcomers(of: change))

@@ -25,6 +25,9 @@ package struct GroupMembers: Equatable, Sendable {
     /// Whether there is nobody else, who could lead or ask for an entry.
     package var isAlone: Bool { nodes.count == 1 }
 
+    /// Whether a replica was ever removed.
+    var hasLostAny: Bool { lastReplica.rawValue > UInt64(nodes.count) }
+
     package func node(of replica: ReplicaID) -> NodeID? {
         nodes.first { $0.replica == replica }?.node
     }

@@ -41,6 +41,9 @@ final class RangeGroup {
     private static let metMax = 16
     /// Members that their nodes no longer have. The leader's.
     var lost: Set<ReplicaID> = []
+    /// The entry by which this replica recovered its range in this life; 0 for none. Whoever says
+    /// that it is no member, and does not know that entry, is wrong.
+    var imposedIndex: UInt64 = 0
 
     init(
         home: Place, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,

@@ -72,7 +72,10 @@ extension RangeHost {
 
     /// As the replica here has it, or what others have told.
     func leader(of range: RangeID) -> Place? {
-        (replicaByID[range]?.descriptor ?? map.descriptor(range))?.leader
+        guard let replica = replicaByID[range], !isDismissed(replica) else {
+            return map.descriptor(range)?.leader
+        }
+        return replica.descriptor.leader
     }
 
     /// The range as it is now and what follows it: the other parts of what it was.

@@ -13,7 +13,7 @@ extension RangeHost {
                 try receiveProposal(body, from: sender)
             } else if kind == .query {
                 try receiveQuestion(body, from: sender)
-            } else if kind == .rangeMap {
+            } else if kind == .rangeMap || kind == .remoteRanges {
                 map.insert(try RangeMapMessage.decode(body), saidBy: sender)
             } else if kind == .leaseRequest {
                 try receiveLeaseRequest(body, from: sender)
@@ -32,6 +32,8 @@ extension RangeHost {
                 }
             } else if kind == .nodeSilent {
                 try receiveSilence(body)
+            } else if kind == .recovery {
+                try receiveRecovery(body)
             } else if kind == .replicaForgotten {
                 try removeForgotten(body)
             } else if kind == .snapshotReady || kind == .replicaRemoved {

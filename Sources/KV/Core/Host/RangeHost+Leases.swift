@@ -49,7 +49,8 @@ extension RangeHost {
             leasesDue = min(leasesDue, replica.lease.renewAt, nextRelease(replica))
         }
         if placementDue <= now { placeReplicas() }
-        leasesDue = min(leasesDue, placementDue)
+        if reportsDue <= now { reportRanges() }
+        leasesDue = min(leasesDue, placementDue, reportsDue)
     }
 
     private func requestLease(_ replica: RangeReplica) {
@@ -155,6 +156,7 @@ extension RangeHost {
         guard replica.isLeading else { return }
         let node = request.holder.node
         if node != place.node {
+            guard replica.descriptor.hasReplica(on: node) else { return }
             // A replica that does not keep up delays answers by one lease, once.
             guard replica.granted.mayHold(node, inForce: request.appliedIndex) else { return }
             let late = replica.held.first { $0.index > request.appliedIndex }
@@ -179,7 +181,11 @@ extension RangeHost {
             replica.granted = GrantedLeases()
             return
         }
-        let others = replica.members.nodes.map(\.node).filter { $0 != place.node }
+        // The lease of a replica that has just been removed may run, too. While it is not known who
+        // lives, a node that there never is stands for all.
+        let living = isKnown ? roster.living : [NodeID(0)]
+        let former = replica.members.hasLostAny ? living : []
+        let others = (replica.members.nodes.map(\.node) + former).filter { $0 != place.node }
         replica.granted = GrantedLeases(
             others: others, until: now + RangeLimits.leaseTime + RangeLimits.leaseMargin)
         leasesDue = .zero

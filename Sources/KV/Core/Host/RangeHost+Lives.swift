@@ -74,6 +74,7 @@ extension RangeHost {
         let begun = news.living.filter { news[$0]?.epoch != roster[$0]?.epoch }
         roster = news
         noteAbsences()
+        reportSoon()
         for replica in replicas where replica.isLeading {
             fenceEnded(in: replica)
             tellTime(of: replica, to: begun)
@@ -153,9 +154,16 @@ extension RangeHost {
     /// over here too, as are those of this node, and every owner is known.
     func mayAsk(_ question: Question, from sender: Place, _ replica: RangeReplica) -> Bool {
         guard isPastOver(replica) else { return false }
-        guard isShared(replica), replica.descriptor.id.store == .inbox else { return true }
-        return replica.rollCall == nil && roster.isAlive(sender.node, question.epoch)
-            && replica.lanes.floor(of: sender.node).rawValue + 1 >= question.epoch.rawValue
+        guard isShared(replica) else { return true }
+        let isAskersPastOver =
+            replica.lanes.floor(of: sender.node).rawValue + 1 >= question.epoch.rawValue
+        switch replica.descriptor.id.store {
+        case .retain, .system: return true
+        case .dist: return sender.node == place.node || isAskersPastOver
+        case .inbox:
+            return replica.rollCall == nil && roster.isAlive(sender.node, question.epoch)
+                && isAskersPastOver
+        }
     }
 
     func takeRollCall(_ item: HostItem, of replica: RangeReplica) {

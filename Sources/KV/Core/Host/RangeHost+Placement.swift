@@ -1,7 +1,7 @@
 import Base
 
-/// Ranges follow the roster: each leader sees to it that the nodes of the cluster replicate its
-/// range, and those alone.
+/// Ranges follow the roster: each leader sees to it that the nodes which `Placement` names
+/// replicate its range, and those alone.
 ///
 /// ```
 ///  roster or leadership changes -> Placement -> differs from the group's members: membersWish
@@ -17,17 +17,18 @@ extension RangeHost {
         if !isSettled {
             placementDue = min(placementDue, rosterChangedAt + RangeLimits.leadersSettle)
         }
+        let isDrained = roster[place.node]?.isDrained == true
         var isMoving = false
         for replica in replicas where replica.isLeading {
             let wish = Placement.members(
                 of: replica.descriptor.id, roster: roster, away: away,
-                voting: replica.members.voters)
+                voting: replica.members.voters, following: replica.members.learners)
             let isPlaced =
                 Set(wish.voters) == Set(replica.members.voters)
                 && Set(wish.learners) == Set(replica.members.learners)
             let leader = Placement.leader(among: wish.voters, roster) ?? place.node
             // One at a time: whoever subscribes there waits until the new leader may answer.
-            let isToMove = isSettled && !isMoving && leader != place.node
+            let isToMove = (isDrained || isSettled && !isMoving) && leader != place.node
             // An older wish that nobody could meet yet would be met one day.
             let isOverruled =
                 replica.lastWish.map { $0.voters != wish.voters || $0.learners != wish.learners }

@@ -200,7 +200,7 @@ extension RangeHost {
         old.machine.takeBackUsage()
         letGo(old)
         // It may name this place as the leader's, as a start does before it knows better.
-        map.remove(range)
+        if !isDismissed(old) { map.remove(range) }
         metrics.removals += 1
     }
 
@@ -211,6 +211,7 @@ extension RangeHost {
         openReads = openReads.filter { $0.value.range != range }
         replicas.removeAll { $0 === old }
         replicaByID[range] = nil
+        homeChanges += 1
     }
 
     // MARK: Members, and checkpoints that others need

@@ -83,6 +83,7 @@ extension RangeHost {
         replica.machine.rangeChanged(replica.descriptor)
         half.machine.rangeChanged(half.descriptor)
         metrics.splits += 1
+        reportSoon()
         announce([replica.descriptor, half.descriptor])
         carryOut(replica)
         carryOut(half)
@@ -124,10 +125,18 @@ extension RangeHost {
         replica.members = members
         homeChanges += 1
         replica.descriptor.voters = members.voters
-        replica.descriptor.learners = members.learners
-        replica.descriptor.configurationVersion += 1
+        // Who is about to lose a vote has a replica all the same.
+        replica.descriptor.learners = members.nodes.map(\.node).filter {
+            !members.voters.contains($0)
+        }
+        // It leaps with the term of a recovery: maps may know of changes that were lost.
+        let floor = replica.logTerm - replica.logTerm % RecoveryLimits.termLeap
+        replica.descriptor.configurationVersion =
+            max(replica.descriptor.configurationVersion, floor) + 1
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
-        if replica.isLeading { tellTime(of: replica, to: roster.living) }
+        guard replica.isLeading else { return }
+        tellTime(of: replica, to: roster.living)
+        reportSoon()
     }
 
     /// A replica leads from now on, or no longer. What it was asked and could not answer is asked
@@ -160,7 +169,7 @@ extension RangeHost {
         if news.isHere {
             replica.clock.goOn(from: replica.time, at: now, wallTime)
             placementDue = .zero
-            leasesDue = .zero
+            reportSoon()
             beginGranting(replica)
             beginRollCall(replica)
             if replica.descriptor.id == .system { beginWatch() }

@@ -123,6 +123,7 @@ extension RangeHost {
         for layer in layers { layer.thaw() }
         if let consensus {
             for covered in done.covered {
+                openIfCreated(covered.range)
                 outbox.send(.entriesCovered, to: consensus) { covered.encode(into: &$0) }
             }
         }

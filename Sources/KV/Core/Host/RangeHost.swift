@@ -80,6 +80,8 @@ package final class RangeHost {
     /// When lives or members last changed.
     var rosterChangedAt = Instant.zero
     var placementDue = Instant.distantFuture
+    /// When other nodes next hear of the ranges that are led here.
+    var reportsDue = Instant.distantFuture
     /// When leases are next looked at; see `RangeHost+Leases`.
     var leasesDue = Instant.distantFuture
     /// A replica here may still be copying what its last cut has left to it.
@@ -144,7 +146,7 @@ package final class RangeHost {
     /// A range is homed here, and no leader of it is known.
     package func isWithoutLeader(_ range: RangeID) -> Bool {
         guard let replica = replicaByID[range] else { return false }
-        return !replica.isLeading && replica.leaderNode == nil
+        return !replica.isLeading && replica.leaderNode == nil && !isDismissed(replica)
     }
 
     /// Whether this life of the node has begun for the others, if there are any.

@@ -27,6 +27,8 @@ final class RangeReplica {
     var coveredIndex: UInt64 = 0
     /// The state store knows of the range: false behind a cut, until the next checkpoint.
     var isStored = true
+    /// A recovery has created it, and consensus has not been told yet.
+    var opensWhenStored = false
     /// Whether this replica leads its range: only then is anybody answered.
     var isLeading = true
     /// The node that leads, as far as consensus knows.
@@ -70,6 +72,8 @@ final class RangeReplica {
     var newest: [Place: MachineMessage.Serial] = [:]
     /// What consensus was told last of who is to replicate the range, while this replica led.
     var lastWish: MembersWish?
+    /// When a report next says what tenants hold; see `RangeHost+Reports`.
+    var holdingsDue = Instant.zero
     /// Requests of this turn.
     var newLeases: [LeaseRequest] = []
 

@@ -7,7 +7,13 @@ import Base
 ///  nodes by id, turned by the range's number:  n3 n1 n2 n4
 ///  the first ones vote, the others follow; the first of those that live leads
 /// ```
-/// Every node has a replica of every range; so votes move without data, and all nodes get as many.
+/// | store | nodes with a replica |
+/// |---|---|
+/// | system | all |
+/// | dist | `Roster.copiesMax`, the same ones for each range: those match topics by themselves |
+/// | retain | `Roster.copiesMax` |
+/// | inbox | `Roster.votersMax`: every stored message is written to each of them |
+///
 /// An odd number votes. Who has been away for long loses its votes to those who are there, if there
 /// are enough of them; else it keeps them.
 ///
@@ -28,17 +34,56 @@ package enum Placement {
         return max(count - (1 - count % 2), 0)
     }
 
-    /// Who is to lead; nil if none of them lives.
+    /// Who is to lead: a drained node only if no other can. Nil if none of them lives.
     package static func leader(among voters: [NodeID], _ roster: Roster) -> NodeID? {
-        voters.first { roster[$0]?.isOver == false }
+        let living = voters.filter { roster[$0]?.isOver == false }
+        return living.first { roster[$0]?.isDrained == false } ?? living.first
     }
 
-    /// `voting`: who votes now.
+    /// Whether there are, or were, more nodes than replicas of a store's ranges.
+    package static func isPartial(_ store: StoreKind, _ roster: Roster) -> Bool {
+        roster.votersMax > 0 && roster.nodes.count > copies(of: store, roster)
+    }
+
+    /// A sole voter has a learner, from which its range can be recovered.
+    private static func copies(of store: StoreKind, _ roster: Roster) -> Int {
+        switch store {
+        case .system: RangeLimits.replicasMax
+        case .dist, .retain: max(roster.copiesMax, roster.votersMax, 2)
+        case .inbox: max(roster.votersMax, 2)
+        }
+    }
+
+    /// The nodes that stay and are to have a replica, in the order in which the range prefers them.
+    private static func holders(
+        of range: RangeID, _ roster: Roster, _ away: Set<NodeID>, _ voting: [NodeID]
+    ) -> [NodeID] {
+        let nodes = roster.all(.stays)
+        let ranked = range.store == .dist ? nodes : order(nodes, for: range)
+        let absent = ranked.filter(away.contains)
+        let candidates =
+            ranked.filter { !away.contains($0) } + absent.filter(voting.contains)
+            + absent.filter { !voting.contains($0) }
+        let chosen = ranked.filter(Set(candidates.prefix(copies(of: range.store, roster))).contains)
+        return range.store == .dist ? order(chosen, for: range) : chosen
+    }
+
+    /// `voting`, `following`: the voters and learners that there are now.
     package static func members(
-        of range: RangeID, roster: Roster, away: Set<NodeID>, voting: [NodeID]
+        of range: RangeID, roster: Roster, away: Set<NodeID>, voting: [NodeID], following: [NodeID]
     ) -> (voters: [NodeID], learners: [NodeID]) {
-        let order = order(roster.all(.stays), for: range)
-        let others = order + roster.all(.leaves) + roster.all(.left)
+        var away = away
+        if isPartial(range.store, roster) {
+            // No replica moves to a node that has died, however short a time ago.
+            let dead = roster.nodes.filter { $0.value.isOver && $0.value.epoch.rawValue > 0 }.keys
+            away.formUnion(Set(dead).subtracting(voting + following))
+        }
+        let order = holders(of: range, roster, away, voting)
+        // Who leaves keeps what it has while its clients go.
+        let leaving = (roster.all(.leaves) + roster.all(.left)).filter {
+            !isPartial(range.store, roster) || voting.contains($0) || following.contains($0)
+        }
+        let others = order + leaving
         if order.count == 2,
             let keeper = order.first(where: { voting.contains($0) && !away.contains($0) })
         {

@@ -34,6 +34,10 @@ package struct RangeDescriptor: Equatable, Sendable {
         self.learners = learners
     }
 
+    package func hasReplica(on node: NodeID) -> Bool {
+        voters.contains(node) || learners.contains(node)
+    }
+
     /// Whether this says more than `other` about the same range.
     package func isNewer(than other: RangeDescriptor) -> Bool {
         (boundaryVersion, configurationVersion, leaderTerm, leader == nil ? 0 : 1)

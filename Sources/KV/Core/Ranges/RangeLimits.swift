@@ -86,6 +86,13 @@ package enum RangeLimits {
     /// When it gives way to another leader, if none has told it anything for so long: whoever is
     /// dead, or stands still, is known to be by then.
     package static let rollCallMax: Duration = .seconds(10)
+    /// How often a leader reports to nodes without a replica, and when they take its range for one
+    /// without a leader.
+    package static let reportRepeat: Duration = .seconds(1)
+    package static let reportSilenceMax: Duration = .seconds(3)
+    /// Tenants whose holdings in a range are reported, and how many of them in a second.
+    package static let holdingsPerReport = 65_535
+    package static let holdingsPerSecond = 1_000
     /// Replicas of a range, voters or learners.
     package static let replicasMax = 1_024
 

@@ -28,6 +28,9 @@ package struct Roster: Equatable, Sendable {
         /// Where it listens for links; nil until it has said so.
         package var address: ListenAddress?
         package var standing = Standing.stays
+        /// An operator has taken it out of service: it serves no clients, and leads only what no
+        /// other node can. It keeps its votes. Outlasts restarts.
+        package var isDrained = false
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
@@ -35,6 +38,9 @@ package struct Roster: Equatable, Sendable {
 
         /// It was told to leave, and has not gone yet.
         package var isLeaving: Bool { standing == .leaves || standing == .left }
+
+        /// It takes clients, and will go on doing so.
+        package var isInService: Bool { standing == .stays && !isOver && !isDrained }
 
         /// The last life that is over; 0 for none.
         package var ended: LivenessEpoch {
@@ -45,6 +51,10 @@ package struct Roster: Equatable, Sendable {
     package private(set) var nodes: [NodeID: Node] = [:]
     /// Nodes that are to vote in each range; 0 until the cluster has been founded.
     package private(set) var votersMax = 0
+    /// Nodes that are to have a replica of each range of routes or retained messages.
+    package private(set) var copiesMax = Roster.usualCopies
+    /// Also of clusters that were founded before the number could be chosen.
+    package static let usualCopies = 7
     /// Position of the last change in the log: what is newer counts.
     package private(set) var version: UInt64 = 0
 
@@ -90,6 +100,7 @@ package struct Roster: Equatable, Sendable {
 
     /// False if nothing was left to end. Who has left is gone then.
     mutating func end(_ node: NodeID, through epoch: LivenessEpoch, at position: UInt64) -> Bool {
+        if epoch == Self.allLives { return expel(node, at: position) }
         guard let known = nodes[node], known.epoch <= epoch, !known.isOver else { return false }
         change(node, at: position) {
             $0.isOver = true
@@ -98,12 +109,27 @@ package struct Roster: Equatable, Sendable {
         return true
     }
 
+    /// To end a node's lives through this one expels it.
+    package static let allLives = LivenessEpoch(.max)
+
+    /// A recovered roster may not know the node, or its last lives, though other ranges do.
+    private mutating func expel(_ node: NodeID, at position: UInt64) -> Bool {
+        guard nodes[node]?.standing != .gone, makeRoom(for: node) else { return false }
+        change(node, at: position) {
+            $0.epoch = LivenessEpoch($0.epoch.rawValue &+ RecoveryLimits.epochLeap)
+            $0.isOver = true
+            $0.standing = .gone
+        }
+        return true
+    }
+
     mutating func apply(_ command: RosterCommand, at position: UInt64) -> RosterAnswer {
         switch command {
-        case .found(let addresses, let votersMax):
+        case .found(let addresses, let votersMax, let copiesMax):
             // Each founder says so; the first one counts.
             guard self.votersMax == 0 else { return .done }
             self.votersMax = max(votersMax, 1)
+            self.copiesMax = copiesMax
             for (node, address) in addresses {
                 change(node, at: position) { $0.address = address }
             }
@@ -112,6 +138,7 @@ package struct Roster: Equatable, Sendable {
             guard votersMax > 0, makeRoom(for: node) else { return .full }
             change(node, at: position) { $0.address = address }
         case .leave(let node): return leave(node, at: position)
+        case .drain(let node, let isDrained): return drain(node, isDrained, at: position)
         case .left(let node):
             guard let known = nodes[node], known.isLeaving else { return .unknown }
             // Its next life says so again.
@@ -129,12 +156,23 @@ package struct Roster: Equatable, Sendable {
         guard let known = nodes[node], known.standing != .gone else { return .unknown }
         guard !known.isOver else { return .dead }
         guard !known.isLeaving else { return .done }
-        let heirs = nodes.filter {
-            $0.key != node && $0.value.standing == .stays && !$0.value.isOver
-        }
-        guard !heirs.isEmpty else { return .last }
+        guard hasHeir(node) else { return .last }
         change(node, at: position) { $0.standing = .leaves }
         return .done
+    }
+
+    private mutating func drain(_ node: NodeID, _ isDrained: Bool, at position: UInt64)
+        -> RosterAnswer
+    {
+        guard let known = nodes[node], known.standing != .gone else { return .unknown }
+        guard known.isDrained != isDrained else { return .done }
+        guard hasHeir(node) || !isDrained else { return .last }
+        change(node, at: position) { $0.isDrained = isDrained }
+        return .done
+    }
+
+    private func hasHeir(_ node: NodeID) -> Bool {
+        nodes.contains { $0.key != node && $0.value.isInService }
     }
 
     /// The node that went first makes room for one that comes.
@@ -148,12 +186,15 @@ package struct Roster: Equatable, Sendable {
         return true
     }
 
-    mutating func restore(_ node: NodeID, _ known: Node) {
+    package mutating func restore(_ node: NodeID, _ known: Node) {
         nodes[node] = known
         version = max(version, known.changedAt)
     }
 
-    mutating func restore(votersMax: Int) { self.votersMax = votersMax }
+    mutating func restore(votersMax: Int, copiesMax: Int) {
+        self.votersMax = votersMax
+        self.copiesMax = copiesMax
+    }
 }
 
 /// From the replica of `system` to every loop of its node, and from node to node where one does not
@@ -161,7 +202,9 @@ package struct Roster: Equatable, Sendable {
 ///
 /// ```
 ///  version u8 = 1 | position u64 | voters u8 | count u16, then for each: node u64 | node's record
-///  node's record:  epoch u64 | is over u8 | standing u8 | position u64 | address: length u16, text
+///  copies u8
+///  node's record:  epoch u64 | flags u8 | standing u8 | position u64 | address: length u16, text
+///  flags:          1 is over, 2 is drained
 /// ```
 extension Roster {
     package static let formatVersion: UInt8 = 1
@@ -175,6 +218,7 @@ extension Roster {
             writer.append(bigEndian: node.rawValue)
             known.encode(into: &writer)
         }
+        writer.append(UInt8(clamping: copiesMax))
     }
 
     package init(_ bytes: RawSpan) throws(ByteShortage) {
@@ -186,13 +230,14 @@ extension Roster {
             let node = NodeID(try reader.readUInt64(bytes))
             nodes[node] = try Node(bytes, reader: &reader)
         }
+        copiesMax = reader.readCopies(bytes)
     }
 }
 
 extension Roster.Node {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: epoch.rawValue)
-        writer.append(isOver ? 1 : 0)
+        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0))
         writer.append(standing.rawValue)
         writer.append(bigEndian: changedAt)
         writer.append(address: address)
@@ -200,7 +245,9 @@ extension Roster.Node {
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        isOver = try reader.readUInt8(bytes) != 0
+        let flags = try reader.readUInt8(bytes)
+        isOver = flags & 1 != 0
+        isDrained = flags & 2 != 0
         guard let standing = Roster.Standing(rawValue: try reader.readUInt8(bytes)) else {
             throw ByteShortage()
         }
@@ -218,6 +265,11 @@ extension ByteWriter {
 }
 
 extension ByteReader {
+    /// A last byte that earlier versions did not write.
+    mutating func readCopies(_ bytes: RawSpan) -> Int {
+        (try? readUInt8(bytes)).map(Int.init) ?? Roster.usualCopies
+    }
+
     package mutating func readAddress(_ bytes: RawSpan) throws(ByteShortage) -> ListenAddress? {
         let text = bytes.array(try takeLengthPrefixed16(bytes))
         if text.isEmpty { return nil }

@@ -3,12 +3,14 @@ import Base
 /// What changes who belongs to the cluster: a command of the `system` range.
 ///
 /// ```
-///  version u8 = 1 | kind u8 | node u64 | address (admit)
-///                           | voters u8 | count u16, node u64 and address each (found)
+///  version u8 = 1 | kind u8 | node u64 | address (admit) or is drained u8 (drain)
+///                           | voters u8 | count u16, node u64 and address each | copies u8 (found)
 /// ```
 package enum RosterCommand: Equatable, Sendable {
-    /// The nodes that begin together, and how many of them vote in each range.
-    case found([(node: NodeID, address: ListenAddress)], votersMax: Int)
+    /// The nodes that begin together; how many nodes vote in a range, and have a copy of it.
+    case found(
+        [(node: NodeID, address: ListenAddress)], votersMax: Int,
+        copiesMax: Int = Roster.usualCopies)
     /// A new node, or one that has moved.
     case admit(NodeID, ListenAddress)
     /// Others take over what a living node has; then it goes.
@@ -17,13 +19,15 @@ package enum RosterCommand: Equatable, Sendable {
     case remove(NodeID)
     /// A node that leaves says that no range needs its vote.
     case left(NodeID)
+    /// Takes a node out of service, or puts it back.
+    case drain(NodeID, isDrained: Bool)
 
     package static let formatVersion: UInt8 = 1
     /// Any would do: the range is never cut.
     package static let key: [UInt8] = [1]
 
     private enum Kind: UInt8 {
-        case found = 1, admit, leave, remove, left
+        case found = 1, admit, leave, remove, left, drain
     }
 
     package static func == (left: RosterCommand, right: RosterCommand) -> Bool {
@@ -39,7 +43,7 @@ package enum RosterCommand: Equatable, Sendable {
     package func encode(into writer: inout ByteWriter) {
         writer.append(Self.formatVersion)
         switch self {
-        case .found(let nodes, let votersMax):
+        case .found(let nodes, let votersMax, let copiesMax):
             writer.append(Kind.found.rawValue)
             writer.append(UInt8(clamping: votersMax))
             writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
@@ -47,6 +51,7 @@ package enum RosterCommand: Equatable, Sendable {
                 writer.append(bigEndian: node.rawValue)
                 writer.append(address: address)
             }
+            writer.append(UInt8(clamping: copiesMax))
         case .admit(let node, let address):
             writer.append(Kind.admit.rawValue)
             writer.append(bigEndian: node.rawValue)
@@ -57,6 +62,10 @@ package enum RosterCommand: Equatable, Sendable {
         case .remove(let node):
             writer.append(Kind.remove.rawValue)
             writer.append(bigEndian: node.rawValue)
+        case .drain(let node, let isDrained):
+            writer.append(Kind.drain.rawValue)
+            writer.append(bigEndian: node.rawValue)
+            writer.append(isDrained ? 1 : 0)
         case .left(let node):
             writer.append(Kind.left.rawValue)
             writer.append(bigEndian: node.rawValue)
@@ -75,12 +84,15 @@ package enum RosterCommand: Equatable, Sendable {
             guard count <= RangeLimits.replicasMax else { throw ByteShortage() }
             var nodes: [(node: NodeID, address: ListenAddress)] = []
             for _ in 0..<count { nodes.append(try Self.readNode(bytes, &reader)) }
-            self = .found(nodes, votersMax: votersMax)
+            self = .found(nodes, votersMax: votersMax, copiesMax: reader.readCopies(bytes))
         case .admit:
             let (node, address) = try Self.readNode(bytes, &reader)
             self = .admit(node, address)
         case .leave: self = .leave(NodeID(try reader.readUInt64(bytes)))
         case .remove: self = .remove(NodeID(try reader.readUInt64(bytes)))
+        case .drain:
+            let node = NodeID(try reader.readUInt64(bytes))
+            self = .drain(node, isDrained: try reader.readUInt8(bytes) != 0)
         case .left: self = .left(NodeID(try reader.readUInt64(bytes)))
         }
     }

@@ -9,7 +9,7 @@ import Base
 ///
 /// ```
 ///  key:    1 | node u64            value:  version u8 = 2 | node's record (see Roster)
-///          2                               version u8 = 2 | voters of each range u8
+///          2                               version u8 = 2 | voters of each range u8 | copies u8
 /// ```
 package final class RosterMachine: RangeMachine {
     private static let nodes: UInt8 = 1
@@ -70,7 +70,8 @@ package final class RosterMachine: RangeMachine {
         }
         if roster.votersMax != old.votersMax {
             output.writes.put(
-                key: [Self.founding], value: [Self.formatVersion, UInt8(roster.votersMax)])
+                key: [Self.founding],
+                value: [Self.formatVersion, UInt8(roster.votersMax), UInt8(roster.copiesMax)])
         }
     }
 
@@ -99,7 +100,7 @@ package final class RosterMachine: RangeMachine {
         {
             roster.restore(NodeID(node), known)
         } else if area == Self.founding, let votersMax = try? fields.readUInt8(value) {
-            roster.restore(votersMax: Int(votersMax))
+            roster.restore(votersMax: Int(votersMax), copiesMax: fields.readCopies(value))
         }
     }
 

@@ -111,4 +111,5 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case acceptResumed
     case overloadStarted
     case overloadEnded
+    case rangeRecovered
 }

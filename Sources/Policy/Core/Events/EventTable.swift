@@ -141,6 +141,7 @@ package enum EventTable {
         row(.acceptResumed, "ACCEPT_RESUMED", .node, .notice),
         row(.overloadStarted, "OVERLOAD_STARTED", .node, .warning),
         row(.overloadEnded, "OVERLOAD_ENDED", .node, .notice),
+        row(.rangeRecovered, "RANGE_RECOVERED", .node, .warning),
     ]
 
     package static func row(named name: String) -> EventRow? {

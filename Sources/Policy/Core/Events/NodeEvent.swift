@@ -9,6 +9,9 @@ public enum NodeEvent: Equatable, Sendable {
     case acceptResumed(listener: String)
     case overloadStarted(resource: String, value: Int, limit: Int)
     case overloadEnded(resource: String)
+    /// A range without a majority goes on from this node's replica: later entries are lost.
+    /// With index 0 no replica had survived, and the range begins empty.
+    case rangeRecovered(range: String, lastIndex: Int)
 
     var described: EventDescription {
         switch self {
@@ -37,6 +40,8 @@ public enum NodeEvent: Equatable, Sendable {
             )
         case .overloadEnded(let resource):
             (.overloadEnded, [("resource", .text(resource))])
+        case .rangeRecovered(let range, let lastIndex):
+            (.rangeRecovered, [("range", .text(range)), ("lastIndex", .number(lastIndex))])
         }
     }
 }

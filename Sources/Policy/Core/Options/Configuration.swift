@@ -102,6 +102,7 @@ package struct Configuration: Equatable, Sendable {
         package var keyFile = ""
         package var isInsecure = false
         package var voters = 3
+        package var replicas = 7
 
         /// Printable and without a blank, as a server reference is [MQTT5 4.11].
         package static func isClientAddress(_ text: String) -> Bool {

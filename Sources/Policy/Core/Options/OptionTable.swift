@@ -77,6 +77,10 @@ package enum OptionTable {
             "cluster.voters", \.cluster.voters, 1...7, .restart,
             "Voting replicas of each range in a new cluster, an odd number, the same on each node: "
                 + "of 3 one may fail, of 5 two."),
+        .integer(
+            "cluster.replicas", \.cluster.replicas, 1...255, .restart,
+            "Nodes of a new cluster that replicate routes and retained messages, `cluster.voters` "
+                + "at least; the same on each node. Further nodes ask them for every publish."),
     ]
 
     private static let accessRows: [OptionRow<Configuration>] = [

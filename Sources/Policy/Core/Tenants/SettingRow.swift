@@ -30,6 +30,12 @@ package enum SettingUnit: String, Sendable {
     case perSecond = "1/s"
 }
 
+/// A setting's value as it is stored: flags are 0 or 1, policies their raw value, names a text.
+package enum SettingValue: Equatable, Sendable {
+    case number(Int)
+    case text(String)
+}
+
 /// One setting: its name, where its value lies, what values it may have and what it means.
 package struct SettingRow: Sendable {
     /// Where the value lies in `TenantSettings`, with its type and range.
@@ -39,6 +45,7 @@ package struct SettingRow: Sendable {
         case number(
             WritableKeyPath<TenantSettings, Int> & Sendable, ClosedRange<Int>, unlimited: Int?)
         case policy(WritableKeyPath<TenantSettings, SlowConsumerPolicy> & Sendable)
+        case groups(WritableKeyPath<TenantSettings, GroupNames> & Sendable)
     }
 
     /// The number under which the value is stored; never reused.
@@ -61,42 +68,53 @@ package struct SettingRow: Sendable {
         self.meaning = meaning
     }
 
-    /// The value as the number that is stored: flags are 0 or 1, policies their raw value.
-    package func read(_ settings: TenantSettings) -> Int {
+    package func read(_ settings: TenantSettings) -> SettingValue {
         switch field {
-        case .flag(let path): settings[keyPath: path] ? 1 : 0
-        case .number(let path, _, _): settings[keyPath: path]
-        case .policy(let path): Int(settings[keyPath: path].rawValue)
+        case .flag(let path): .number(settings[keyPath: path] ? 1 : 0)
+        case .number(let path, _, _): .number(settings[keyPath: path])
+        case .policy(let path): .number(Int(settings[keyPath: path].rawValue))
+        case .groups(let path): .text(settings[keyPath: path].text)
         }
     }
 
     /// Writes a value that `allows` has accepted.
-    package func write(_ value: Int, to settings: inout TenantSettings) {
+    package func write(_ value: SettingValue, to settings: inout TenantSettings) {
         invariant(allows(value), "\(name) = \(value)")
-        switch field {
-        case .flag(let path): settings[keyPath: path] = value == 1
-        case .number(let path, _, _): settings[keyPath: path] = value
-        case .policy(let path):
+        switch (field, value) {
+        case (.flag(let path), .number(let value)): settings[keyPath: path] = value == 1
+        case (.number(let path, _, _), .number(let value)): settings[keyPath: path] = value
+        case (.policy(let path), .number(let value)):
             settings[keyPath: path] = SlowConsumerPolicy(rawValue: UInt8(value)) ?? .dropNewest
+        case (.groups(let path), .text(let text)):
+            settings[keyPath: path] = GroupNames(text) ?? GroupNames()
+        case (.groups, .number), (_, .text): break
         }
     }
 
-    package func allows(_ value: Int) -> Bool {
-        switch field {
-        case .flag: value == 0 || value == 1
-        case .number(_, let range, let unlimited): range.contains(value) || value == unlimited
-        case .policy: (0..<SlowConsumerPolicy.allCases.count).contains(value)
+    package func allows(_ value: SettingValue) -> Bool {
+        switch (field, value) {
+        case (.flag, .number(let value)): value == 0 || value == 1
+        case (.number(_, let range, let unlimited), .number(let value)):
+            range.contains(value) || value == unlimited
+        case (.policy, .number(let value)): (0..<SlowConsumerPolicy.allCases.count).contains(value)
+        case (.groups, .text(let text)): GroupNames(text)?.text == text
+        case (.groups, .number), (_, .text): false
         }
     }
 
-    package var defaultValue: Int { read(.standard) }
+    package var defaultValue: SettingValue { read(.standard) }
 
     /// The value in the words of the configuration.
-    package func text(_ value: Int) -> String {
-        switch field {
-        case .flag: value == 1 ? "true" : "false"
-        case .number(_, _, let unlimited): value == unlimited ? "unlimited" : String(value)
-        case .policy: SlowConsumerPolicy(rawValue: UInt8(clamping: value))?.name ?? String(value)
+    package func text(_ value: SettingValue) -> String {
+        switch (field, value) {
+        case (.flag, .number(0)): "false"
+        case (.flag, .number(1)): "true"
+        case (.number(_, _, let unlimited), .number(let value)) where value == unlimited:
+            "unlimited"
+        case (.policy, .number(let value)):
+            SlowConsumerPolicy(rawValue: UInt8(clamping: value))?.name ?? String(value)
+        case (_, .number(let value)): String(value)
+        case (_, .text(let text)): text
         }
     }
 
@@ -111,30 +129,35 @@ package struct SettingRow: Sendable {
             return unlimited == nil ? span : span + ", or unlimited"
         case .policy:
             return SlowConsumerPolicy.allCases.map(\.name).joined(separator: ", ")
+        case .groups:
+            return "names with commas between (\(GroupNames.bytesMax) bytes in all), or * for all"
         }
     }
 
     /// Reads a value in the words of the configuration.
-    package func parse(_ text: String) throws(SettingError) -> Int {
-        guard let value = number(in: text), allows(value) else {
+    package func parse(_ text: String) throws(SettingError) -> SettingValue {
+        guard let value = value(in: text), allows(value) else {
             throw .badValue(setting: name, value: text, valid: validText)
         }
         return value
     }
 
-    private func number(in text: String) -> Int? {
+    private func value(in text: String) -> SettingValue? {
         switch field {
-        case .flag: return Units.flag(text).map { $0 ? 1 : 0 }
+        case .flag: Units.flag(text).map { .number($0 ? 1 : 0) }
         case .number(_, _, let unlimited):
-            if text == "unlimited" { return unlimited }
-            switch unit {
-            case .bytes, .bytesPerSecond: return Units.bytes(text)
-            case .seconds:
-                return Int(text) ?? Units.duration(text).map { Int($0.components.seconds) }
-            case .none, .characters, .messages, .perSecond: return Int(text)
-            }
+            (text == "unlimited" ? unlimited : number(in: text)).map { .number($0) }
         case .policy:
-            return SlowConsumerPolicy.allCases.first { $0.name == text }.map { Int($0.rawValue) }
+            SlowConsumerPolicy.allCases.first { $0.name == text }.map { .number(Int($0.rawValue)) }
+        case .groups: GroupNames(text).map { .text($0.text) }
+        }
+    }
+
+    private func number(in text: String) -> Int? {
+        switch unit {
+        case .bytes, .bytesPerSecond: Units.bytes(text)
+        case .seconds: Int(text) ?? Units.duration(text).map { Int($0.components.seconds) }
+        case .none, .characters, .messages, .perSecond: Int(text)
         }
     }
 }

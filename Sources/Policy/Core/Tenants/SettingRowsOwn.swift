@@ -140,4 +140,9 @@ let ownSettingRows: [SettingRow] = [
         .number(\.totalRetainMatchBytesPerSecond, 0...Int.max, unlimited: 0),
         .bytesPerSecond, .nextPacket,
         "Bytes of retained messages read per second for SUBSCRIBE."),
+    SettingRow(
+        130, "ClusterWideSharedGroups", .groups(\.clusterWideGroups),
+        .none, .nextPacket,
+        "$share groups whose members on all nodes take equal turns. Other groups prefer members "
+            + "on the publisher's node."),
 ]

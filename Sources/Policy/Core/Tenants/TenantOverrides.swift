@@ -5,11 +5,14 @@ import Base
 /// What is not set follows the defaults, also when a later release changes them. Stored form,
 /// version 1: `version 1 byte | count 2 | count times (row number 2 | value 8)`, big-endian, by
 /// rising row number. Rows that this release does not know are kept and written back.
+/// Version 2, written only if a value is a text, has a kind before each value: `0 | number 8` or
+/// `1 | length 2 | text`.
 package struct TenantOverrides: Equatable, Sendable {
     static let formatVersion: UInt8 = 1
+    static let formatVersionWithTexts: UInt8 = 2
 
     /// Values by row number, each accepted by its row when it was set.
-    private var values: [UInt16: Int]
+    private var values: [UInt16: SettingValue]
 
     package init() { values = [:] }
 
@@ -23,9 +26,9 @@ package struct TenantOverrides: Equatable, Sendable {
     }
 
     /// Sets a value by row.
-    package mutating func set(_ row: SettingRow, to value: Int) throws(SettingError) {
+    package mutating func set(_ row: SettingRow, to value: SettingValue) throws(SettingError) {
         guard row.allows(value) else {
-            throw .badValue(setting: row.name, value: String(value), valid: row.validText)
+            throw .badValue(setting: row.name, value: row.text(value), valid: row.validText)
         }
         values[row.number] = value
     }
@@ -35,10 +38,10 @@ package struct TenantOverrides: Equatable, Sendable {
         values[try SettingTable.row(named: name).number] = nil
     }
 
-    package func value(of row: SettingRow) -> Int? { values[row.number] }
+    package func value(of row: SettingRow) -> SettingValue? { values[row.number] }
 
     /// What is set, in the order of the table.
-    package var listing: [(row: SettingRow, value: Int)] {
+    package var listing: [(row: SettingRow, value: SettingValue)] {
         SettingTable.rows.compactMap { row in values[row.number].map { (row, $0) } }
     }
 
@@ -60,11 +63,20 @@ package struct TenantOverrides: Equatable, Sendable {
     }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
+        let hasTexts = values.values.contains { if case .text = $0 { true } else { false } }
+        writer.append(hasTexts ? Self.formatVersionWithTexts : Self.formatVersion)
         writer.append(bigEndian: UInt16(values.count))
-        for number in values.keys.sorted() {
+        for (number, value) in values.sorted(by: { $0.key < $1.key }) {
             writer.append(bigEndian: number)
-            writer.append(bigEndian: Int64(values[number] ?? 0))
+            switch value {
+            case .number(let value):
+                if hasTexts { writer.append(UInt8(0)) }
+                writer.append(bigEndian: Int64(value))
+            case .text(let text):
+                writer.append(UInt8(1))
+                writer.append(bigEndian: UInt16(text.utf8.count))
+                writer.append(Array(text.utf8))
+            }
         }
     }
 
@@ -72,13 +84,23 @@ package struct TenantOverrides: Equatable, Sendable {
         do {
             var reader = ByteReader(bytes)
             let version = try reader.readUInt8(bytes)
-            guard version == Self.formatVersion else {
+            guard version == Self.formatVersion || version == Self.formatVersionWithTexts else {
                 throw SettingError.badBytes("format version \(version) is not known")
             }
             values = [:]
             for _ in 0..<(try reader.readUInt16(bytes)) {
                 let number = try reader.readUInt16(bytes)
-                values[number] = Int(try reader.read(bytes, as: Int64.self))
+                let kind = version == Self.formatVersion ? 0 : try reader.readUInt8(bytes)
+                if kind == 0 {
+                    values[number] = .number(Int(try reader.read(bytes, as: Int64.self)))
+                    continue
+                }
+                let range = try reader.takeLengthPrefixed16(bytes).range
+                let text = bytes.withUnsafeBytes { String(validating: $0[range], as: UTF8.self) }
+                guard kind == 1, let text else {
+                    throw SettingError.badBytes("row \(number) has neither a number nor a text")
+                }
+                values[number] = .text(text)
             }
             guard reader.isAtEnd else {
                 throw SettingError.badBytes("\(reader.remaining) bytes follow the last value")

@@ -107,6 +107,9 @@ package struct TenantSettings: Equatable, Sendable {
     package var totalRetainMatchPerSecond = 0
     package var totalRetainMatchBytesPerSecond = 0
 
+    // Last, because it is long and seldom read.
+    package var clusterWideGroups = GroupNames()
+
     package init() {}
 
     /// The built-in defaults.

@@ -33,6 +33,8 @@ package final class LogEventSink: EventSink {
         for record in records where wanted.contains(record.event.kind) {
             let index = Int(record.event.kind.rawValue)
             let suppressed: Int? = kinds.withLock { kinds in
+                // One for each range at most, and the only record of what was given up.
+                if record.event.kind == .rangeRecovered { return 0 }
                 guard kinds[index].bucket.take(1, rate, now: now) else {
                     kinds[index].suppressed += 1
                     return nil

@@ -13,6 +13,8 @@ package final class NodeLife {
         let outbox = Outbox()
         let door: SimulatedStateDoor
         var mail: [(from: Place, bytes: [UInt8])] = []
+        /// What the broker would act on.
+        var recoveryNews: [RecoveryMessage] = []
 
         init(
             _ place: Place, workers: Int, map: RangeMap, node: SimulatedNode,
@@ -135,6 +137,9 @@ package final class NodeLife {
     private func receive(_ bytes: [UInt8], _ from: Place, _ worker: Worker) {
         let isWhole = bytes.withUnsafeBytes { block in
             Outbox.forEachFrame(in: block) { kind, body in
+                if kind == .recovery, let news = try? RecoveryMessage(body) {
+                    worker.recoveryNews.append(news)
+                }
                 // News of the map goes to both: hosts pass messages on by it.
                 if kind == .proposalAnswer || kind == .queryAnswer || kind == .rangeMap {
                     worker.client.receive(

@@ -1,0 +1,67 @@
+import Base
+import Broker
+import KV
+
+/// Recovery of ranges that have lost their majority for good.
+enum RecoveryEndpoint {
+    private static let warning =
+        "The listed ranges go on from their most up-to-date surviving replica. What only the lost "
+        + "nodes had is lost, even if it was acknowledged, and messages may be delivered again. "
+        + "If any range is recovered, every surviving node restarts and its clients reconnect. "
+        + "The lost nodes are removed for good and must not be started again with their data."
+
+    static func recover(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+        try request.allowQuery()
+        let document = try request.object(["lostNodes", "acceptDataLoss"])
+        let wish = RecoveryRequest(
+            lost: try lostNodes(document),
+            acceptsDataLoss: try document.flag("acceptDataLoss") ?? false)
+        guard case .recovery(let answer) = try await request.client.demand(.recover(wish)) else {
+            throw Problem(.unavailable)
+        }
+        if let problem = problem(answer) { throw problem }
+        let stores = Set(answer.lostSpans.map(\.store))
+        let losses = StoreKind.allCases.filter(stores.contains).map {
+            "Keys of \($0) are lost entirely and begin empty: \(consequence(ofLosing: $0))."
+        }
+        return .json(
+            [
+                "warning": .text(([warning] + losses).joined(separator: " ")),
+                "ranges": .list(answer.ranges.map { .text($0.name) }),
+                "lostEntirely": .list(answer.lostSpans.map { .text($0.name) }),
+            ],
+            status: wish.acceptsDataLoss ? .accepted : .ok)
+    }
+
+    private static func consequence(ofLosing store: StoreKind) -> String {
+        switch store {
+        case .inbox: "the stored sessions there are gone, with their subscriptions and messages"
+        case .dist:
+            "stored subscriptions lose their routes, and receive nothing until their clients "
+                + "unsubscribe and subscribe again"
+        case .retain: "the retained messages there are gone"
+        case .system: "the list of nodes is gone"
+        }
+    }
+
+    private static func lostNodes(_ document: JSONValue) throws(Problem) -> Set<NodeID> {
+        let items = document["lostNodes"]?.list ?? []
+        let ids = items.compactMap(\.integer).filter { $0 > 0 }
+        guard ids.count == items.count, (1...RangeLimits.replicasMax).contains(ids.count) else {
+            throw .member("lostNodes", "a list of 1 to \(RangeLimits.replicasMax) ids of nodes")
+        }
+        return Set(ids.map { NodeID(UInt64($0)) })
+    }
+
+    private static func problem(_ answer: RecoveryAnswer) -> Problem? {
+        let nodes = answer.nodes.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
+        return switch answer.verdict {
+        case .possible: nil
+        case .heard: Problem(.conflict, "nodeAlive", "named as lost, and still heard: \(nodes)")
+        case .silent:
+            Problem(.conflict, "nodeSilent", "not named as lost, and not answering: \(nodes)")
+        case .unknown: Problem(.notFound, "notFound", "there is no such node: \(nodes)")
+        case .busy: Problem.busy
+        }
+    }
+}

@@ -1,0 +1,45 @@
+import Base
+import Cluster
+import EventLoops
+import KV
+import Policy
+
+/// Looks for the other nodes of a known cluster until this node is ready. After a stop of the whole
+/// cluster, every address on its disk may be out of date, and the others may start much later.
+///
+/// The starting thread resolves and asks the seeds; a worker takes the answers and tells all loops.
+final class SeedSearch: Sendable {
+    /// How long the seeds have to answer before their names are resolved again.
+    private static let roundTime = Duration.seconds(2)
+
+    private let seeds: [SeedAddress]
+    /// The answers of the last round: at most one for each address.
+    private let found = Guarded<[SeedShell.Answer]>([])
+
+    init(_ seeds: [SeedAddress]) { self.seeds = seeds }
+
+    /// Blocks the calling thread. `worker` gets an empty letter when there is something to `take`.
+    func run(
+        _ plan: ClusterLinks, until readiness: Readiness, waking worker: LoopHandle,
+        notice: (String) -> Void
+    ) {
+        while !readiness.isComplete {
+            // Names often do not resolve until their nodes run.
+            let addresses = NodeOptions.lookUp(seeds, besides: plan.options.address) { _ in }
+                .addresses
+            do {
+                let answers = try SeedShell.ask(
+                    addresses, plan, kind: MessageKind.linked.rawValue, for: .all,
+                    within: Self.roundTime, isCancelled: { readiness.isComplete }, notice: { _ in })
+                if readiness.isComplete { return }
+                let others = answers.filter { $0.cluster == plan.cluster && $0.node != plan.node }
+                found.withLock { $0 = others }
+                _ = worker.post([])
+            } catch {
+                return notice("no longer looking for nodes at new addresses: \(error)")
+            }
+        }
+    }
+
+    func take() -> [SeedShell.Answer] { found.withLock { exchange(&$0, with: []) } }
+}

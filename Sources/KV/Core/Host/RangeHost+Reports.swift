@@ -1,0 +1,39 @@
+import Base
+
+/// Nodes without a replica of a range do not hear its log: its leader tells them what they need, at
+/// each change and once a second. Their side is `RemoteRanges`.
+extension RangeHost {
+    /// Leaders, members or lives have changed.
+    func reportSoon() {
+        reportsDue = .zero
+        leasesDue = .zero
+    }
+
+    func reportRanges() {
+        reportsDue = .distantFuture
+        for replica in replicas
+        where replica.isLeading && Placement.isPartial(replica.descriptor.id.store, roster) {
+            report(replica)
+            reportsDue = now + RangeLimits.reportRepeat
+        }
+    }
+
+    private func report(_ replica: RangeReplica) {
+        let range = replica.descriptor
+        let holdings = replica.holdingsDue <= now ? replica.machine.holdings : nil
+        if let holdings {
+            replica.holdingsDue = now + .seconds(holdings.count / RangeLimits.holdingsPerSecond)
+        }
+        for node in roster.living where node != place.node {
+            let report = RangeReport(range, holdings: range.hasReplica(on: node) ? nil : holdings)
+            outbox.send(.rangeReport, to: Place(node: node, worker: WorkerIndex(0))) {
+                report.encode(into: &$0)
+            }
+        }
+    }
+
+    /// Whether the range has gone on without the replica here, which may not know it yet.
+    func isDismissed(_ replica: RangeReplica) -> Bool {
+        map.descriptor(replica.descriptor.id)?.hasReplica(on: place.node) == false
+    }
+}

@@ -1,0 +1,68 @@
+import Base
+
+/// What a leader tells the first worker of other nodes about a range that not all of them replicate
+/// (`rangeReport`).
+///
+/// ```
+///  version u8 = 1 | descriptor | has holdings u8 | count u16, then for each:
+///  tenant: length u16, name | stored sessions, stored bytes, subscriptions, shared subscriptions,
+///  retained topics, retained bytes: u64 each
+/// ```
+package struct RangeReport: Equatable {
+    package static let formatVersion: UInt8 = 1
+    /// More than any range holds; sums over all ranges stay far from overflow.
+    private static let amountMax: UInt64 = 1 << 46
+
+    package var descriptor: RangeDescriptor
+    /// What tenants have in the range; nil if that is not told this time.
+    package var holdings: [UsageLedger.Holding]?
+
+    package init(_ descriptor: RangeDescriptor, holdings: [UsageLedger.Holding]? = nil) {
+        self.descriptor = descriptor
+        self.holdings = holdings
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.append(Self.formatVersion)
+        descriptor.encode(into: &writer)
+        writer.append(holdings == nil ? 0 : 1)
+        guard let holdings = holdings?.prefix(RangeLimits.holdingsPerReport) else { return }
+        writer.append(bigEndian: UInt16(holdings.count))
+        for holding in holdings {
+            writer.append(lengthPrefixed16: holding.tenant)
+            let amounts = holding.amounts
+            for amount in [
+                amounts.storedSessions, amounts.storedBytes, amounts.subscriptions,
+                amounts.sharedSubscriptions, amounts.retainedTopics, amounts.retainedBytes,
+            ] {
+                writer.append(bigEndian: UInt64(clamping: amount))
+            }
+        }
+    }
+
+    package init(_ bytes: RawSpan) throws(ByteShortage) {
+        var reader = ByteReader(bytes)
+        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
+        descriptor = try RangeDescriptor(bytes, reader: &reader)
+        guard try reader.readUInt8(bytes) != 0 else { return }
+        var holdings: [UsageLedger.Holding] = []
+        for _ in 0..<(try reader.readUInt16(bytes)) {
+            var holding = UsageLedger.Holding(
+                tenant: bytes.array(try reader.takeLengthPrefixed16(bytes)))
+            holding.amounts.storedSessions = try Self.readAmount(bytes, &reader)
+            holding.amounts.storedBytes = try Self.readAmount(bytes, &reader)
+            holding.amounts.subscriptions = try Self.readAmount(bytes, &reader)
+            holding.amounts.sharedSubscriptions = try Self.readAmount(bytes, &reader)
+            holding.amounts.retainedTopics = try Self.readAmount(bytes, &reader)
+            holding.amounts.retainedBytes = try Self.readAmount(bytes, &reader)
+            holdings.append(holding)
+        }
+        self.holdings = holdings
+    }
+
+    private static func readAmount(
+        _ bytes: RawSpan, _ reader: inout ByteReader
+    ) throws(ByteShortage) -> Int {
+        Int(min(try reader.readUInt64(bytes), amountMax))
+    }
+}

@@ -1,0 +1,220 @@
+import Base
+import Raft
+
+/// What a consensus machine knows of recoveries: one of each part at most.
+struct RecoveryState {
+    /// A request that is not answered yet.
+    var survey: (run: RecoveryRun, request: RecoveryRequest, asker: Place, ticket: UInt64)?
+    /// The accepted recovery that this node directs.
+    var run: RecoveryRun?
+    /// Tick of the last poll of the recovery in which this node takes part.
+    var polledAt: Int?
+    /// Nothing is taken from these nodes meanwhile.
+    var shunned: Set<NodeID> = []
+    /// Some range, here or elsewhere, may have forgotten what this life of the node was told.
+    var hasImposed = false
+    /// What each worker said last, and the tick in which it was asked.
+    var coverage: [WorkerIndex: (askedAt: Int, part: Coverage)] = [:]
+    /// The nodes of the last roster that was told; nil before the first.
+    private(set) var members: Set<NodeID>?
+    /// Those of them that have gone, by that roster or an earlier one: they come in any order.
+    private(set) var gone: Set<NodeID> = []
+
+    mutating func note(_ roster: Roster) {
+        members = Set(roster.nodes.keys)
+        gone = gone.intersection(roster.nodes.keys).union(roster.all(.gone))
+    }
+}
+
+/// Recovery of ranges whose majority is lost for good, on an operator's request.
+///
+/// ```
+///  survey: do all others answer, and does nobody hear the lost?  -> the request's answer
+///  repair: a stuck range's best replica imposes an entry: it votes alone, the others follow
+///          the leader of `system` expels the lost; again until every range has a leader
+///          then keys that no replica has get an empty range, on the first survivor
+///  end:    if anything was imposed, every node begins a new life
+/// ```
+/// It needs links between cluster loops and nothing else: no leader, lease or readiness. Its only
+/// lasting effects are entries of logs and whole ranges, so one that was cut short is simply asked
+/// for again.
+extension ConsensusMachine {
+    func receive(_ message: RecoveryMessage, from sender: Place) {
+        switch message {
+        case .request(let ticket, let request): begin(request, ticket, for: sender)
+        case .poll(let poll): takePart(in: poll, of: sender)
+        case .report(let report):
+            recovery.survey?.run.receive(report, from: sender.node)
+            recovery.run?.receive(report, from: sender.node)
+        case .coverage(let tick, let part):
+            guard sender.node == place.node else { return noteDamage() }
+            recovery.coverage[sender.worker] = (Int(clamping: tick), part)
+        case .answer, .expel, .inquiry, .create, .begun, .recovered, .ended: noteDamage()
+        }
+    }
+
+    func tickRecovery() {
+        guard neighbours.ticks % (2 * options.heartbeatTicks) == 0 else { return }
+        // Without a leader of `system` nobody tells a restarted node who belongs to its cluster.
+        if recovery.members == nil, hasListened, let group = groups[.system] {
+            tell(.expel([]), to: group.home)
+        }
+        if let polledAt = recovery.polledAt, hasPassed(RecoveryLimits.lapseTimeouts, polledAt) {
+            endPart()
+        }
+        tickSurvey()
+        tickRun()
+    }
+
+    private func hasPassed(_ timeouts: Int, _ since: Int) -> Bool {
+        neighbours.ticks - since >= timeouts * options.electionTicks
+    }
+
+    /// It has run for long enough to tell who is silent.
+    private var hasListened: Bool { hasPassed(RecoveryLimits.silenceTimeouts, 0) }
+
+    private func tell(_ message: RecoveryMessage, to other: Place) {
+        if other == place { return receive(message, from: place) }
+        outbox.send(.recovery, to: other) { message.encode(into: &$0) }
+    }
+
+    // MARK: The node that was asked
+
+    private func begin(_ request: RecoveryRequest, _ ticket: UInt64, for asker: Place) {
+        if request.lost.contains(place.node) {
+            return tell(.answer(ticket, RecoveryAnswer(.heard, nodes: [place.node])), to: asker)
+        }
+        guard recovery.survey == nil else {
+            return tell(.answer(ticket, RecoveryAnswer(.busy)), to: asker)
+        }
+        let run = RecoveryRun(
+            lost: request.lost, on: place.node, round: random.next(), at: neighbours.ticks)
+        recovery.survey = (run, request, asker, ticket)
+    }
+
+    private func tickSurvey() {
+        guard var survey = recovery.survey else { return }
+        let answer = survey.run.answer
+        if answer.verdict == .silent,
+            !hasPassed(RecoveryLimits.surveyTimeouts, survey.run.startedAt)
+        {
+            return poll(survey.run)
+        }
+        recovery.survey = nil
+        tell(.answer(survey.ticket, answer), to: survey.asker)
+        guard answer.verdict == .possible, survey.request.acceptsDataLoss else { return }
+        survey.run.beginRound(.repair)
+        recovery.run = survey.run
+    }
+
+    private func tickRun() {
+        guard var run = recovery.run else { return }
+        if run.silent.isEmpty {
+            run.conclude(at: neighbours.ticks, electionTicks: options.electionTicks)
+        }
+        let isOver = run.poll.stage == .end || hasPassed(RecoveryLimits.runTimeouts, run.startedAt)
+        recovery.run = isOver ? nil : run
+        poll(run)
+    }
+
+    private func poll(_ run: RecoveryRun) {
+        for node in run.survivors {
+            tell(.poll(run.poll), to: Place(node: node, worker: .consensus))
+        }
+    }
+
+    // MARK: Every survivor
+
+    private var firstWorker: Place { Place(node: place.node, worker: WorkerIndex(0)) }
+
+    private func takePart(in poll: RecoveryPoll, of sender: Place) {
+        switch poll.stage {
+        case .survey: break
+        case .repair: repair(poll)
+        case .end:
+            // It lapses with the next look, not at once: polls to others must leave first.
+            if recovery.polledAt != nil {
+                recovery.polledAt = -RecoveryLimits.lapseTimeouts * options.electionTicks
+            }
+            return
+        }
+        guard let coverage = inquire() else { return }
+        guard awaited.isEmpty, hasListened, recovery.members != nil || groups[.system] == nil
+        else { return }
+        tell(.report(report(to: poll, coverage)), to: sender)
+    }
+
+    /// Asks the workers for their replicas. Returns what they said before, if all did so lately.
+    private func inquire() -> Coverage? {
+        let workers = (0..<options.workers).map { WorkerIndex(UInt16($0)) }
+        for worker in workers {
+            let home = Place(node: place.node, worker: worker)
+            tell(.inquiry(tick: UInt64(neighbours.ticks)), to: home)
+        }
+        let fresh = workers.compactMap { recovery.coverage[$0] }
+            .filter { !hasPassed(RecoveryLimits.coverageTimeouts, $0.askedAt) }
+        return fresh.count == workers.count ? Coverage(joining: fresh.map(\.part)) : nil
+    }
+
+    private func report(to poll: RecoveryPoll, _ coverage: Coverage) -> RecoveryReport {
+        let views = groups.values.map { ReplicaView($0, on: place.node) }
+        let members = recovery.members ?? []
+        let silence = RecoveryLimits.silenceTimeouts * options.electionTicks
+        return RecoveryReport(
+            round: poll.round,
+            known: members.union(views.flatMap { $0.members.nodes.map(\.node) }),
+            gone: recovery.gone,
+            heard: poll.lost.intersection(neighbours.nodes).filter {
+                neighbours.silence(of: $0) < silence
+            },
+            hasExpelled: hasExpelled(poll.lost), views: views.sorted { $0.range < $1.range },
+            coverage: coverage)
+    }
+
+    private func hasExpelled(_ lost: Set<NodeID>) -> Bool {
+        groups[.system] == nil || lost.isSubset(of: recovery.gone)
+    }
+
+    private func repair(_ poll: RecoveryPoll) {
+        recovery.polledAt = neighbours.ticks
+        recovery.shunned = poll.lost
+        if poll.hasImposed, !recovery.hasImposed {
+            recovery.hasImposed = true
+            tell(.begun, to: firstWorker)
+        }
+        let lost = poll.lost.union(recovery.gone)
+        // A leader that stands still would never notice that it has no majority.
+        for group in groups.values where !group.members.hasMajority(without: lost) {
+            group.node.wake()
+        }
+        for order in poll.orders { impose(order, without: lost) }
+        for group in poll.superseded.compactMap({ groups[$0] }) { retire(group) }
+        // A late order may find that the range has been here, and has moved on.
+        for range in poll.successors
+        where range.voters == [place.node] && awaited.isEmpty && groups[range.id] == nil
+            && removed[range.id] == nil
+        {
+            tell(.create(range), to: firstWorker)
+        }
+        if !hasExpelled(poll.lost), let group = groups[.system] {
+            tell(.expel(poll.lost), to: group.home)
+        }
+    }
+
+    /// Only if the replica is still exactly what was chosen: orders come twice, and late.
+    private func impose(_ order: RecoveryOrder, without lost: Set<NodeID>) {
+        guard order.heir.node == place.node, let group = groups[order.heir.range],
+            ReplicaView(group, on: place.node) == order.heir
+        else { return }
+        let imposed = ImposedChange(replica: group.node.id, node: place.node, lost: lost)
+        group.node.impose(imposed.change, term: order.term)
+        group.imposedIndex = group.node.lastEntry.index
+        markDirty(group)
+        tell(.recovered(group.range, lastIndex: order.heir.last.index), to: firstWorker)
+    }
+
+    private func endPart() {
+        recovery.polledAt = nil
+        if recovery.hasImposed { tell(.ended, to: firstWorker) } else { recovery.shunned = [] }
+    }
+}

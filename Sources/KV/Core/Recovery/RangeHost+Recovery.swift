@@ -1,0 +1,64 @@
+import Base
+
+/// The part of the homes of ranges in a recovery: see `ConsensusMachine+Recovery`.
+extension RangeHost {
+    func receiveRecovery(_ body: RawSpan) throws(ByteShortage) {
+        switch try RecoveryMessage(body) {
+        case .expel(let nodes): expel(nodes)
+        case .inquiry(let tick):
+            guard let consensus else { return }
+            let message = RecoveryMessage.coverage(tick: tick, coverage)
+            outbox.send(.recovery, to: consensus) { message.encode(into: &$0) }
+        case .create(let range): create(range)
+        case .request, .answer, .poll, .report, .coverage, .begun, .recovered, .ended: break
+        }
+    }
+
+    /// An entry of the leader's own, not a command: the lane of a worker may be ahead of what the
+    /// recovered range remembers.
+    private func expel(_ nodes: Set<NodeID>) {
+        guard let replica = replicaByID[.system] else { return }
+        (replica.machine as? RosterMachine)?.tell(output)
+        guard replica.isLeading else { return }
+        for node in nodes.sorted() { fence(node, through: Roster.allLives, in: replica) }
+    }
+
+    private var coverage: Coverage {
+        let held = replicas.map { replica in
+            var range = replica.descriptor
+            range.leader = replica.isLeading ? place : nil
+            return range
+        }
+        let highest = (held + map.all).map { max($0.boundaryVersion, $0.leaderTerm) }.max()
+        return Coverage(replicas: held, highest: highest ?? 0, isChanging: !replacements.isEmpty)
+    }
+
+    /// Begins an empty range. No log would bring it back, so consensus hears of it only when it is
+    /// on disk: a crash before that leaves nothing.
+    private func create(_ range: RangeDescriptor) {
+        let isTaken = ranges.contains {
+            $0.id == range.id || $0.id.store == range.id.store && $0.bounds.overlaps(range.bounds)
+        }
+        guard !isTaken, let machine = makeMachine?(range) else { return }
+        var state = AppliedState(range)
+        state.logTerm = range.leaderTerm
+        state.history = TermHistory(from: LogPosition(index: state.logIndex, term: state.logTerm))
+        let replica = makeReplica(state, machine)
+        replica.coveredIndex = 0
+        replica.isStored = false
+        replica.opensWhenStored = true
+        take(replica)
+        machine.rangeChanged(replica.descriptor)
+        requestCheckpoint()
+        outbox.send(.recovery, to: place) {
+            RecoveryMessage.recovered(range.id, lastIndex: 0).encode(into: &$0)
+        }
+    }
+
+    /// A checkpoint with this range is on disk.
+    func openIfCreated(_ range: RangeID) {
+        guard let replica = replicaByID[range], replica.opensWhenStored else { return }
+        replica.opensWhenStored = false
+        tellConsensus(of: replica)
+    }
+}

@@ -1,0 +1,116 @@
+import Base
+
+/// Rounds of polls of all surviving nodes, and what follows from their reports.
+///
+/// Owned by the consensus machine of the node that was asked. Nothing of it is stored: each round
+/// starts from what the replicas are now. Holds one report for each node.
+struct RecoveryRun {
+    /// What is sent until all have answered it.
+    private(set) var poll: RecoveryPoll
+    let startedAt: Int
+    private var known: Set<NodeID>
+    private var gone: Set<NodeID> = []
+    private var reports: [NodeID: RecoveryReport] = [:]
+    /// Stuck ranges, and the tick since which they are as they are.
+    private var stuck: [RangeID: (survivors: RangeSurvivors, since: Int)] = [:]
+    /// What is wrong with the keys, and the tick since which it is so while all else is settled.
+    private var flaws: (gaps: [LostSpan], superseded: [RangeID], since: Int)?
+    private var orderedAt = 0
+    private var wellSince: Int?
+
+    init(lost: Set<NodeID>, on node: NodeID, round: UInt64, at tick: Int) {
+        poll = RecoveryPoll(round: round, stage: .survey, lost: lost)
+        known = [node]
+        startedAt = tick
+    }
+
+    var survivors: [NodeID] { known.subtracting(gone).subtracting(poll.lost).sorted() }
+    var silent: [NodeID] { survivors.filter { reports[$0] == nil } }
+
+    mutating func receive(_ report: RecoveryReport, from node: NodeID) {
+        guard report.round == poll.round, known.contains(node) else { return }
+        reports[node] = report
+        known.formUnion(report.known)
+        gone.formUnion(report.gone)
+    }
+
+    private var ranges: [(key: RangeID, value: RangeSurvivors)] {
+        let lost = poll.lost.union(gone)
+        return Dictionary(grouping: survivors.flatMap { reports[$0]?.views ?? [] }, by: \.range)
+            .mapValues { RangeSurvivors($0, lost: lost) }.sorted { $0.key < $1.key }
+    }
+
+    private var coverage: Coverage {
+        Coverage(joining: survivors.compactMap { reports[$0]?.coverage })
+    }
+
+    /// What the reports so far say to the request.
+    var answer: RecoveryAnswer {
+        let heard = Set(reports.values.flatMap(\.heard))
+        if !heard.isEmpty { return RecoveryAnswer(.heard, nodes: heard) }
+        if !silent.isEmpty { return RecoveryAnswer(.silent, nodes: Set(silent)) }
+        let unknown = poll.lost.subtracting(known).subtracting(gone)
+        if !unknown.isEmpty { return RecoveryAnswer(.unknown, nodes: unknown) }
+        var answer = RecoveryAnswer(
+            .possible, nodes: poll.lost,
+            ranges: ranges.filter { $0.value.lacksMajority || $0.value.isStuck }.map(\.key))
+        answer.lostSpans = coverage.gaps
+        return answer
+    }
+
+    mutating func beginRound(_ stage: RecoveryPoll.Stage) {
+        poll.round &+= 1
+        poll.stage = stage
+        reports = [:]
+    }
+
+    /// All have reported: the next round has the orders that follow, or ends the recovery.
+    mutating func conclude(at tick: Int, electionTicks: Int) {
+        let ranges = ranges
+        let still = RecoveryLimits.stillTimeouts * electionTicks
+        let patience = RecoveryLimits.patienceTimeouts * electionTicks
+        let before = stuck
+        stuck = [:]
+        poll.orders = []
+        for (range, survivors) in ranges where survivors.isStuck {
+            let since = before[range].flatMap { $0.survivors == survivors ? $0.since : nil } ?? tick
+            stuck[range] = (survivors, since)
+            let due = survivors.isHopeless ? since + still : max(since, orderedAt) + patience
+            if tick >= due, let order = survivors.order { poll.orders.append(order) }
+        }
+        if !poll.orders.isEmpty {
+            orderedAt = tick
+            poll.hasImposed = true
+        }
+        let led = Set(ranges.filter(\.value.isLed).map(\.key))
+        let isLed = led.count == ranges.count && led.isSuperset(of: coverage.replicas.map(\.id))
+        let isCovered = coverKeys(isLed: isLed, at: tick, electionTicks: electionTicks)
+        let isWell = isLed && isCovered && reports.values.allSatisfy(\.hasExpelled)
+        wellSince = isWell ? wellSince ?? tick : nil
+        beginRound(tick >= (wellSince ?? tick) + still ? .end : .repair)
+    }
+
+    /// Returns whether each key has exactly one range, and orders what is needed for that. Only
+    /// when all ranges are led: until then their logs may hold splits.
+    private mutating func coverKeys(isLed: Bool, at tick: Int, electionTicks: Int) -> Bool {
+        let coverage = coverage
+        let (gaps, superseded, before) = (coverage.gaps, coverage.superseded, flaws)
+        flaws = nil
+        poll.superseded = []
+        poll.successors = []
+        if gaps.isEmpty, superseded.isEmpty { return true }
+        // Always the same node, which can therefore tell a repeated order.
+        guard isLed, coverage.isSettled, let node = survivors.first else { return false }
+        var since = tick
+        if let before, before.gaps == gaps, before.superseded == superseded { since = before.since }
+        flaws = (gaps, superseded, since)
+        guard tick >= since + RecoveryLimits.gapTimeouts * electionTicks else { return false }
+        poll.hasImposed = true
+        poll.superseded = superseded
+        // Their rows lie in the gaps, and must go first.
+        guard superseded.isEmpty else { return false }
+        let lost = poll.lost.union(gone)
+        poll.successors = gaps.map { $0.successor(on: node, lost: lost, above: coverage.highest) }
+        return false
+    }
+}

@@ -1,0 +1,124 @@
+import Base
+import Raft
+
+/// What a surviving replica says of itself in a recovery.
+package struct ReplicaView: Equatable, Sendable {
+    /// What it does.
+    package enum Activity: UInt8, Sendable {
+        /// It writes or applies entries, or is about to lead.
+        case busy
+        case leads
+        /// It would stand for election.
+        case stands
+        case follows
+    }
+
+    package var range: RangeID
+    package var node: NodeID
+    package var replica: ReplicaID
+    package var members: GroupMembers
+    package var activity = Activity.follows
+    package var term: UInt64
+    package var applied: EntryID
+    /// The last entry of each term behind `applied`.
+    package var termEnds: [EntryID] = []
+
+    package init(
+        range: RangeID, node: NodeID, replica: ReplicaID, members: GroupMembers, applied: EntryID
+    ) {
+        self.range = range
+        self.node = node
+        self.replica = replica
+        self.members = members
+        self.applied = applied
+        term = applied.term
+    }
+
+    var last: EntryID { termEnds.last ?? applied }
+
+    /// For entries that do not lie before `applied`. One leader writes all entries of a term, so
+    /// whoever has one of them has the earlier ones.
+    func contains(_ entry: EntryID) -> Bool {
+        applied.index == entry.index
+            || termEnds.contains { $0.term == entry.term && $0.index >= entry.index }
+    }
+
+    func isUpToDate(with other: ReplicaView) -> Bool {
+        (last.term, last.index) >= (other.last.term, other.last.index)
+    }
+}
+
+extension ReplicaView {
+    init(_ group: RangeGroup, on node: NodeID) {
+        self.init(
+            range: group.range, node: node, replica: group.node.id, members: group.members,
+            applied: EntryID(term: group.appliedTerm, index: group.node.appliedIndex))
+        term = group.node.term
+        for index in stride(from: applied.index + 1, through: group.log.lastIndex, by: 1) {
+            guard let term = try? group.log.term(at: index) else { break }
+            if termEnds.last?.term == term { termEnds.removeLast() }
+            termEnds.append(EntryID(term: term, index: index))
+        }
+        if group.node.role == .leader {
+            activity = applied.term == term ? .leads : .busy
+        } else if last != group.node.lastEntry || applied.index < group.node.committedIndex {
+            activity = .busy
+        } else if group.node.isPromotable {
+            activity = .stands
+        }
+    }
+}
+
+extension GroupMembers {
+    /// In both halves of a joint configuration.
+    func hasMajority(without lost: Set<NodeID>) -> Bool {
+        configuration.voters.result { node(of: $0).map { !lost.contains($0) } } == .won
+    }
+}
+
+/// The surviving replicas of one range: whether it needs a recovery, and from which of them.
+package struct RangeSurvivors: Equatable {
+    /// In the order of their nodes.
+    let views: [ReplicaView]
+    let lost: Set<NodeID>
+
+    package init(_ views: [ReplicaView], lost: Set<NodeID>) {
+        self.views = views.sorted { $0.node < $1.node }
+        self.lost = lost
+    }
+
+    private var furthest: ReplicaView? { views.max { $0.applied.index < $1.applied.index } }
+
+    /// By the newest configuration that is known.
+    var lacksMajority: Bool { furthest?.members.hasMajority(without: lost) == false }
+
+    /// By every configuration that some replica is in.
+    var isHopeless: Bool { !views.contains { $0.members.hasMajority(without: lost) } }
+
+    var isLed: Bool {
+        views.contains { $0.activity == .leads && $0.members.hasMajority(without: lost) }
+    }
+
+    /// Nobody leads, and nobody would get the votes of enough of these replicas.
+    package var isStuck: Bool {
+        views.allSatisfy { $0.activity == .follows || $0.activity == .stands && !wouldWin($0) }
+    }
+
+    private func wouldWin(_ candidate: ReplicaView) -> Bool {
+        candidate.members.configuration.voters.result { voter in
+            views.contains { $0.replica == voter && candidate.isUpToDate(with: $0) }
+        } == .won
+    }
+
+    /// The replica whose log goes on: the most up-to-date one of those that have all that any has
+    /// applied. The last term alone does not say that: it may be one that never had a majority.
+    package var heir: ReplicaView? {
+        guard let applied = furthest?.applied else { return nil }
+        return views.filter { $0.contains(applied) }.max { !$0.isUpToDate(with: $1) }
+    }
+
+    var order: RecoveryOrder? {
+        let term = (views.map(\.term).max() ?? 0) + RecoveryLimits.termLeap
+        return heir.map { RecoveryOrder(heir: $0, term: term) }
+    }
+}

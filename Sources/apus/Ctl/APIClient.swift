@@ -1,0 +1,163 @@
+import Admin
+import Foundation
+import NIOCore
+import NIOHTTP1
+import NIOPosix
+
+/// A client of the HTTP API: one connection for each request, and the caller waits.
+///
+/// Bounded by `timeoutSeconds` from connect to the last byte, and by `AnswerReader.bodyBytesMax`.
+/// It repeats nothing: not every request may be sent twice.
+struct APIClient {
+    let address: APIAddress
+    let key: String?
+    let timeoutSeconds: Int64
+
+    /// The answer's document, `null` if it has none. `path` is what follows `/api/v1/`.
+    @discardableResult
+    func send(_ method: HTTPMethod, _ path: String, body: JSONValue? = nil) throws(CtlError)
+        -> JSONValue
+    {
+        let bytes = body?.encoded ?? []
+        var head = HTTPRequestHead(version: .http1_1, method: method, uri: "/api/v1/" + path)
+        head.headers = ["Host": address.authority, "Content-Length": "\(bytes.count)"]
+        if body != nil { head.headers.add(name: "Content-Type", value: "application/json") }
+        if let key { head.headers.add(name: "Authorization", value: "Bearer \(key)") }
+        let answer = try exchange(head, bytes)
+        let document = answer.body.isEmpty ? JSONValue.null : try? JSONReader.decode(answer.body)
+        if let document, (200..<300).contains(answer.status) { return document }
+        throw failure(answer.status, document)
+    }
+
+    private func failure(_ status: UInt, _ problem: JSONValue?) -> CtlError {
+        if status == 401 {
+            let fault = key == nil ? "an API key is needed" : "the API key is not accepted"
+            return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY")
+        }
+        guard let detail = problem?["detail"]?.text, let code = problem?["code"]?.text else {
+            return CtlError(.unavailable, "\(address) does not answer like Apus (HTTP \(status))")
+        }
+        let kind: CtlError.Kind =
+            status == 504 ? .outcomeUnknown : status >= 500 ? .unavailable : .refused
+        return CtlError(kind, "\(detail) (\(code))")
+    }
+
+    private func exchange(_ head: HTTPRequestHead, _ body: [UInt8]) throws(CtlError)
+        -> AnswerReader.Answer
+    {
+        let deadline = NIODeadline.now() + .seconds(timeoutSeconds)
+        let channel = try connect()
+        defer { channel.close(promise: nil) }
+        let answer = channel.eventLoop.makePromise(of: AnswerReader.Answer.self)
+        let timer = channel.eventLoop.scheduleTask(deadline: deadline) { [timeoutSeconds] in
+            answer.fail(CtlError(.outcomeUnknown, "timed out after \(timeoutSeconds) s"))
+        }
+        defer { timer.cancel() }
+        channel.eventLoop.submit {
+            try channel.pipeline.syncOperations.addHTTPClientHandlers()
+            try channel.pipeline.syncOperations.addHandler(AnswerReader(answer))
+            channel.write(HTTPClientRequestPart.head(head), promise: nil)
+            channel.write(
+                HTTPClientRequestPart.body(.byteBuffer(ByteBuffer(bytes: body))), promise: nil)
+            channel.writeAndFlush(HTTPClientRequestPart.end(nil)).cascadeFailure(to: answer)
+        }.cascadeFailure(to: answer)
+        do {
+            return try answer.futureResult.wait()
+        } catch {
+            let note = head.method == .GET ? "" : "; the request may still take effect"
+            throw CtlError(
+                .outcomeUnknown, "no answer from \(address): \(Self.cause(error))\(note)")
+        }
+    }
+
+    private func connect() throws(CtlError) -> any Channel {
+        let bootstrap = ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            .connectTimeout(.seconds(timeoutSeconds))
+        do {
+            switch address {
+            case .host(let host, let port):
+                return try bootstrap.connect(host: host, port: port).wait()
+            case .unix(let path): return try bootstrap.connect(unixDomainSocketPath: path).wait()
+            }
+        } catch {
+            throw CtlError(.unavailable, "cannot connect to \(address): \(Self.cause(error))")
+        }
+    }
+
+    private static func cause(_ error: any Error) -> String {
+        if let error = error as? CtlError { return error.text }
+        if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
+        guard let attempts = error as? NIOConnectionError else { return "\(error)" }
+        return attempts.connectionErrors.last.map { cause($0.error) } ?? "the name is not known"
+    }
+}
+
+/// Where a node's HTTP listener is.
+enum APIAddress: CustomStringConvertible {
+    case host(String, port: Int)
+    case unix(path: String)
+
+    /// Reads `http://HOST:PORT`, `HOST:PORT` and `unix:PATH`.
+    init?(_ text: String) {
+        if text.hasPrefix("unix:") {
+            self = .unix(path: String(text.dropFirst("unix:".count)))
+            return
+        }
+        guard let url = URL(string: text.contains("://") ? text : "http://" + text),
+            url.scheme == "http", url.user == nil, url.query == nil, ["", "/"].contains(url.path),
+            let host = url.host, !host.isEmpty, let port = UInt16(exactly: url.port ?? 80)
+        else { return nil }
+        self = .host(host, port: Int(port))
+    }
+
+    /// The value of the header `Host`.
+    var authority: String {
+        switch self {
+        case .host(let host, let port): host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        case .unix: "localhost"
+        }
+    }
+
+    var description: String {
+        switch self {
+        case .host: "http://" + authority
+        case .unix(let path): "unix:" + path
+        }
+    }
+}
+
+/// Collects one answer. Confined to its channel's loop; the first outcome counts.
+private final class AnswerReader: ChannelInboundHandler {
+    typealias InboundIn = HTTPClientResponsePart
+
+    /// Status and whole body.
+    struct Answer: Sendable {
+        var status: UInt = 0
+        var body: [UInt8] = []
+    }
+
+    static let bodyBytesMax = 64 << 20
+
+    private let promise: EventLoopPromise<Answer>
+    private var answer = Answer()
+
+    init(_ promise: EventLoopPromise<Answer>) { self.promise = promise }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        switch unwrapInboundIn(data) {
+        case .head(let head): answer.status = head.status.code
+        case .body(let part):
+            guard answer.body.count + part.readableBytes <= Self.bodyBytesMax else {
+                return promise.fail(CtlError(.outcomeUnknown, "the body is too large"))
+            }
+            answer.body += part.readableBytesView
+        case .end: promise.succeed(answer)
+        }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { promise.fail(error) }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        promise.fail(CtlError(.outcomeUnknown, "the connection was closed"))
+    }
+}

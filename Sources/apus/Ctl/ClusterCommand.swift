@@ -1,0 +1,119 @@
+import Admin
+import ArgumentParser
+
+/// `apus ctl cluster`: the cluster as a whole.
+struct ClusterCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "cluster", abstract: "Show, begin or recover the cluster.",
+        subcommands: [Status.self, Ranges.self, Init.self, Recover.self])
+
+    /// `apus ctl cluster status`.
+    struct Status: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the nodes, and say how many may fail.")
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let answer = try client.send(.GET, "cluster/nodes")
+            let head = [
+                "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION",
+            ]
+            let fields = [
+                "address", "clients", "rangesLed", "rangesVoted", "rangesFollowed", "version",
+            ]
+            let rows: [[String]] = try answer.items("nodes").map { node in
+                [node.cell("id"), Self.state(of: node)] + fields.map(node.cell)
+            }
+            let ranges = try client.send(.GET, "cluster/ranges").items("ranges")
+            let lost = ranges.count { $0["hasMajority"]?.flag == false }
+            let count = answer.cell("toleratedFailures")
+            var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
+            if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
+            return CtlReport(json: answer, text: CtlReport.table([head] + rows) + "\n\n" + summary)
+        }
+
+        private static func state(of node: JSONValue) -> String {
+            let isSilent = node["isReachable"]?.flag == false && node["state"] != "down"
+            var words = [isSilent ? "unreachable" : node.cell("state")]
+            if node["isDrained"]?.flag == true { words.append("drained") }
+            if node["isAnswering"]?.flag == true { words.append("self") }
+            return words.joined(separator: ",")
+        }
+    }
+
+    /// `apus ctl cluster ranges`.
+    struct Ranges: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the ranges with their leaders and replicas.")
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let answer = try client.send(.GET, "cluster/ranges")
+            let head = ["RANGE", "MAJORITY", "LEADER", "VOTERS", "LEARNERS"]
+            let fields = ["name", "hasMajority", "leader", "voters", "learners"]
+            let rows = try answer.items("ranges").map { fields.map($0.cell) }
+            return CtlReport(json: answer, text: CtlReport.table([head] + rows))
+        }
+    }
+
+    /// `apus ctl cluster init`.
+    struct Init: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Let an empty node that waits for its seeds begin a new cluster.",
+            discussion: """
+                Run it once, for one of the nodes in cluster.join: the others then join that \
+                one. It is refused if the node belongs to a cluster, or reaches a seed that does.
+                """)
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let answer = try client.send(.POST, "cluster/init")
+            return CtlReport(json: answer, text: "Node \(answer.cell("node")) has begun a cluster.")
+        }
+    }
+
+    /// `apus ctl cluster recover`.
+    struct Recover: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Bring back ranges that have lost their majority for good. May lose data.",
+            discussion: "Without --accept-data-loss it only shows what it would do.")
+
+        @Option(help: ArgumentHelp("The nodes that will never return.", valueName: "id[,id]"))
+        var lost: [String]
+
+        @Flag(help: "Recover, and give up what only the lost nodes had.")
+        var acceptDataLoss = false
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            var ids: [JSONValue] = []
+            for word in lost.flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) })
+            {
+                guard let id = Int(word), id > 0 else {
+                    throw CtlError(.usage, "--lost: '\(word)' is not a node id")
+                }
+                ids.append(.integer(id))
+            }
+            let answer = try client.send(
+                .POST, "cluster/recover",
+                body: ["lostNodes": .list(ids), "acceptDataLoss": .flag(acceptDataLoss)])
+            let ranges = try answer.items("ranges").compactMap(\.text)
+            var lines = [
+                "Warning: \(answer.cell("warning"))", "Ranges to recover: \(ranges.count)",
+            ]
+            lines += ranges.map { "  " + $0 }
+            let spans = try answer.items("lostEntirely").compactMap(\.text)
+            if !spans.isEmpty { lines.append("Lost entirely: \(spans.count)") }
+            lines += spans.map { "  " + $0 }
+            lines.append(
+                acceptDataLoss
+                    ? "Recovery has begun: follow it with 'apus ctl cluster ranges'."
+                    : "Nothing was changed. To recover, repeat with --accept-data-loss.")
+            return CtlReport(json: answer, text: lines.joined(separator: "\n"))
+        }
+    }
+}

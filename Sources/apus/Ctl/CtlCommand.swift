@@ -1,0 +1,103 @@
+import Admin
+import ArgumentParser
+import Base
+import Foundation
+
+/// `apus ctl`: an operator's requests to a running node, over its HTTP API.
+///
+/// One file for each group of subcommands; each subcommand is a `CtlSubcommand`.
+struct CtlCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "ctl", abstract: "Inspect and change a running cluster.",
+        discussion: """
+            Exit codes: 0 done; 1 refused; 2 the node is not reachable or not available; 3 no \
+            answer in time, so the request may still take effect; 4 the API key is missing or \
+            wrong; 64 the command line is wrong.
+            """,
+        subcommands: [ClusterCommand.self, NodeCommand.self])
+}
+
+/// A subcommand of `apus ctl`: it makes its requests, and says what is to be printed.
+protocol CtlSubcommand: ParsableCommand {
+    var options: CtlOptions { get }
+    func perform(_ client: APIClient) throws(CtlError) -> CtlReport
+}
+
+extension CtlSubcommand {
+    func run() throws {
+        do throws(CtlError) {
+            let report = try perform(try options.client())
+            print(options.json ? String(decoding: report.json.encoded, as: UTF8.self) : report.text)
+        } catch {
+            Terminal.complain("error: \(error.text)")
+            throw ExitCode(error.kind.rawValue)
+        }
+    }
+}
+
+/// Why a subcommand has failed.
+struct CtlError: Error {
+    /// The raw value is the exit code.
+    enum Kind: Int32 {
+        case refused = 1
+        case unavailable = 2
+        case outcomeUnknown = 3
+        case unauthorized = 4
+        case usage = 64
+    }
+
+    let kind: Kind
+    let text: String
+
+    init(_ kind: Kind, _ text: String) {
+        self.kind = kind
+        self.text = text
+    }
+}
+
+/// The options of every subcommand. Their variables do not begin with `APUS_`: those configure a
+/// node.
+struct CtlOptions: ParsableArguments {
+    private static let standardURL = "http://127.0.0.1:8091"
+    private static let keyBytesMax = 4_096
+
+    @Option(help: "http://HOST:PORT or unix:PATH. (default: $APUSCTL_URL, or \(standardURL))")
+    var url: String?
+
+    @Option(help: "A file that holds the API key. (default: the key is $APUSCTL_API_KEY)")
+    var keyFile: String?
+
+    /// Longer than `AdminLimits.requestTime`, so that the node's own answer comes first.
+    @Option(help: "Seconds to wait for each answer.")
+    var timeout: UInt16 = 20
+
+    @Flag(help: "Print JSON.")
+    var json = false
+
+    func client() throws(CtlError) -> APIClient {
+        let url = url ?? ProcessInfo.processInfo.environment["APUSCTL_URL"] ?? Self.standardURL
+        guard let address = APIAddress(url) else {
+            throw CtlError(.usage, "'\(url)' is neither http://HOST:PORT nor unix:PATH")
+        }
+        guard timeout > 0 else { throw CtlError(.usage, "--timeout must be at least 1") }
+        return APIClient(address: address, key: try key(), timeoutSeconds: Int64(timeout))
+    }
+
+    /// Never an argument: other users can read those.
+    private func key() throws(CtlError) -> String? {
+        var text = ProcessInfo.processInfo.environment["APUSCTL_API_KEY"] ?? ""
+        if let keyFile {
+            do throws(FileError) {
+                text = String(
+                    decoding: try FileBytes.read(keyFile, limit: Self.keyBytesMax), as: UTF8.self)
+            } catch {
+                throw CtlError(.usage, "\(error)")
+            }
+        }
+        let key = text.trimmingCharacters(in: .whitespacesAndNewlines)
+        guard key.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
+            throw CtlError(.usage, "an API key is the one word that 'apus apikey' prints")
+        }
+        return key.isEmpty ? nil : key
+    }
+}

@@ -1,0 +1,178 @@
+import Admin
+import ArgumentParser
+import Base
+import NIOCore
+import NIOPosix
+
+/// `apus ctl node`: one node of the cluster, through any node's API.
+struct NodeCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "node", abstract: "Take a node out of service, or out of the cluster.",
+        subcommands: [Drain.self, Undrain.self, Leave.self, Evict.self])
+
+    /// `apus ctl node drain`.
+    struct Drain: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move leaders and clients away from a node; it stays a running member.",
+            discussion: "The node stays drained, also after a restart, until 'undrain'.")
+
+        @OptionGroup var target: NodeArgument
+        @OptionGroup var waiting: WaitOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let node = try target.find(client)
+            try client.send(.POST, node.path + "/drain")
+            guard waiting.wait else { return node.report("draining") }
+            try waiting.poll { () throws(CtlError) in try obstacle(node, client) }
+            return node.report("drained")
+        }
+
+        private func obstacle(_ node: ListedNode, _ client: APIClient) throws(CtlError) -> String? {
+            let nodes = try ListedNode.all(client)
+            guard let now = nodes.first(where: { $0.id == node.id })?.json, now["state"] != "down"
+            else { return nil }
+            guard now["isDrained"]?.flag == true else { return "the node is not drained" }
+            // A range keeps its leader if no other voter can take over.
+            let heirs = nodes.filter(\.isInService).map(\.id)
+            let led = try client.send(.GET, "cluster/ranges").items("ranges").count { range in
+                range["leader"] == node.id
+                    && (range["voters"]?.list ?? []).contains(where: heirs.contains)
+            }
+            if now["version"] == "" { return "its clients are not known here: use its own --url" }
+            if led == 0, now["clients"]?.integer == 0 { return nil }
+            return "the node has \(now.cell("clients")) clients and leads \(led) ranges"
+        }
+    }
+
+    /// `apus ctl node undrain`.
+    struct Undrain: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Put a drained node back into service.")
+
+        @OptionGroup var target: NodeArgument
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let node = try target.find(client)
+            try client.send(.DELETE, node.path + "/drain")
+            return node.report("undrained")
+        }
+    }
+
+    /// `apus ctl node leave`.
+    struct Leave: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove a running node for good: others take over, then its process ends.")
+
+        @OptionGroup var target: NodeArgument
+        @OptionGroup var waiting: WaitOptions
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let node = try target.find(client)
+            // That it answers no more would not tell whether it has left or crashed.
+            if waiting.wait, node.isAnswering {
+                throw CtlError(.usage, "--wait needs the --url of a node that stays")
+            }
+            try client.send(.POST, node.path + "/leave")
+            guard waiting.wait else { return node.report("leaving") }
+            try waiting.poll { () throws(CtlError) in
+                let now = try ListedNode.all(client).first { $0.id == node.id }
+                return now.map { "the node is \($0.json.cell("state"))" }
+            }
+            return node.report("gone")
+        }
+    }
+
+    /// `apus ctl node evict`.
+    struct Evict: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove a dead node that will not return.")
+
+        @OptionGroup var target: NodeArgument
+
+        @Flag(help: "Evict it even if a range has no majority without it.")
+        var force = false
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let node = try target.find(client)
+            try client.send(.DELETE, node.path + (force ? "?force=true" : ""))
+            return node.report("evicted")
+        }
+    }
+}
+
+/// Which node a subcommand is about.
+struct NodeArgument: ParsableArguments {
+    @Argument(help: "Its id or address as in 'cluster status', or 'self' for the node at --url.")
+    var node: String
+
+    func find(_ client: APIClient) throws(CtlError) -> ListedNode {
+        let found = try ListedNode.all(client).filter {
+            node == "self"
+                ? $0.isAnswering : [$0.json.cell("id"), $0.json.cell("address")].contains(node)
+        }
+        guard let first = found.first else {
+            throw CtlError(.refused, "the cluster has no node '\(node)'")
+        }
+        // A new node may have the address of the dead one that it replaces.
+        guard found.count == 1 else {
+            throw CtlError(.refused, "several nodes have the address \(node): name one by its id")
+        }
+        return first
+    }
+}
+
+/// An item of the API's list of nodes.
+struct ListedNode {
+    let json: JSONValue
+
+    static func all(_ client: APIClient) throws(CtlError) -> [ListedNode] {
+        try client.send(.GET, "cluster/nodes").items("nodes").map { ListedNode(json: $0) }
+    }
+
+    var id: JSONValue { json["id"] ?? .null }
+    var path: String { "cluster/nodes/" + json.cell("id") }
+    var isAnswering: Bool { json["isAnswering"]?.flag == true }
+    var isInService: Bool { json["state"] == "up" && json["isDrained"]?.flag == false }
+
+    func report(_ outcome: String) -> CtlReport {
+        CtlReport(
+            json: ["node": id, "outcome": .text(outcome)],
+            text: "Node \(json.cell("id")) is \(outcome).")
+    }
+}
+
+/// Whether, and how long, a subcommand waits for the end of what it has begun.
+struct WaitOptions: ParsableArguments {
+    private static let pause = TimeAmount.milliseconds(250)
+
+    @Flag(help: "Wait until it is complete.")
+    var wait = false
+
+    @Option(help: "Seconds after which --wait gives up.")
+    var waitTimeout: UInt16 = 300
+
+    /// Asks until there is no obstacle. A node that does not answer for a while is asked again.
+    func poll(_ obstacle: () throws(CtlError) -> String?) throws(CtlError) {
+        let end = Clocks.boot + .seconds(waitTimeout)
+        var last = ""
+        repeat {
+            do throws(CtlError) {
+                guard let text = try obstacle() else { return }
+                last = text
+            } catch {
+                guard error.kind == .unavailable || error.kind == .outcomeUnknown else {
+                    throw error
+                }
+                last = error.text
+            }
+            let timer = MultiThreadedEventLoopGroup.singleton.any().scheduleTask(in: Self.pause) {}
+            try? timer.futureResult.wait()
+        } while Clocks.boot < end
+        throw CtlError(.outcomeUnknown, "begun, but not complete after \(waitTimeout) s: \(last)")
+    }
+}

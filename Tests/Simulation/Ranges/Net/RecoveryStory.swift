@@ -1,0 +1,240 @@
+import Base
+import KV
+
+/// One run in which nodes are destroyed amid traffic, cuts and changes of members, and an operator
+/// recovers what is left.
+///
+/// Checked: what any survivor had applied stays; replicas never differ; every range takes commands
+/// again; requests that are refused or not accepted change nothing; nor do ranges with a majority.
+package final class RecoveryStory {
+    private static let keyCount = 24
+    private let net: ClusterNet
+    private let story: ClusterStory
+    private var random: SeededRandom
+    private var check = ReplicaCheck()
+    private let lost: Set<NodeID>
+    private let strands: Bool
+    private var answer: RecoveryAnswer?
+    private var failures: [String] = []
+    /// As the nodes have told of them.
+    package private(set) var recovered: [RangeID] = []
+
+    /// `strands`: one range moves to the nodes that will be lost, and to those alone.
+    package init(nodes: Int, lost count: Int, strands: Bool = false, seed: UInt64) {
+        self.strands = strands
+        random = SeededRandom(seed: seed)
+        net = ClusterNet(
+            nodes: nodes, voters: nodes == 2 ? 1 : 3, workers: 1 + random.below(2), ranges: 3,
+            seed: random.next())
+        story = ClusterStory(keys: Self.keyCount, seed: random.next())
+        lost = Set(net.nodes.map(\.id).shuffled(using: &random).prefix(count))
+    }
+
+    /// Returns what went wrong.
+    package func run() -> [String] {
+        live()
+        destroy()
+        let before = replicas.map(\.machine.lists)
+        let ranges = Set(replicas.map(\.state.descriptor.id))
+        let sound = ranges.filter(isSound)
+        askInVain(sparing: sound)
+        recover()
+        expect(sound.isDisjoint(with: recovered), "a range with a majority was recovered")
+        goOn()
+        let after = replicas.map(\.machine.lists).reduce(into: [[UInt8]: [UInt64]]()) {
+            $0.merge($1) { $0.count > $1.count ? $0 : $1 }
+        }
+        for (key, list) in before.joined() {
+            expect((after[key] ?? []).starts(with: list), "what a survivor had applied is lost")
+        }
+        expect(ranges.isSubset(of: replicas.map(\.state.descriptor.id)), "a range has vanished")
+        let coverage = Coverage(replicas: replicas.map(\.state.descriptor))
+        expect(coverage.superseded.isEmpty, "ranges overlap")
+        let count = recovered.count
+        expect(ask(lost, accepts: true)?.ranges == [], "ranges are left to recover")
+        pass(300)
+        expect(recovered.count == count, "a repeated request has recovered a range")
+        return failures + net.faults + check.faults
+    }
+
+    // MARK: Before
+
+    private func live() {
+        for _ in 0..<4 {
+            pass(150)
+            for worker in workers { for range in worker.host.ranges { move(range.id, worker) } }
+        }
+        if strands { pass(800) }
+        expect(ask(lost, accepts: true)?.verdict == .heard, "living nodes were given up")
+        net.network.lossPercent = random.below(20)
+        let steps = 150 + random.below(200)
+        for step in 0..<steps {
+            let node = net.nodes[random.below(net.nodes.count)]
+            guard let worker = node.life?.workers.randomElement(using: &random) else { continue }
+            if random.chance(percent: 40) { story.propose(node, worker, key: step % Self.keyCount) }
+            if let range = worker.host.ranges.randomElement(using: &random) {
+                if random.chance(percent: 15) { move(range.id, worker) }
+                if random.chance(percent: 2) { _ = worker.host.splitInMiddle(range.id) }
+            }
+            // Survivors fall behind, each by another amount.
+            if steps - step < 100, !lost.contains(node.id), random.chance(percent: 3) {
+                for other in net.nodes { net.network.part(node.id, from: other.id) }
+            }
+            pass(1)
+        }
+    }
+
+    /// Other voters. Of five nodes one has no replica of some ranges.
+    private func move(_ range: RangeID, _ worker: NodeLife.Worker) {
+        if strands, range.number == 2 {
+            _ = worker.host.replicate(range, on: lost.sorted())
+            return
+        }
+        let all = net.nodes.map(\.id).prefix(range.number % 2 == 0 ? 4 : 5).shuffled(using: &random)
+        let count = all.count == 2 || random.chance(percent: 20) ? 1 : 3
+        _ = worker.host.replicate(
+            range, on: Array(all.prefix(count)), learners: Array(all.dropFirst(count)))
+    }
+
+    private func destroy() {
+        for node in net.nodes where lost.contains(node.id) { node.stop(withPower: true) }
+        pass(10)
+        net.network.joinAll()
+        net.calm()
+        for node in net.living where random.chance(percent: 30) { restart(node) }
+        pass(600)
+    }
+
+    // MARK: The operator
+
+    private func askInVain(sparing sound: Set<RangeID>) {
+        let few = Set(lost.sorted().dropFirst())
+        expect(ask(few, accepts: true)?.verdict == .silent, "a silent node was overlooked")
+        let many = lost.union([NodeID(99)])
+        expect(ask(many, accepts: true)?.verdict == .unknown, "an unknown node was taken")
+        let plan = ask(lost, accepts: false)
+        expect(plan?.verdict == .possible, "the dry run says \(String(describing: plan))")
+        expect(!strands || plan?.lostSpans.isEmpty == false, "no keys are listed as lost")
+        expect(sound.isDisjoint(with: plan?.ranges ?? []), "a range with a majority is listed")
+        pass(300)
+        expect(recovered.isEmpty, "a range was recovered without acceptance")
+    }
+
+    private func recover() {
+        net.network.lossPercent = random.below(10)
+        net.network.repeatPercent = random.below(30)
+        for _ in 0..<random.below(3) {
+            _ = ask(lost, accepts: true)
+            let count = recovered.count
+            for _ in 0..<random.below(600) where recovered.count == count { pass(1) }
+            pass(random.below(random.chance(percent: 50) ? 4 : 250))
+            for node in net.living where random.chance(percent: 50) { restart(node) }
+        }
+        net.network.lossPercent = 0
+        // An earlier request may still restart the node that is asked.
+        for _ in 0..<3 where answer?.verdict != .possible || !isWell {
+            _ = ask(lost, accepts: true)
+            for _ in 0..<60 where !isWell { pass(100) }
+        }
+        pass(1_300)
+        for _ in 0..<30 where !isWell { pass(100) }
+        let states = replicas.map(\.state).map {
+            "\($0.descriptor.id.number) at \($0.logIndex) \($0.members.configuration)"
+        }
+        expect(isWell, "not recovered: \(states)")
+    }
+
+    private func goOn() {
+        var tokens: [UInt64] = []
+        for node in net.living {
+            for key in 0..<Self.keyCount {
+                guard let worker = node.life?.workers.last else { continue }
+                tokens.append(story.propose(node, worker, key: key) ?? 0)
+            }
+        }
+        var isDone: Bool { tokens.allSatisfy { story.done[$0] != nil } && isWell }
+        for _ in 0..<150 where !isDone { pass(100) }
+        expect(isDone, "commands are not taken after the recovery")
+        for node in net.living { check.look(at: node) }
+    }
+
+    private func ask(_ nodes: Set<NodeID>, accepts: Bool) -> RecoveryAnswer? {
+        let asked = net.living.filter { !lost.contains($0.id) }.randomElement(using: &random)
+        guard let life = asked?.life, let worker = life.workers.first else { return nil }
+        let request = RecoveryRequest(lost: nodes, acceptsDataLoss: accepts)
+        tellRoster(life, worker)
+        worker.outbox.send(.recovery, to: life.consensus.place) {
+            RecoveryMessage.request(1, request).encode(into: &$0)
+        }
+        answer = nil
+        for _ in 0..<1_000 where answer == nil { pass(1) }
+        return answer
+    }
+
+    /// In the place of `system`, which these nodes do not have.
+    private func tellRoster(_ life: NodeLife, _ worker: NodeLife.Worker) {
+        var roster = Roster()
+        for node in net.nodes { roster.restore(node.id, Roster.Node()) }
+        worker.outbox.send(.roster, to: life.consensus.place) { roster.encode(into: &$0) }
+    }
+
+    // MARK: The nodes
+
+    private func pass(_ steps: Int) {
+        for _ in 0..<steps {
+            net.turn()
+            for node in net.living {
+                if net.step % 25 == 0, !lost.contains(node.id) { check.look(at: node) }
+                for worker in node.life?.workers ?? [] {
+                    story.take(from: worker)
+                    for news in worker.recoveryNews { take(news, node) }
+                    worker.recoveryNews = []
+                }
+            }
+        }
+    }
+
+    private func take(_ news: RecoveryMessage, _ node: SimulatedNode) {
+        if case .answer(_, let found) = news { answer = found }
+        if case .recovered(let range, _) = news { recovered.append(range) }
+        if news == .ended { restart(node) }
+    }
+
+    private func restart(_ node: SimulatedNode) {
+        expect(node.life?.damagedFrames == 0, "frames were not understood")
+        node.stop(withPower: random.chance(percent: 50))
+        net.start(node)
+    }
+
+    private var workers: [NodeLife.Worker] { net.living.flatMap { $0.life?.workers ?? [] } }
+
+    private var replicas: [(state: AppliedState, machine: JournalMachine)] {
+        workers.flatMap { ReplicaCheck.replicas(of: $0.host) }
+    }
+
+    private func holds(_ key: [UInt8]) -> Bool {
+        workers.contains { $0.host.ranges.contains { $0.bounds.contains(key) } }
+    }
+
+    private var isWell: Bool {
+        Set(replicas.map(\.state.descriptor.id)).allSatisfy(isSound)
+            && (0..<Self.keyCount).allSatisfy { holds(ClusterNet.key($0)) }
+    }
+
+    /// It has a leader and a majority, and its surviving members have everything.
+    private func isSound(_ range: RangeID) -> Bool {
+        let states = workers.flatMap { worker in
+            worker.host.states.filter { $0.descriptor.id == range }.map { (worker.place, $0) }
+        }
+        guard let led = states.first(where: { $1.descriptor.leader == $0 })?.1 else { return false }
+        let level = states.filter { $1.logIndex == led.logIndex }.map(\.0.node)
+        let voters = led.members.voters
+        return !led.members.configuration.voters.isJoint
+            && 2 * voters.count(where: lost.contains) < voters.count
+            && led.members.nodes.allSatisfy { lost.contains($0.node) || level.contains($0.node) }
+    }
+
+    private func expect(_ holds: Bool, _ failure: String) {
+        if !holds { failures.append("step \(net.step): \(failure)") }
+    }
+}

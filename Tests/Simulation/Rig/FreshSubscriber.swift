@@ -1,0 +1,79 @@
+import Base
+import Broker
+import MQTT
+import Policy
+
+/// A stored session that subscribes to one new topic after the other. With each SUBACK a message
+/// is published at every node, and none may say that nobody subscribes.
+///
+/// Other topics have subscribers all the time: a node that is cut off cannot acknowledge their
+/// messages, whatever it knows of routes.
+final class FreshSubscriber {
+    private enum Phase {
+        case resting(until: Int)
+        case subscribing(packetID: UInt16)
+        case publishing([(ticket: UInt64, worker: Int)], until: Int)
+    }
+
+    private static let restSteps = 50
+    /// Steps for which answers are waited for; a wrong one needs no other node, and comes at once.
+    private static let answerSteps = 30
+
+    let client: RigClient
+    private let rig: Rig
+    private let door: RigDoor
+    private var phase = Phase.resting(until: 0)
+    private var number = 0
+    /// One of each node, where the topic is published.
+    private var workers: [Int] = []
+    /// Publishes that came right behind a SUBACK.
+    private(set) var publishCount = 0
+
+    init(_ rig: Rig, _ door: RigDoor) {
+        self.rig = rig
+        self.door = door
+        client = RigClient(rig, "fresh-subscriber")
+    }
+
+    private var topic: String { "fresh/topic/\(number)" }
+
+    func act(_ step: Int, isQuiet: Bool, _ random: inout SeededRandom, _ journal: inout Journal) {
+        client.receive()
+        if client.link == nil {
+            phase = .resting(until: step)
+            let worker = random.below(rig.places.count)
+            client.connect(to: worker, cleanStart: false, expirySeconds: 3_600)
+        }
+        switch phase {
+        case .resting(let end):
+            guard step >= end, !isQuiet, client.isConnected else { return }
+            number += 1
+            let count = rig.options.workers
+            workers = (0..<rig.options.nodes).map { $0 * count + random.below(count) }
+            // Then their caches say that nobody subscribes.
+            if random.chance(percent: 50) { _ = publish() }
+            phase = .subscribing(packetID: client.subscribe([topic], qos: .atLeastOnce))
+        case .subscribing(let packetID):
+            guard let codes = client.answers[packetID] else { return }
+            let errands = codes.contains(where: \.isFailure) ? [] : publish()
+            publishCount += errands.count
+            phase = .publishing(errands, until: step + Self.answerSteps)
+        case .publishing(let errands, let end):
+            guard step >= end else { return }
+            for (ticket, worker) in errands
+            where door.answer(ticket, by: worker) == .published(.noMatchingSubscribers) {
+                journal.fail("worker \(worker) missed \(topic) behind its SUBACK at step \(step)")
+            }
+            _ = client.unsubscribe([topic])
+            phase = .resting(until: step + Self.restSteps)
+        }
+    }
+
+    private func publish() -> [(ticket: UInt64, worker: Int)] {
+        var message = DoorMessage(topic: Array(topic.utf8))
+        message.qos = .atLeastOnce
+        let request = DoorRequest.publish(DoorPublish(tenant: .standard, message: message))
+        return workers.filter { rig.isServing($0 / rig.options.workers) }
+            .map { (door.post(request, to: $0), $0) }
+    }
+}

@@ -1,0 +1,62 @@
+import Base
+
+/// The blocks that are on their way to one loop of a rig, in the order of each sender.
+///
+/// Memory is kept from block to block: a run carries hundreds of thousands. Bounded by what a run
+/// sends while a link is cut.
+final class RigMailbox {
+    /// The blocks of one sender.
+    final class Lane {
+        private var bytes = ByteWriter(capacity: 256)
+        private var blocks: [(part: Range<Int>, from: Place, due: Instant)] = []
+        /// Blocks before it have been delivered.
+        private var head = 0
+
+        var isEmpty: Bool { head == blocks.count }
+
+        /// When the first block arrives.
+        var due: Instant { isEmpty ? .distantFuture : blocks[head].due }
+
+        var waiting: [[UInt8]] { blocks[head...].map { Array(bytes.bytes[$0.part]) } }
+
+        fileprivate func append(_ block: UnsafeRawBufferPointer, from: Place, due: Instant) {
+            blocks.append((bytes.count..<bytes.count + block.count, from, due))
+            bytes.append(block)
+        }
+
+        func takeFirst(_ body: (UnsafeRawBufferPointer, Place) -> Void) {
+            let first = blocks[head]
+            head += 1
+            body(UnsafeRawBufferPointer(rebasing: bytes.bytes[first.part]), first.from)
+            if isEmpty { removeAll() }
+        }
+
+        fileprivate func removeAll() {
+            bytes.removeAll()
+            blocks.removeAll(keepingCapacity: true)
+            head = 0
+        }
+    }
+
+    let lanes: [Lane]
+    /// Loops whose lanes are not empty, in ascending order.
+    private(set) var senders: [Int] = []
+
+    init(loops: Int) { lanes = (0..<loops).map { _ in Lane() } }
+
+    func append(_ block: UnsafeRawBufferPointer, by sender: Int, from place: Place, due: Instant) {
+        let lane = lanes[sender]
+        if lane.isEmpty {
+            senders.insert(sender, at: senders.firstIndex { $0 > sender } ?? senders.count)
+        }
+        lane.append(block, from: place, due: due)
+    }
+
+    /// Follows the taking of blocks.
+    func settle() { senders.removeAll { lanes[$0].isEmpty } }
+
+    func drop(from sender: Int) {
+        lanes[sender].removeAll()
+        settle()
+    }
+}
