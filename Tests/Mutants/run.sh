@@ -16,6 +16,7 @@ list=Tests/Mutants/mutants
 copy="${APUS_MUTANTS_DIR:-$(mktemp -d)}"
 [ -n "${APUS_MUTANTS_DIR:-}" ] || trap 'rm -rf "$copy"' EXIT
 limit=180 # seconds for the tests of one mutant: an endless loop is noticed too
+simulation_limit=900 # the same for seeds, dozens of which take minutes on a slow machine
 begin=$SECONDS
 
 # A fresh copy beside the last one: a file that has not changed keeps its time, and its object.
@@ -58,7 +59,7 @@ try() { # log by
     local log=$1 arguments=() word
     shift
     if [[ $1 = simulate* ]]; then
-        (cd "$copy/tree" && exec timeout "$limit" .build/release/"$@") >"$log" 2>&1
+        (cd "$copy/tree" && exec timeout "$simulation_limit" .build/release/"$@") >"$log" 2>&1
         return
     fi
     for word in "$@"; do arguments+=(--filter "$word"); done

@@ -12,7 +12,7 @@ enum MessageFault: String, CaseIterable, Sendable {
     case misroute
 }
 
-/// A broker for QoS 0 and 1 that does one thing wrong with every tenth delivery.
+/// A broker for QoS 0 and 1 that does one thing wrong with every tenth delivery at each QoS.
 ///
 /// One loop on a thread of its own; ends with its owner.
 final class FaultyBroker {
@@ -44,7 +44,9 @@ private final class FaultyHandler: LoopHandler {
     private let fault: MessageFault
     private unowned let loop: EventLoop
     private var filters: [(connection: ConnectionID, filter: [UInt8], qos: QoS)] = []
-    private var deliveries = 0
+    /// By the subscription's QoS: in one count, a load that mixes them at fixed rates may never
+    /// have its QoS 1 in the tenth place.
+    private var deliveries: [QoS: Int] = [:]
     /// Held back to be sent behind the next one.
     private var held: [ConnectionID: [UInt8]] = [:]
 
@@ -121,13 +123,15 @@ private final class FaultyHandler: LoopHandler {
                 topic.withRawSpan { TopicMatch.matches(filter: filter, topic: $0) }
             }
         }
-        for entry in matching { deliver(entry.connection, topic, payload) }
+        for entry in matching { deliver(entry.connection, entry.qos, topic, payload) }
     }
 
-    private func deliver(_ connection: ConnectionID, _ topic: [UInt8], _ payload: [UInt8]) {
+    private func deliver(
+        _ connection: ConnectionID, _ qos: QoS, _ topic: [UInt8], _ payload: [UInt8]
+    ) {
         var writer = ByteWriter()
-        deliveries += 1
-        let isWrong = deliveries % 10 == 0
+        deliveries[qos, default: 0] += 1
+        let isWrong = deliveries[qos, default: 0].isMultiple(of: 10)
         var payload = payload
         if isWrong, fault == .corrupt, !payload.isEmpty { payload[payload.count - 1] ^= 1 }
         PublishEncoding.encode(
