@@ -172,7 +172,7 @@ package final class EventLoop {
 
     /// See `Gathering`. The loop is not asleep meanwhile: nobody pays for waking it.
     private func gather() {
-        let pause = state.pointee.gathering.pause(now: now)
+        let pause = state.pointee.gathering.pause(now: now, connections: table.count)
         guard pause > 0 else { return }
         poller.wait(0)
         if poller.hasEvents || desk.hasArrivals { return }

@@ -28,7 +28,7 @@ package struct LoopOptions: Sendable {
     /// How long accepting pauses when the process is out of descriptors.
     package var acceptPause = Duration.milliseconds(100)
     /// How long a loop with many busy connections lets events gather before it sleeps; see
-    /// `Gathering`. Zero: not at all.
+    /// `Gathering`, which lengthens it for a fleet. Zero: not at all.
     package var gatherMax = Duration.microseconds(250)
     /// Events handled per turn.
     package var eventsPerTurn = 512

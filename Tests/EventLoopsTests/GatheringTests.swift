@@ -12,13 +12,21 @@ struct GatheringTests {
         var gathering = Gathering(now: now, pauseMax: max)
         for number in 0..<Int32(reads) { gathering.note(number % connections) }
         now = now + .milliseconds(10)
-        return gathering.pause(now: now)
+        return gathering.pause(now: now, connections: Int(connections))
     }
 
     @Test("two events are expected in a pause")
     func length() {
         #expect(pause(connections: 100, reads: 100) == 200_000)
         #expect(pause(connections: 100, reads: 500) == 40_000)
+    }
+
+    @Test("a fleet's pauses are three times as long, and come at the same rates")
+    func fleet() {
+        #expect(pause(connections: 999, reads: 100) == 200_000)
+        #expect(pause(connections: 1_000, reads: 100) == 600_000)
+        #expect(pause(connections: 1_000, reads: 70) == 0)
+        #expect(pause(connections: 1_000, reads: 100, max: .zero) == 0)
     }
 
     @Test("few events are not waited for, and for many it is not worth it")
@@ -41,8 +49,8 @@ struct GatheringTests {
         var gathering = Gathering(now: now, pauseMax: .microseconds(250))
         for number in Int32(0)..<10 { gathering.note(number) }
         now = now + .milliseconds(1)
-        #expect(gathering.pause(now: now) == 200_000)
+        #expect(gathering.pause(now: now, connections: 10) == 200_000)
         now = now + .milliseconds(1)
-        #expect(gathering.pause(now: now) == 0)
+        #expect(gathering.pause(now: now, connections: 10) == 0)
     }
 }

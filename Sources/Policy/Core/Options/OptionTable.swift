@@ -24,7 +24,7 @@ package enum OptionTable {
         ),
         .flag(
             "gatherEvents", \.gathersEvents, .restart,
-            "Let busy loops gather events for up to 250 us: less CPU, more latency."),
+            "Busy loops gather events for up to 250 us (750 with 1,000 clients): less CPU."),
         .choice(
             "poller", \.poller, .restart,
             "The kernel's interface for socket events; auto chooses one and logs which."),
