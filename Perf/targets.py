@@ -54,6 +54,7 @@ FAN_IN = "throughput --mode fanin --pubs 100 --subs 1 --qos 1 --window 10 --payl
 SHARE = "throughput --mode share --qos 1 --payload 64"
 PAIRS = "throughput --mode pair --payload 64"
 TOPICS = "throughput --mode fanin --pubs 1 --subs 1 --payload 64 --lag 5000 --topics"
+NEW_PAIRS = "throughput --mode fanin --pubs 10 --subs 10 --qos 1 --payload 64 --topics 1m"
 MILLION = "subs --n 1m"
 
 ROWS = [
@@ -77,10 +78,14 @@ ROWS = [
         rounds_max=1),
     Row("bytes a subscription, of a million", 0.2, "mosquitto", MILLION,
         "bytes_per_subscription_rss", rounds_max=1),
-    *[Row(f"rate of a group of {count:,}{name}, to 10 pairs", 0.8, "apus",
-          f"{SHARE} --pubs 10 --subs {count} {topics}", "recv_per_s", PAIRS_1, is_floor=True)
-      for name, topics, counts in [("", "", [1, 10, 100, 1000]), (" with new topics", "--topics 1m", [10])]
-      for count in counts],
+    # The runs of a large group take a second to grow.
+    *[Row(f"rate of a group of {count:,}, to 10 pairs", 0.8, "apus",
+          f"{SHARE} --pubs 10 --subs {count} --warmup 1.5", "recv_per_s", PAIRS_1, is_floor=True)
+      for count in [1, 10, 100, 1000]],
+    *[Row(f"rate of a group of {count} with new topics, to 10 pairs {name}", 0.8, "apus",
+          f"{SHARE} --pubs 10 --subs {count} --topics 1m", "recv_per_s", pairs, is_floor=True)
+      for count, name, pairs in [
+          (10, "with one each", PAIRS_1), (10, "with new ones", NEW_PAIRS), (100, "with new ones", NEW_PAIRS)]],
     Row("new topics, to 256 cached ones", 1.5, "apus", f"{TOPICS} 1m", peer_load=f"{TOPICS} 256"),
     Row("two loops to one, 10 pairs QoS 1", 1.18, "apus", PAIRS_1, loops=2),
     Row("two loops to one, fan-out", 1.18, "apus", FAN_OUT, loops=2),
@@ -126,7 +131,8 @@ def run(name, loops, load, options):
     with tempfile.TemporaryDirectory() as folder:
         work = pathlib.Path(folder)
         with broker(name, loops, load, work, options) as (port, pid):
-            words = f"{load} --port {port} --pid {pid} --warmup 0.3 --duration {options.seconds} --quiet".split()
+            words = f"{load} --port {port} --pid {pid} --duration {options.seconds} --quiet".split()
+            words += [] if "--warmup" in words else ["--warmup", "0.3"]
             if words[0] != "apus-perf":
                 return json.loads(subprocess.check_output([options.mqload, *words], timeout=300))
             subprocess.check_output([options.build / words[0], *words[1:], "--json", work / "run"], timeout=300)

@@ -43,17 +43,18 @@ struct GroupTurnTests {
         #expect(zip(later, later.dropFirst()).allSatisfy { $0 != $1 })
     }
 
-    @Test("a large group that is slow while each message goes to another member gets fast")
+    @Test("a large group that is slow while it takes turns gets fast within a second")
     mutating func begins() {
         var list: [Int] = []
-        for _ in 0..<200_000 {
+        let end = now + .seconds(1)
+        while now < end {
             let member = turn.first(of: 1_000, now: now)
             turn.give(to: member, of: 1_000, mayRun: true)
             now = now + .microseconds(list.last == member ? 1 : 15)
             list.append(member)
         }
         let last = list.suffix(10_000)
-        #expect(zip(last, last.dropFirst()).count { $0 != $1 } < 2_500)
+        #expect(zip(last, last.dropFirst()).count { $0 != $1 } < 500)
     }
 
     @Test("who has no room is passed over, and his turn with him")

@@ -4,8 +4,8 @@ import Base
 ///
 /// Where the group gets so much that each member has many messages within `runTime`, or within one
 /// turn of the loop if that takes longer, a member gets as many of them in a row: they travel
-/// together, and nobody waits long for its part. No run is longer than a sixteenth of what each has
-/// had since the last pause, so that parts stay even.
+/// together, and nobody waits long for its part. No run is longer than `runFree`, or a sixteenth of
+/// what each has had since the last pause, so that parts stay even.
 ///
 /// ```
 ///  few messages:   A B C A B C ...
@@ -19,6 +19,8 @@ package struct GroupTurn: Equatable {
     /// get fast enough for longer ones without it. Those above `runMax` cost no less.
     static let runMin = 2
     static let runMax = 512
+    /// So many need not be earned: a thousand members took seconds to have sixteen each.
+    static let runFree = 8
 
     /// The member that had the last message, counted from the group's first.
     private var position = UInt32.max
@@ -58,7 +60,7 @@ package struct GroupTurn: Equatable {
             (self.position, left) = (UInt32(position), 1)
         } else if left == 0 || Int(self.position) != position {
             self.position = UInt32(position)
-            let part = min(Int(countBefore), Int(total / 16)) / members
+            let part = min(Int(countBefore), max(Self.runFree * members, Int(total / 16))) / members
             left = part < Self.runMin ? 1 : UInt32(min(part, Self.runMax))
         }
         left &-= 1
