@@ -379,6 +379,30 @@ struct ReplicaTests {
         #expect(machine.middleKey == nil)
     }
 
+    @Test("A list has each session once, wherever the range is cut between two pages")
+    func splitList() throws {
+        let names = (0..<6).map { "client-\($0)" }
+        for cutName in names {
+            let lower = InboxHarness()
+            var clients = names.enumerated().map { TestClient($1, token: UInt64($0)) }
+            for at in clients.indices { try clients[at].connect(lower) }
+            func page(_ host: InboxHarness, _ cursor: [UInt8]) throws -> ListAnswer {
+                let question = ListQuestion(tenant: InboxHarness.tenant, cursor: cursor, limit: 3)
+                let ticket = host.ask(.list(question))
+                return try #require(host.answers[ticket].flatMap { ListAnswer.decode($0) })
+            }
+            var pages = [try page(lower, [])]
+            let cut = TestClient(cutName, token: 0).session
+            let upper = try lower.split(before: cut)
+            while let cursor = pages.last?.cursor, !cursor.isEmpty, pages.count < 10 {
+                let isLower = cursor.lexicographicallyPrecedes(InboxKeys.routingKey(cut))
+                pages.append(try page(isLower ? lower : upper, cursor))
+            }
+            let found = pages.flatMap(\.sessions).map(\.clientID)
+            #expect(found.map { String(decoding: $0, as: UTF8.self) }.sorted() == names)
+        }
+    }
+
     @Test("Owners and their credit go along with a split")
     func splitOwners() throws {
         let host = InboxHarness()

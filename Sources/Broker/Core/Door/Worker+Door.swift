@@ -10,7 +10,7 @@ enum DoorStep {
     case retainedList(DoorList, key: [UInt8])
     case retainedShow
     case retainedClear
-    case storedSessions(DoorList, key: [UInt8])
+    case storedSessions(DoorList)
     /// The session's record is asked for, then its owner.
     case record(DoorSessionName)
     case owner(DoorSession?, clientID: [UInt8])
@@ -131,7 +131,7 @@ extension Worker {
         case .retainedList(let list, let key): retainedListed(list, key, ticket, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)
-        case .storedSessions(let list, let key): storedListed(list, key, ticket, result)
+        case .storedSessions(let list): storedListed(list, ticket, result)
         case .record(let name): recordShown(name, ticket, result)
         case .owner(let record, let clientID): ownerShown(record, clientID, ticket, result)
         case .subscriptions: subscriptionsShown(ticket, result)

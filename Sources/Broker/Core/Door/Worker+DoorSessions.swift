@@ -20,15 +20,13 @@ extension Worker {
             ListQuestion(
                 tenant: list.tenant.bytes, cursor: cursor.inner,
                 limit: UInt32(min(list.limit, DoorLimits.pageMax))))
-        let task = DoorTask(ticket: ticket, step: .storedSessions(list, key: cursor.key))
+        let task = DoorTask(ticket: ticket, step: .storedSessions(list))
         if !ask(.inbox, cursor.key, .door(task), question.encoded) {
             answerDoor(ticket, .refused(.busy))
         }
     }
 
-    func storedListed(
-        _ list: DoorList, _ key: [UInt8], _ ticket: UInt64, _ result: RawSpan
-    ) {
+    func storedListed(_ list: DoorList, _ ticket: UInt64, _ result: RawSpan) {
         guard let answer = ListAnswer.decode(result.array) else {
             return answerDoor(ticket, .refused(.unavailable))
         }
@@ -40,9 +38,7 @@ extension Worker {
             }
         }
         if !answer.cursor.isEmpty {
-            page.cursor = DoorCursor.encode(key: key, inner: answer.cursor)
-        } else if let next = client.map.descriptor(.inbox, at: key)?.bounds.end {
-            page.cursor = DoorCursor.encode(key: next, inner: [])
+            page.cursor = DoorCursor.encode(key: answer.cursor, inner: answer.cursor)
         }
         answerDoor(ticket, .sessionPage(page))
     }

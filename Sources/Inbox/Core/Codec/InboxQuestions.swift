@@ -266,7 +266,7 @@ package struct SessionSummary: Equatable, Sendable {
 /// The answer to `list`.
 package struct ListAnswer: Equatable, Sendable {
     package var sessions: [SessionSummary]
-    /// Where the next page begins; empty at the end of the range.
+    /// Where the next page begins, which may be in the next range; empty at the end of the last.
     package var cursor: [UInt8]
 
     package static func decode(_ bytes: [UInt8]) -> ListAnswer? {

@@ -130,8 +130,11 @@ extension InboxMachine {
     }
 
     package func rangeChanged(_ descriptor: RangeDescriptor) {
-        let start = descriptor.bounds.start
-        firstBucket = start.count < 2 ? 0 : UInt16(start[0]) << 8 | UInt16(start[1])
+        func bucket(_ key: [UInt8]) -> UInt16 {
+            UInt16(key.first ?? 0) << 8 | UInt16(key.dropFirst().first ?? 0)
+        }
+        firstBucket = bucket(descriptor.bounds.start)
+        endBucket = descriptor.bounds.end.map(bucket)
     }
 }
 

@@ -48,8 +48,9 @@ package final class InboxMachine: RangeMachine {
 
     /// Nodes that are gone and still have something here, in order.
     var fences: [InboxFence] = []
-    /// Where the range begins.
+    /// Where the range begins, and where the next one does, if there is one.
     var firstBucket: UInt16 = 0
+    var endBucket: UInt16?
 
     /// Volatile: set while this replica leads.
     var leaderTerm: UInt64?

@@ -55,16 +55,18 @@ extension InboxMachine {
     }
 
     /// In the order of buckets, and of client ids within one. The cursor is the last bucket looked
-    /// at and, if it was not finished, the last client id of it.
+    /// at and, if it was not finished, the last client id of it. So it begins with the key of the
+    /// range that goes on, however ranges are cut between two pages.
     func list(_ list: ListQuestion, _ ticket: QueryTicket, _ output: MachineOutput) {
-        var answer = ListAnswer(sessions: [], cursor: [])
+        var answer = ListAnswer(sessions: [], cursor: endBucket.map(InboxKeys.bucketStart) ?? [])
+        let end = endBucket.map(Int.init) ?? 65_536
         let limit = max(1, min(Int(list.limit), InboxLimits.listPageMax))
         var bucket =
             list.cursor.count >= 2 ? Int(list.cursor[0]) << 8 | Int(list.cursor[1]) : 0
         var behind = Array(list.cursor.dropFirst(2))
         let tenant = tenants.find(list.tenant)
         var scanned = 0
-        while let tenant, bucket < 65_536 {
+        while let tenant, bucket < end {
             let found = sessionsOfBucket(bucket, tenant, behind: behind, &scanned)
             answer.sessions += found.prefix(limit - answer.sessions.count).map { summary($0.index) }
             if answer.sessions.count == limit, let last = answer.sessions.last {
@@ -73,7 +75,7 @@ extension InboxMachine {
             }
             behind = []
             bucket += 1
-            if scanned >= InboxLimits.listScanMax, bucket < 65_536 {
+            if scanned >= InboxLimits.listScanMax, bucket < end {
                 answer.cursor = InboxKeys.bucketStart(UInt16(bucket))
                 break
             }

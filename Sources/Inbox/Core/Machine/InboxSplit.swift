@@ -67,7 +67,8 @@ extension InboxMachine {
                 move(index, to: right, UInt16(cut), &moved, &copies)
             }
         }
-        right.firstBucket = UInt16(cut)
+        (right.firstBucket, right.endBucket) = (UInt16(cut), endBucket)
+        endBucket = UInt16(cut)
         right.inheritFences(fences, output)
         moveOwners(to: right, cut, output)
         copyBodies(copies, output)
