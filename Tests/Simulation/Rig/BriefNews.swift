@@ -12,6 +12,9 @@ package final class BriefNews {
     private static let lifeMax = 3
     /// Milliseconds that a message may be on its way once its delivery has begun.
     private static let slack: UInt64 = 700
+    /// The same where clocks differ. A restarted node learns a range's time from an entry, and goes
+    /// on from there if it comes to lead: time is behind by as long as an election held that up.
+    private static let slackOfClocks: UInt64 = 5_000
 
     package let client: RigClient
     private let rig: Rig
@@ -83,7 +86,7 @@ package final class BriefNews {
     private func judgeAges(_ journal: inout Journal) {
         for message in client.received[judged...] where !message.isDuplicate {
             let end = UInt64(message.payload) ?? 0
-            if now > end + Self.slack {
+            if now > end + (rig.areClocksApart ? Self.slackOfClocks : Self.slack) {
                 journal.fail("a message came \(now - end) ms after its end")
             }
         }

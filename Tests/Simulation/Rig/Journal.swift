@@ -38,6 +38,9 @@ package struct Journal: Sendable {
     /// Those in which they were there again: some lead anew what they had led.
     private var returns: [Int] = []
 
+    /// The steps in which some nodes did not reach others; the last span may still be open.
+    private var separations: [Range<Int>] = []
+
     /// Those in which some range's leader was another one than before.
     private var moves: [Int] = []
 
@@ -59,7 +62,18 @@ package struct Journal: Sendable {
 
     package mutating func noteDeath(_ step: Int) { deaths.append(step) }
 
+    package mutating func noteSeparation(_ step: Int) {
+        deaths.append(step)
+        if separations.last?.upperBound != .max { separations.append(step ..< .max) }
+    }
+
     package mutating func noteReturn(_ step: Int) { returns.append(step) }
+
+    package mutating func noteHealing(_ step: Int) {
+        returns.append(step)
+        guard let open = separations.last, open.upperBound == .max else { return }
+        separations[separations.count - 1] = open.lowerBound..<step
+    }
 
     package mutating func noteMove(_ step: Int) { moves.append(step) }
 
@@ -83,11 +97,12 @@ package struct Journal: Sendable {
     private static let returnSteps = 2_500
 
     /// Whether a node died when the message may still have been held by a group's member alone, or
-    /// have been on its way back to the group.
+    /// have been on its way back to the group. A separation may bar that way while it lasts.
     package func mayEndWithNode(_ message: AcknowledgedMessage) -> Bool {
-        deaths.contains {
-            message.step <= $0 && $0 < message.acknowledgedAt + Self.returnSteps
-        }
+        let start =
+            separations.first { $0.contains(message.acknowledgedAt) }?.upperBound
+            ?? message.acknowledgedAt
+        return deaths.contains { message.step <= $0 && $0 - Self.returnSteps < start }
     }
 
     package mutating func noteAcknowledged(_ actor: SimulatedActor) {

@@ -31,6 +31,8 @@ final class NodeDisturber {
     /// What the judges must know of.
     enum News {
         case separated
+        case healed
+        /// A node that was dead.
         case returned
     }
 
@@ -192,7 +194,7 @@ final class NodeDisturber {
             tell(.separated)
         case .heal:
             (rig.severed, rig.paused, rig.latencies) = ([], [], [:])
-            tell(.returned)
+            tell(.healed)
         case .remove(let id): return tried % Self.repeatSteps == 0 && remove(id)
         case .join(let node): return tried % Self.repeatSteps == 0 && rig.replace(node)
         case .awaitServing: return (0..<rig.options.nodes).allSatisfy(rig.isServing)

@@ -489,6 +489,9 @@ package final class Rig {
         nodes[node].clockLead += jump
     }
 
+    /// Whether some node's wall clock is behind another's.
+    var areClocksApart: Bool { nodes.contains { $0.clockLead != nodes[0].clockLead } }
+
     /// The time of a node's loops.
     private func wallTime(of node: Int) -> WallTime {
         let shown = WallTime(

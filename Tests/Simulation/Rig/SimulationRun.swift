@@ -303,8 +303,9 @@ package final class SimulationRun {
         disturber.act(step, isQuiet: isQuiet) { news in
             switch news {
             case .separated:
-                journal.noteDeath(step)
+                journal.noteSeparation(step)
                 for testator in testators { testator.noteDeath() }
+            case .healed: journal.noteHealing(step)
             case .returned: journal.noteReturn(step)
             }
         }
