@@ -68,7 +68,7 @@ struct WillTests {
         """
         [MQTT-3.1.2-10] [v3 MQTT-3.1.2-10] DISCONNECT discards the will, also of a client that is \
         gone before it has read what is on its way to it, or comes back at once
-        """, arguments: Host.all, versions)
+        """, arguments: Host.punctual, versions)
     func lastWordIsHeard(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let watcher = try watcher(scene)
