@@ -9,7 +9,7 @@ SWIFT_FILES = Package.swift Sources Tests Perf
 .PHONY: run test conformance core deps format lint docs data fuzz sanitize bench bench-check \
 	bench-baselines clients mutants simulate simulate-coverage simulate-sessions simulate-cluster \
 	simulate-ranges simulate-groups simulate-gossip soak cluster-test any-node failover crashes \
-	power-cuts cluster-slice bad-input elections bench-targets
+	power-cuts cluster-slice bad-input elections bench-targets cluster-soak cluster-costs
 
 run: deps ## serve on loopback; ARGS="…" are passed on
 	$(SWIFT) run -c release apus serve $(ARGS)
@@ -128,6 +128,14 @@ mutants: deps ## each single mutation must be caught by a test
 soak: deps ## the oracle of mqload against apus, several seeds; skipped without mqload
 	$(SWIFT) build -c release --product apus
 	Tests/Conformance/soak.sh $(ARGS)
+
+cluster-soak: deps ## the same against three nodes, each connection to any of them [ARGS="--seeds 10"]
+	$(SWIFT) build -c release --product apus
+	Tests/Checker/soak.py $(ARGS)
+
+cluster-costs: deps ## CPU and latency of a message on three nodes; skipped without mqload
+	$(SWIFT) build -c release --product apus
+	Tests/Checker/costs.py $(ARGS)
 
 any-node: deps ## three nodes: what holds at one holds at all [ARGS="--subscriptions 100000"]
 	$(SWIFT) build -c release --product apus

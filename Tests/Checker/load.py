@@ -23,7 +23,7 @@ KINDS = {
 # QoS 0 may be lost with a leader, so the soak does not wait for it, and is surprised when it comes a round
 # later: as such, as the clearing of a retained message, or in the place of a replay.
 LATE_QOS_0 = re.compile(r"unexpected message .* qos 0 |unknown payload .* \(0 bytes\)|came with (retain|qos) 0")
-Run = collections.namedtuple("Run", "kind node begin end is_fine deliveries text")
+Run = collections.namedtuple("Run", "kind node begin end is_fine is_held deliveries text")
 
 
 def is_only_late(text):
@@ -33,6 +33,15 @@ def is_only_late(text):
     late = re.findall(r"(soak round .*: message \d+ ).* came with (?:retain|qos) 0", text)
     is_explained = all(LATE_QOS_0.search(line) or line.startswith(tuple(late)) for line in lines)
     return bool(lines) and is_explained and f" {len(lines)} discrepancies" in text
+
+
+def is_only_held(result):
+    """Whether a pair lacks nothing that was acknowledged. mqload gives up after two silent seconds, and a node
+    may hold publishes for longer while the routes get a new leader."""
+    faults = "duplicates order_violations misrouted corrupt publish_errors protocol_errors connections_lost"
+    return (
+        result.get("cmd") == "throughput" and result["acked"] <= result["received"] < result["sent"]
+        and not any(result[name] for name in faults.split()))
 
 
 def find_mqload(work):
@@ -79,7 +88,7 @@ class Load:
             result = json.loads(line) if line.endswith("}\n") else {}
             is_fine = process.returncode == 0 and not result.get("connections_lost")
             self.runs.append(Run(
-                kind, node, begin, time.monotonic(), is_fine, result.get(KINDS[kind][1], 0),
+                kind, node, begin, time.monotonic(), is_fine, is_only_held(result), result.get(KINDS[kind][1], 0),
                 f"mqload {kind} {number} at node {node.name}: status {process.returncode}\n{table}"))
             if not is_fine:
                 time.sleep(1)
@@ -105,19 +114,22 @@ class Load:
         problems = []
         for kind in KINDS:
             runs = [run for run in self.runs if run.kind == kind]
-            excused = late = 0
+            excused = late = held = 0
             for run in (run for run in runs if not run.is_fine):
                 during = [one for one in rounds if one.begin < run.end and run.begin < one.end]
                 if any(run.node in one.excused for one in during):
                     excused += 1
                 elif is_only_late(run.text):
                     late += 1
+                elif run.is_held and during:
+                    held += 1
                 else:
                     problems.append(f"in {', '.join(one.name for one in during) or 'no round'}: {run.text}")
             deliveries = sum(run.deliveries for run in runs if run.is_fine)
             print(
                 f"mqload {kind}: {sum(run.is_fine for run in runs)} of {len(runs)} runs right, with "
-                f"{deliveries} deliveries; undecided: {excused} by a restart of their node, {late} by late QoS 0")
+                f"{deliveries} deliveries; undecided: {excused} by a restart of their node, {late} by late QoS 0, "
+                f"{held} by publishes that were still held")
             if not deliveries:
                 problems.append(f"mqload {kind} has checked nothing")
         return problems

@@ -25,21 +25,8 @@ class Connection:
         received = self.socket.recv(1 << 18)
         if not received:
             raise ConnectionResetError
-        data, start = self.buffer + received, 0
-        while len(data) - start >= 2:
-            size, shift, at = 0, 0, start + 1
-            while at < len(data):
-                size |= (data[at] & 0x7F) << shift
-                shift, at = shift + 7, at + 1
-                if data[at - 1] < 0x80:
-                    break
-            else:
-                break
-            if at + size > len(data):
-                break
-            yield data[start], data[at : at + size]
-            start = at + size
-        self.buffer = data[start:]
+        whole, self.buffer = frames(self.buffer + received)
+        return whole
 
     def expect(self, kind, seconds=20):
         """Waits for the next packet, which must be of this kind (0x20, 0x30 …), and returns its body."""
@@ -83,6 +70,25 @@ class Pair:
         while body[2:] != payload:
             body = self.subscriber.expect(0x30)[len(self.topic) :]
             self.subscriber.send(packet(0x40, body[:2]))
+
+
+def frames(data):
+    """(first byte, body) of the whole packets at the front, and the bytes behind them."""
+    whole, start = [], 0
+    while len(data) - start >= 2:
+        size, shift, at = 0, 0, start + 1
+        while at < len(data):
+            size |= (data[at] & 0x7F) << shift
+            shift, at = shift + 7, at + 1
+            if data[at - 1] < 0x80:
+                break
+        else:
+            break
+        if at + size > len(data):
+            break
+        whole.append((data[start], data[at : at + size]))
+        start = at + size
+    return whole, data[start:]
 
 
 def text(value):
