@@ -295,6 +295,39 @@ struct ClusterTests {
         #expect(rig.settle([new, other], 20_000) { other.received.map(\.payload) == ["gone"] })
     }
 
+    @Test("a group's QoS 2 reaches members of QoS 0 once, though its range's leader dies")
+    func groupWithoutAcknowledgements() throws {
+        let rig = Self.rig(3)
+        let group = try #require(
+            (0..<100).map { "group-\($0)" }.first { group in
+                let name = InboxKeys.groupID(
+                    share: "$share", group: Array(group.utf8), filter: Array("jobs".utf8))
+                let key = InboxKeys.routingKey(
+                    SessionName(tenant: TenantName.standard.bytes, clientID: name))
+                let range = rig.places[0].worker.client.map.descriptor(.inbox, at: key)
+                return range?.leader?.node == NodeID(3)
+            })
+        let members = (0..<2).map { RigClient(rig, "member-\($0)") }
+        let publisher = RigClient(rig, "publisher")
+        let all = members + [publisher]
+        for (worker, member) in members.enumerated() { member.connect(to: worker) }
+        // What a stored session publishes with QoS 2 goes through the group's inbox.
+        publisher.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
+        #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
+        for member in members {
+            let asked = member.subscribe(["$share/\(group)/jobs"], qos: .atMostOnce)
+            #expect(rig.settle(all) { member.answers[asked] != nil })
+        }
+        let sent = (10..<40).map { "\($0)" }
+        for payload in sent { publisher.publish("jobs", payload, qos: .exactlyOnce) }
+        func received() -> [String] { members.flatMap(\.received).map(\.payload).sorted() }
+        #expect(rig.settle(all) { !received().isEmpty })
+        rig.kill(2, losesPower: false)
+        #expect(rig.settle(all, 20_000) { Set(received()).count == sent.count })
+        _ = rig.settle(all, 2_000) { received().count > sent.count }
+        #expect(received() == sent)
+    }
+
     @Test("a node that dies comes back from its disk, and what it had acknowledged is there")
     func comesBack() {
         let rig = Self.rig(3)

@@ -5,7 +5,8 @@
 
 The soak takes the answer to a PINGREQ for proof that all before it has been delivered. MQTT promises no such
 thing, and between nodes QoS 0 does come later. So each PINGREQ is held back for a moment, and in return no
-QoS 0 message may be missing.
+QoS 0 message may be missing. It also wants order among all that a client gets, which shared groups do not
+promise: a run with no other complaint is counted apart.
 """
 
 import argparse
@@ -14,6 +15,7 @@ import contextlib
 import json
 import pathlib
 import random
+import re
 import socket
 import subprocess
 import sys
@@ -27,6 +29,8 @@ from wire import frames, packet
 
 PINGREQ = 0xC0
 PING_DELAY_SECONDS = 0.15
+# Of its 16 clients the last four have shared subscriptions, and no others.
+MEMBER_OUT_OF_ORDER = re.compile(r"^soak round \d+: client 1[2-5]: .* \(order\)$", re.MULTILINE)
 
 
 class Balancer:
@@ -67,10 +71,11 @@ def soak(mqload, port, seed, version, seconds):
         [mqload, "soak", "--port", str(port), "--seed", str(seed), "--duration", str(seconds), "--offline",
          "--share", "--user", f"soak-{seed}-{version}/load", *["--v5"] * (version == 5)],
         capture_output=True, text=True, errors="replace")
-    if done.returncode:
+    figures = json.loads(done.stdout) if done.returncode in (0, 1) else None
+    if not figures or figures["discrepancies"] != len(MEMBER_OUT_OF_ORDER.findall(done.stderr)):
         print(f"FAILED: seed {seed}, MQTT {version}\n{done.stderr[-2000:]}")
         return None
-    return json.loads(done.stdout)
+    return figures
 
 
 def main():
@@ -89,10 +94,12 @@ def main():
             runs = [
                 soak(mqload, balancer.port, seed, version, options.seconds)
                 for seed in range(1, options.seeds + 1) for version in (3, 5)]
-    deliveries, reconnects = (sum(run[name] for run in runs if run) for name in ("deliveries", "reconnects"))
+    deliveries, reconnects, disorders = (
+        sum(run[name] for run in runs if run) for name in ("deliveries", "reconnects", "discrepancies"))
     print(
-        f"soak: {len(runs)} runs, {runs.count(None)} with a discrepancy; {deliveries} deliveries, "
-        f"{reconnects} reconnects; connections by node: {dict(sorted(balancer.counts.items()))}")
+        f"soak: {len(runs)} runs, {runs.count(None)} failed; {deliveries} deliveries, {disorders} of them out of "
+        f"order to members of groups; {reconnects} reconnects; connections by node: "
+        f"{dict(sorted(balancer.counts.items()))}")
     return 0 if all(runs) else 1
 
 

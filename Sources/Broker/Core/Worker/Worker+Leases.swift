@@ -13,6 +13,8 @@ import Policy
 ///                            \-> QoS 2: take -> taken -> transient: sent, acknowledged with PUBREC
 ///                                                   \-> stored: transfer -> transferred
 /// ```
+/// What was published with QoS 2 is taken first also where it is sent with QoS 0: a new leader
+/// would lease it again, and it must never come twice (MQTT 5.0, 3.8.4).
 extension Worker {
     /// Messages of a group's inbox, leased to one of our members.
     func receiveGroupPush(_ body: RawSpan) {
@@ -51,7 +53,8 @@ extension Worker {
     ) {
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
-        if delivery.qos == .atMostOnce {
+        let mustTake = published == .exactlyOnce && delivery.qos != .atLeastOnce
+        if delivery.qos == .atMostOnce, !mustTake {
             entry.record.withUnsafeBytes { record in
                 var message = Message(record: record, tenant: session.pointee.tenant)
                 deliver(&message, delivery, to: index)
@@ -64,7 +67,7 @@ extension Worker {
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
             record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
-        if delivery.qos == .exactlyOnce {
+        if mustTake {
             membership.openTakes += 1
             take(lease)
         } else {
@@ -96,8 +99,10 @@ extension Worker {
             membership.held.remove(lease.sequence)
             return
         }
-        // A stored member gets it in its own inbox, whatever has become of the connection.
-        if let incarnation = membership.incarnation { return transfer(lease, incarnation) }
+        // A stored member gets QoS 2 in its own inbox, whatever has become of the connection.
+        if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
+            return transfer(lease, incarnation)
+        }
         guard let session = find(membership.session), session.pointee.phase == .live,
             !awaitsWithdrawal(session, membership.session.index)
         else {
@@ -114,13 +119,17 @@ extension Worker {
     ) {
         var message = Message(
             record: lease.record.bytes, tenant: session.pointee.tenant, block: lease.record)
+        let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
+        if lease.qos == .atMostOnce {
+            deliver(&message, delivery, to: index)
+            return acknowledge(lease.membership, lease.sequence, .acknowledged)
+        }
         guard let share = session.pointee.rare?.share,
             permitsDelivery(message, lease.qos, session, index)
         else {
             acknowledge(lease.membership, lease.sequence, .acknowledged)
             return
         }
-        let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
         lease.record.retain()
         let flight = SharedFlight(
             membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
