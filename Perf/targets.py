@@ -44,6 +44,7 @@ class Row:
     peer_load: str = ""
     loops: int = 1
     is_floor: bool = False
+    is_difference: bool = False  # of the two figures, not their ratio
     rounds_max: int = 100
 
 
@@ -56,6 +57,8 @@ PAIRS = "throughput --mode pair --payload 64"
 TOPICS = "throughput --mode fanin --pubs 1 --subs 1 --payload 64 --lag 5000 --topics"
 NEW_PAIRS = "throughput --mode fanin --pubs 10 --subs 10 --qos 1 --payload 64 --topics 1m"
 MILLION = "subs --n 1m"
+# In front of a load: other clients hold a million filters meanwhile.
+AMONG_MILLION = "among-million "
 
 ROWS = [
     Row("pair QoS 0, 16 B", 6, "forwarder", PAIR_0),
@@ -64,6 +67,8 @@ ROWS = [
     Row("10 pairs QoS 1", 5, "forwarder", PAIRS_1),
     Row("one message a write, 100 pairs", 1.15, "forwarder", f"{PAIRS} --pubs 100 --lag 1"),
     Row("2,500 pairs, 4 messages a second each", 1, "forwarder", f"{PAIRS} --pubs 2500 --rate 10k"),
+    Row("p99 in ms above the peer's, 10 pairs QoS 1 at 1.8 million a second", 1, "forwarder",
+        f"{PAIRS_1} --rate 1.8m", "p99_ms", is_difference=True),
     Row("pair QoS 0, 16 B", 0.03, "mosquitto", PAIR_0),
     Row("10 pairs QoS 1", 0.025, "mosquitto", PAIRS_1),
     Row("10 pairs QoS 2", 0.025, "mosquitto", f"{PAIRS} --pubs 10 --qos 2"),
@@ -87,6 +92,8 @@ ROWS = [
       for count, name, pairs in [
           (10, "with one each", PAIRS_1), (10, "with new ones", NEW_PAIRS), (100, "with new ones", NEW_PAIRS)]],
     Row("new topics, to 256 cached ones", 1.5, "apus", f"{TOPICS} 1m", peer_load=f"{TOPICS} 256"),
+    Row("the same among a million filters", 1.5, "apus", f"{AMONG_MILLION}{TOPICS} 1m",
+        peer_load=f"{AMONG_MILLION}{TOPICS} 256", rounds_max=1),
     Row("two loops to one, 10 pairs QoS 1", 1.18, "apus", PAIRS_1, loops=2),
     Row("two loops to one, fan-out", 1.18, "apus", FAN_OUT, loops=2),
     Row("`apus-perf` to `mqload`, 10 pairs QoS 1", 1.1, "apus",
@@ -126,16 +133,41 @@ def broker(name, loops, load, work, options):
         process.wait()
 
 
+@contextlib.contextmanager
+def million_filters(port, pid, options):
+    """Begins when the broker has taken them and is idle again."""
+    def ticks():
+        time.sleep(1)
+        return sum(map(int, pathlib.Path(f"/proc/{pid}/stat").read_text().split()[13:15]))
+
+    words = f"connect --n 100 --per 10k --hold 300 --prefix held --cid held --port {port} --quiet".split()
+    holder = subprocess.Popen([options.mqload, *words], stdout=subprocess.DEVNULL)
+    try:
+        before = ticks()
+        while (now := ticks()) > before + 5:
+            before = now
+        if holder.poll() is not None:
+            raise subprocess.CalledProcessError(holder.returncode, holder.args)
+        yield
+    finally:
+        holder.kill()
+        holder.wait()
+
+
 def run(name, loops, load, options):
     """The figures of one load on a fresh broker."""
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        with broker(name, loops, load, work, options) as (port, pid):
-            words = f"{load} --port {port} --pid {pid} --duration {options.seconds} --quiet".split()
-            words += [] if "--warmup" in words else ["--warmup", "0.3"]
-            if words[0] != "apus-perf":
-                return json.loads(subprocess.check_output([options.mqload, *words], timeout=300))
-            subprocess.check_output([options.build / words[0], *words[1:], "--json", work / "run"], timeout=300)
+    with contextlib.ExitStack() as stack:
+        work = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        port, pid = stack.enter_context(broker(name, loops, load, work, options))
+        if load.startswith(AMONG_MILLION):
+            stack.enter_context(million_filters(port, pid, options))
+        words = load.removeprefix(AMONG_MILLION).split()
+        words += f"--port {port} --pid {pid} --duration {options.seconds} --quiet".split()
+        words += [] if "--warmup" in words else ["--warmup", "0.3"]
+        if words[0] != "apus-perf":
+            figures = json.loads(subprocess.check_output([options.mqload, *words], timeout=300))
+            return {**figures, "p99_ms": figures.get("latency_us", {}).get("p99", 0) / 1000}
+        subprocess.check_output([options.build / words[0], *words[1:], "--json", work / "run"], timeout=300)
         end = json.loads((work / "run").read_text().splitlines()[-1])
         return {"cpu_us_per_msg": sum(end["cpu_us_per_message"].values())}
 
@@ -158,7 +190,7 @@ def number(value):
 def cell(row, pairs):
     if not pairs:
         return "failed"
-    ratios = [own / peer for own, peer in pairs]
+    ratios = [own - peer if row.is_difference else own / peer for own, peer in pairs]
     median = statistics.median(ratios)
     mark = "**" if (median < row.target if row.is_floor else median > row.target) else ""
     spread = f" [{number(min(ratios))} to {number(max(ratios))}]" if len(ratios) > 1 else ""

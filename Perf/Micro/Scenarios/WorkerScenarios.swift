@@ -169,19 +169,24 @@ enum WorkerScenarios {
         let publisher = stage.client()
         let members = (0..<10).map { _ in stage.client() }
         for member in members { member.subscribe(["$share/group/" + topic], qos: .atLeastOnce) }
-        // Twenty messages are two for each, in turns.
         let block = publishes(20, .v5, .atLeastOnce)
         let place = AnswerPlace()
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<(count / 20) {
                 publisher.send(block)
-                for member in members {
-                    let delivered = member.receive(block.count / 10)
-                    member.send(answer(delivered, .puback, 2, place))
-                    sum &+= UInt64(delivered[delivered.count - 1])
-                }
                 publisher.receive(80)
+                // Who has how many of them depends on the members' runs.
+                var left = 20
+                for member in members {
+                    let delivered = member.take()
+                    let count = delivered.count / (block.count / 20)
+                    guard count > 0 else { continue }
+                    member.send(answer(delivered, .puback, count, place))
+                    sum &+= UInt64(delivered[delivered.count - 1])
+                    left -= count
+                }
+                if left != 0 { Output.fail("\(left) of 20 messages have reached no member") }
             }
             withExtendedLifetime(stage) {}
             return sum

@@ -150,6 +150,12 @@ final class StageClient {
         return UnsafeRawBufferPointer(rebasing: input[..<filled])
     }
 
+    /// What has come by now; it stays until the next call.
+    func take() -> UnsafeRawBufferPointer {
+        let count = max(recv(descriptor, input.baseAddress, input.count, 0), 0)
+        return UnsafeRawBufferPointer(rebasing: input[..<count])
+    }
+
     /// Sends a packet and waits for its answer, of whatever size.
     func request(_ write: (inout ByteWriter) -> Void, answer: PacketType) {
         var writer = ByteWriter()
