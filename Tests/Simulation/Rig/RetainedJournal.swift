@@ -11,6 +11,9 @@ package struct RetainedJournal: Sendable {
     private var writes: [String: [String]] = [:]
     /// Payloads that their publishers have sent again: they may have been retained twice.
     package var repeated: Set<String> = []
+    /// Ranges may go by different times then, so that a message which has just been retained seems
+    /// too old to have come live (Docs/DECISIONS.md 23).
+    package var areClocksApart = false
     package private(set) var failures: [String] = []
     /// Topics looked for by a new subscriber.
     package private(set) var lookedFor = 0
@@ -85,7 +88,7 @@ package struct RetainedJournal: Sendable {
         var isOlder = false
         for (index, message) in received.enumerated() where index != place {
             let written = writes[topic]?.firstIndex(of: message.payload) ?? 0
-            if written == found, !hasOlder {
+            if written == found, !hasOlder, !areClocksApart {
                 failures.append(
                     "\(name) got '\(message.payload)' retained and live, among \(order)")
             }

@@ -349,6 +349,7 @@ package final class SimulationRun {
             group.judge(owed, repeated, &journal)
         }
         retained.repeated = repeated
+        retained.areClocksApart = rig.areClocksApart
         for prober in probers { prober.judge(&retained) }
         checkThatItHappened()
     }
