@@ -194,6 +194,9 @@ package final class Testator {
             lives[index].fate = publishesWill && isAgreed ? .comes : isNever ? .never : .open
         } else if life.ending == .leaves {
             lives[index].fate = isDisturbed ? .open : .never
+        } else if life.endedAt < mayEndUntil {
+            // A request that was meant for an earlier connection may have ended it, without a will.
+            lives[index].fate = .open
         } else if life.delay == 0 || cleanStart {
             // With a clean start the session ends, whichever connection that was.
             lives[index].fate = .comes
