@@ -295,18 +295,51 @@ struct ClusterTests {
         #expect(rig.settle([new, other], 20_000) { other.received.map(\.payload) == ["gone"] })
     }
 
-    @Test("a group's QoS 2 reaches members of QoS 0 once, though its range's leader dies")
-    func groupWithoutAcknowledgements() throws {
-        let rig = Self.rig(3)
-        let group = try #require(
+    /// The name of a `$share` group for `jobs` whose inbox that node leads.
+    private static func group(ledBy node: NodeID, _ rig: Rig) throws -> String {
+        try #require(
             (0..<100).map { "group-\($0)" }.first { group in
                 let name = InboxKeys.groupID(
                     share: "$share", group: Array(group.utf8), filter: Array("jobs".utf8))
                 let key = InboxKeys.routingKey(
                     SessionName(tenant: TenantName.standard.bytes, clientID: name))
                 let range = rig.places[0].worker.client.map.descriptor(.inbox, at: key)
-                return range?.leader?.node == NodeID(3)
+                return range?.leader?.node == node
             })
+    }
+
+    @Test("a group's stored QoS 0 comes once at most, though its range's leader dies")
+    func groupStoredQoS0() throws {
+        let rig = Self.rig(3)
+        var overrides = TenantOverrides()
+        try overrides.set("QueueQoS0Offline", to: "true")
+        try rig.options.tenants.update { [overrides] table throws(SettingError) in
+            try table.store(overrides, for: .standard)
+        }
+        let group = try Self.group(ledBy: NodeID(3), rig)
+        let (member, publisher) = (RigClient(rig, "member"), RigClient(rig, "publisher"))
+        let all = [member, publisher]
+        member.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
+        publisher.connect(to: 0)
+        #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
+        let asked = member.subscribe(["$share/\(group)/jobs"], qos: .atMostOnce)
+        #expect(rig.settle(all) { member.answers[asked] != nil })
+        member.leave()
+        _ = rig.settle(all, 500) { false }
+        let sent = (10..<40).map { "\($0)" }
+        for payload in sent { publisher.publish("jobs", payload, qos: .atMostOnce) }
+        _ = rig.settle(all, 500) { false }
+        member.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
+        #expect(rig.settle(all) { !member.received.isEmpty })
+        rig.kill(2, losesPower: false)
+        _ = rig.settle(all, 8_000) { member.received.count > sent.count }
+        #expect(member.received.map(\.payload).sorted() == sent)
+    }
+
+    @Test("a group's QoS 2 reaches members of QoS 0 once, though its range's leader dies")
+    func groupWithoutAcknowledgements() throws {
+        let rig = Self.rig(3)
+        let group = try Self.group(ledBy: NodeID(3), rig)
         let members = (0..<2).map { RigClient(rig, "member-\($0)") }
         let publisher = RigClient(rig, "publisher")
         let all = members + [publisher]

@@ -13,8 +13,8 @@ import Policy
 ///                            \-> QoS 2: take -> taken -> transient: sent, acknowledged with PUBREC
 ///                                                   \-> stored: transfer -> transferred
 /// ```
-/// What was published with QoS 2 is taken first also where it is sent with QoS 0: a new leader
-/// would lease it again, and it must never come twice (MQTT 5.0, 3.8.4).
+/// What was published with QoS 2, or with QoS 0 and stored, is taken first also where it is sent
+/// with QoS 0: a new leader would lease it again, and it must never come twice (MQTT 5.0, 3.8.4).
 extension Worker {
     /// Messages of a group's inbox, leased to one of our members.
     func receiveGroupPush(_ body: RawSpan) {
@@ -53,7 +53,8 @@ extension Worker {
     ) {
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
-        let mustTake = published == .exactlyOnce && delivery.qos != .atLeastOnce
+        let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
+        let mustTake = !mayRepeat && entry.sequence != 0
         if delivery.qos == .atMostOnce, !mustTake {
             entry.record.withUnsafeBytes { record in
                 var message = Message(record: record, tenant: session.pointee.tenant)

@@ -155,6 +155,7 @@ final class GroupLeases {
 /// | 2 | taken, durably | stays that member's [MQTT-4.8.2-5] | removed [MQTT-4.8.2-6] |
 /// | 2, not taken | leased | to another member | |
 /// | 0 | sent to one of those online, in turn, unlogged | | |
+/// | 0, stored | taken, durably | stays that member's | |
 ///
 /// A member is named by bytes that mean nothing here: one life of a session, so that the leave of
 /// an earlier life takes nothing from a later one.
