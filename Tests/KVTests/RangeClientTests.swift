@@ -99,6 +99,16 @@ struct RangeClientTests {
             }
         }
 
+        func answerQuestion(_ request: UInt64, to range: RangeID) {
+            let question = Question(
+                range: range, boundaryVersion: 1, epoch: LivenessEpoch(1), request: request)
+            var writer = ByteWriter()
+            QuestionAnswer(.answered, to: question).encode(into: &writer)
+            writer.withSpan {
+                client.receive(.queryAnswer, $0, from: here, now: now, completions: completions)
+            }
+        }
+
         func tick() { client.tick(now: now, completions: completions) }
 
         /// Proposes, hears nothing until the deadline, and asks somebody else.
@@ -271,22 +281,48 @@ struct RangeClientTests {
             lonely.client.query(.inbox, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil
         )
         #expect(lonely.sent() == [])
-        for request in 0..<4 as Range<UInt64> {
-            var writer = ByteWriter()
-            QuestionAnswer(
-                .answered,
-                to: Question(
-                    range: range.id, boundaryVersion: 1, epoch: LivenessEpoch(1), request: request)
-            ).encode(into: &writer)
-            writer.withSpan {
-                lonely.client.receive(
-                    .queryAnswer, $0, from: Self.here, now: lonely.now,
-                    completions: lonely.completions)
-            }
-        }
+        lonely.answerQuestion(0, to: range.id)
         #expect(lonely.taken() == ["4 done"])
         #expect(lonely.sent() == [1])
         #expect(lonely.receiver == Self.here)
+    }
+
+    @Test("a silent leader is doubted although the node's own replica answers questions")
+    func ownReplicaAnswers() {
+        var range = RangeMap.initialRanges(store: .dist, count: 1, node: NodeID(8), workers: 1)[0]
+        range.voters = [NodeID(8), NodeID(9), NodeID(7)]
+        let lonely = Lonely(map: RangeMap([range]))
+        lonely.learn([range])
+        let client = lonely.client
+        #expect(client.propose(.dist, key: [1], token: 1, now: lonely.now) { $0.append(1) } == nil)
+        #expect(lonely.sent() == [1])
+        lonely.now = client.nextDeadline + RangeLimits.retryAfter
+        #expect(client.query(.dist, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil)
+        lonely.answerQuestion(0, to: range.id)
+        #expect(lonely.taken() == ["4 done"])
+        lonely.tick()
+        #expect(lonely.sent() == [1])
+        #expect(lonely.receiver.node == NodeID(9))
+    }
+
+    @Test("what is in flight follows a range that was cut and has moved to other nodes")
+    func cutAndMoved() {
+        var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
+        let lonely = Lonely(map: RangeMap([range]))
+        #expect(lonely.propose(1) == nil)
+        #expect(lonely.sent() == [1])
+        range.bounds = KeyBounds(start: [], end: [9])
+        range.boundaryVersion += 1
+        range.voters = [NodeID(9)]
+        range.configurationVersion += 2
+        range.leader = Place(node: NodeID(9), worker: WorkerIndex(0))
+        range.leaderTerm += 1
+        lonely.learn([range])
+        #expect(lonely.sent() == [1])
+        #expect(lonely.receiver == range.leader)
+        // It still bears the version that it was numbered under.
+        lonely.answer(1, .applied, from: lonely.receiver)
+        #expect(lonely.taken() == ["1 done"])
     }
 
     @Test("what was never proposed ends without effect, what was ends as unknown, and stays")

@@ -91,6 +91,15 @@ final class ClientRoute {
         return true
     }
 
+    /// What `known` says of leader and members, if that is new. The lane's bounds stay: a range
+    /// that was cut since still has to answer what is in flight, wherever it has moved.
+    func news(in known: RangeDescriptor) -> RangeDescriptor? {
+        guard known.boundaryVersion >= descriptor.boundaryVersion else { return nil }
+        var news = known
+        (news.bounds, news.boundaryVersion) = (descriptor.bounds, descriptor.boundaryVersion)
+        return news.isNewer(than: descriptor) ? news : nil
+    }
+
     /// Takes news of the same range.
     func learn(_ news: RangeDescriptor) {
         descriptor = news

@@ -127,10 +127,12 @@ extension RangeClient {
         let request = answer.question.request
         guard answer.question.epoch == epoch, questions.question(request) != nil else { return }
         let route = routeByRange[answer.question.range]
-        route?.heardAt = now
+        // This node's own replica answers whoever leads, and whether or not that one lives.
+        let isOwnReplica = sender == homes[answer.question.range]
+        if !isOwnReplica || sender == route?.descriptor.leader { route?.heardAt = now }
         switch answer.status {
         case .answered:
-            if let route, sender != homes[answer.question.range], route.heardLeader(sender) {
+            if let route, !isOwnReplica, route.heardLeader(sender) {
                 // What is in flight may have gone to somebody who never answers.
                 route.mustResend = !route.inFlight.isEmpty
                 markDirty(route)

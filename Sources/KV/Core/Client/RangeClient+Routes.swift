@@ -70,10 +70,7 @@ extension RangeClient {
 
     func follow(_ route: ClientRoute) {
         let store = route.descriptor.id.store
-        if let known = map.descriptor(route.descriptor.id),
-            known.boundaryVersion == route.descriptor.boundaryVersion,
-            known.isNewer(than: route.descriptor)
-        {
+        if let known = map.descriptor(route.descriptor.id).flatMap(route.news(in:)) {
             // A leader that was guessed before it led has refused, or dropped, what it was sent.
             let isNews =
                 known.leader != route.descriptor.leader
