@@ -230,10 +230,11 @@ package enum RetainKeys {
 ///  answer:   version u8 (1), op u8, flags u8 (1 more, 2 busy: ask again), count u32, then
 ///            match: topic version u64, expiry u64, record s32
 ///            list:  topic version u64, expiry u64, record bytes u32, topic s16
-///            and then cursor s16, the range's last version when the page was chosen u64
+///            and then cursor s16, and of the range when the page was chosen: its last
+///            version u64, its end s32 (empty: none)
 /// ```
-/// A filter with wildcards is asked of every retain range, one without of the range at
-/// `RetainKeys.routingKey`.
+/// A filter with wildcards is asked of every retain range (`RetainPosition`), one without of the
+/// range at `RetainKeys.routingKey`.
 package enum RetainQuestion {
     package static let formatVersion: UInt8 = 1
     static let match: UInt8 = 1
@@ -288,6 +289,8 @@ package struct RetainAnswer {
     /// The range's last version when the page was chosen. What is newer comes live to whoever had
     /// the route before it asked.
     package private(set) var lastVersion: UInt64 = 0
+    /// Where the next range began when the page was chosen; nil for the last range.
+    package private(set) var rangeEnd: [UInt8]?
     /// Where to go on: a following question's cursor. Empty if there is no more.
     package private(set) var cursor: [UInt8] = []
     package private(set) var hasMore = false
@@ -310,6 +313,8 @@ package struct RetainAnswer {
             }
             cursor = answer.array(try reader.takeLengthPrefixed16(answer))
             lastVersion = try reader.readUInt64(answer)
+            let end = try reader.takeLengthPrefixed32(answer)
+            if end.count > 0 { rangeEnd = answer.array(end) }
         } catch {
             return nil
         }

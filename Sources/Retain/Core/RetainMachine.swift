@@ -18,6 +18,8 @@ package final class RetainMachine: RangeMachine {
     package private(set) var lastVersion: UInt64 = 0
     /// Range time of the last command.
     package private(set) var time: WallTime = .zero
+    /// Where the next range begins; nil for the last.
+    package private(set) var rangeEnd: [UInt8]?
     private var openPages: [UInt64: OpenPage] = [:]
     private var lastToken: UInt64 = 0
     package internal(set) var metrics = RetainMetrics()
@@ -243,8 +245,9 @@ package final class RetainMachine: RangeMachine {
         var ticket: QueryTicket
         /// Empty if the page is the last.
         var cursor: [UInt8]?
-        /// The range's last version when the page was chosen.
+        /// The range's last version, and its end, when the page was chosen.
         var lastVersion: UInt64
+        var rangeEnd: [UInt8]?
         /// The topics, as long as no topic has been removed since.
         var entries: [UInt32]
         var removals: Int
@@ -285,7 +288,7 @@ package final class RetainMachine: RangeMachine {
                     writer.append(bigEndian: index.recordBytes(entry))
                     writer.append(lengthPrefixed16: RawSpan(_unsafeBytes: index.topic(entry)))
                 }
-                writeEnd(found.cursor, lastVersion, &writer)
+                writeEnd(found.cursor, lastVersion, rangeEnd, &writer)
             }
             return
         }
@@ -294,7 +297,7 @@ package final class RetainMachine: RangeMachine {
         }
         lastToken += 1
         openPages[lastToken] = OpenPage(
-            ticket: ticket, cursor: found.cursor, lastVersion: lastVersion,
+            ticket: ticket, cursor: found.cursor, lastVersion: lastVersion, rangeEnd: rangeEnd,
             entries: found.entries, removals: index.removals)
         output.read(lastToken, keys: found.entries.map { key($0) })
     }
@@ -314,7 +317,7 @@ package final class RetainMachine: RangeMachine {
                     lengthPrefixed32: value.span.bytes.extracting(
                         RetainKeys.valueHead..<value.count))
             }
-            writeEnd(page.cursor, page.lastVersion, &writer)
+            writeEnd(page.cursor, page.lastVersion, page.rangeEnd, &writer)
         }
     }
 
@@ -331,7 +334,7 @@ package final class RetainMachine: RangeMachine {
                 let record = index.record(entry) ?? UnsafeRawBufferPointer(start: nil, count: 0)
                 writer.append(lengthPrefixed32: RawSpan(_unsafeBytes: record))
             }
-            writeEnd(found.cursor, lastVersion, &writer)
+            writeEnd(found.cursor, lastVersion, rangeEnd, &writer)
         }
     }
 
@@ -359,11 +362,13 @@ package final class RetainMachine: RangeMachine {
     }
 
     private func writeEnd(
-        _ cursor: [UInt8]?, _ lastVersion: UInt64, _ writer: inout ByteWriter
+        _ cursor: [UInt8]?, _ lastVersion: UInt64, _ rangeEnd: [UInt8]?, _ writer: inout ByteWriter
     ) {
         // A place behind the longest topic is cut: what lies between is looked at again.
         writer.append(lengthPrefixed16: Array((cursor ?? []).prefix(0xFFFF)))
         writer.append(bigEndian: lastVersion)
+        let end = rangeEnd ?? []
+        writer.append(lengthPrefixed32: end.span.bytes)
     }
 
     // MARK: The rest of the contract
@@ -377,6 +382,8 @@ package final class RetainMachine: RangeMachine {
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
         openPages.removeAll()
     }
+
+    package func rangeChanged(_ descriptor: RangeDescriptor) { rangeEnd = descriptor.bounds.end }
 
     /// The last version, which no row shows once its topic is cleared, and how far outboxes are.
     package var summary: [UInt8] {

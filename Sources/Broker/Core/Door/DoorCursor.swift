@@ -1,35 +1,25 @@
 import Base
 
-/// Where a list over several ranges goes on: the range that holds `key`, from `inner` on.
+/// Where a list of stored sessions goes on: at a position that is also the key of its range.
 ///
 /// ```
-///  key s16 | inner s16
+///  position s16
 /// ```
 struct DoorCursor: Equatable {
-    var key: [UInt8] = []
-    var inner: [UInt8] = []
+    var position: [UInt8] = []
 
-    init() {}
+    init(position: [UInt8]) { self.position = position }
 
     /// Empty bytes are the beginning. Nil for bytes that are no cursor.
     init?(_ bytes: [UInt8]) {
         if bytes.isEmpty { return }
-        var parts: ([UInt8], [UInt8])?
-        bytes.withRawSpan { span in
-            var reader = ByteReader(span)
-            guard let key = try? reader.takeLengthPrefixed16(span),
-                let inner = try? reader.takeLengthPrefixed16(span), reader.isAtEnd
-            else { return }
-            parts = (span.array(key), span.array(inner))
-        }
-        guard let parts else { return nil }
-        (key, inner) = parts
+        position = Array(bytes.dropFirst(2))
+        guard position.count <= UInt16.max, encoded == bytes else { return nil }
     }
 
-    static func encode(key: [UInt8], inner: [UInt8]) -> [UInt8] {
-        var writer = ByteWriter(capacity: 8 + key.count + inner.count)
-        writer.append(lengthPrefixed16: key)
-        writer.append(lengthPrefixed16: inner)
+    var encoded: [UInt8] {
+        var writer = ByteWriter(capacity: 2 + position.count)
+        writer.append(lengthPrefixed16: position)
         return writer.array
     }
 }

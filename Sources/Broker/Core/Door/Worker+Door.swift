@@ -7,7 +7,7 @@ import Retain
 
 /// What of a request waits for the answer of a range.
 enum DoorStep {
-    case retainedList(DoorList, key: [UInt8])
+    case retainedList(RetainPosition, isWildcard: Bool)
     case retainedShow
     case retainedClear
     case storedSessions(DoorList)
@@ -128,7 +128,8 @@ extension Worker {
         }
         let ticket = task.ticket
         switch task.step {
-        case .retainedList(let list, let key): retainedListed(list, key, ticket, result)
+        case .retainedList(let position, let isWildcard):
+            retainedListed(position, isWildcard: isWildcard, ticket, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)
         case .storedSessions(let list): storedListed(list, ticket, result)

@@ -10,18 +10,19 @@ extension Worker {
         guard let isWildcard = Self.hasWildcard(list.pattern) else {
             return answerDoor(ticket, .refused(.filterInvalid))
         }
-        guard var cursor = DoorCursor(list.cursor) else {
+        guard var position = list.cursor.withRawSpan({ RetainPosition($0) }) else {
             return answerDoor(ticket, .refused(.malformed))
         }
         if !isWildcard {
-            cursor.key = RetainKeys.routingKey(tenant: list.tenant.bytes, topic: list.pattern)
+            position = RetainPosition(
+                key: RetainKeys.routingKey(tenant: list.tenant.bytes, topic: list.pattern))
         }
         var question = ByteWriter(capacity: 64)
         RetainQuestion.writeList(
-            tenant: list.tenant.bytes, filter: list.pattern, cursor: cursor.inner,
+            tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
             messagesMax: UInt32(min(list.limit, DoorLimits.pageMax)), into: &question)
-        let task = DoorTask(ticket: ticket, step: .retainedList(list, key: cursor.key))
-        if !ask(.retain, cursor.key, .door(task), question.array) {
+        let task = DoorTask(ticket: ticket, step: .retainedList(position, isWildcard: isWildcard))
+        if !ask(.retain, position.key, .door(task), question.array) {
             answerDoor(ticket, .refused(.busy))
         }
     }
@@ -36,7 +37,7 @@ extension Worker {
     }
 
     func retainedListed(
-        _ list: DoorList, _ key: [UInt8], _ ticket: UInt64, _ result: RawSpan
+        _ asked: RetainPosition, isWildcard: Bool, _ ticket: UInt64, _ result: RawSpan
     ) {
         guard let answer = RetainAnswer(result) else {
             return answerDoor(ticket, .refused(.unavailable))
@@ -48,12 +49,10 @@ extension Worker {
                 topic: result.array($0.topic), byteCount: $0.recordBytes,
                 expiresAt: Self.milliseconds($0.expiry))
         }
-        if answer.hasMore {
-            page.cursor = DoorCursor.encode(key: key, inner: answer.cursor)
-        } else if Self.hasWildcard(list.pattern) == true,
-            let next = client.map.descriptor(.retain, at: key)?.bounds.end
-        {
-            page.cursor = DoorCursor.encode(key: next, inner: [])
+        var position = asked
+        let cursor = answer.hasMore ? answer.cursor : nil
+        if isWildcard, position.advance(to: cursor, rangeEnd: answer.rangeEnd) {
+            page.cursor = position.encoded
         }
         answerDoor(ticket, .retainedPage(page))
     }

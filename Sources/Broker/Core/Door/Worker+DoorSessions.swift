@@ -18,10 +18,10 @@ extension Worker {
         }
         let question = InboxQuestion.list(
             ListQuestion(
-                tenant: list.tenant.bytes, cursor: cursor.inner,
+                tenant: list.tenant.bytes, cursor: cursor.position,
                 limit: UInt32(min(list.limit, DoorLimits.pageMax))))
         let task = DoorTask(ticket: ticket, step: .storedSessions(list))
-        if !ask(.inbox, cursor.key, .door(task), question.encoded) {
+        if !ask(.inbox, cursor.position, .door(task), question.encoded) {
             answerDoor(ticket, .refused(.busy))
         }
     }
@@ -38,7 +38,7 @@ extension Worker {
             }
         }
         if !answer.cursor.isEmpty {
-            page.cursor = DoorCursor.encode(key: answer.cursor, inner: answer.cursor)
+            page.cursor = DoorCursor(position: answer.cursor).encoded
         }
         answerDoor(ticket, .sessionPage(page))
     }

@@ -1,4 +1,5 @@
 import MQTT
+import Retain
 
 /// Retained messages being sent to a new subscription, page by page.
 final class ReplayTask {
@@ -7,10 +8,8 @@ final class ReplayTask {
     let maximumQoS: QoS
     let subscriptionID: UInt32
     let isWildcard: Bool
-    /// Finds the range that is asked: of the topic, or the first key of the range whose turn it is.
-    var key: [UInt8] = []
-    /// Where the range goes on; empty at its beginning.
-    var cursor: [UInt8] = []
+    /// A filter with wildcards is asked of every range in turn, one without of its topic's.
+    var position = RetainPosition()
     /// The range whose version is asked for before the replay waits; nil when it does not.
     var survey: [UInt8]?
     private var isSurveyed = false
@@ -42,11 +41,17 @@ final class ReplayTask {
         isWildcard = filter.contains(0x2B) || filter.contains(0x23)
     }
 
+    /// Passes a page, as `RetainPosition.advance` does. False if no other is to follow.
+    func advance(to cursor: [UInt8]?, rangeEnd: [UInt8]?) -> Bool {
+        left > 0 && position.advance(to: cursor, rangeEnd: isWildcard ? rangeEnd : nil)
+    }
+
     // MARK: What comes live instead
 
-    /// Newest version that is replayed from the range at `key`, which stands at `version` now. What
-    /// is retained later comes live: the route held before the first range was asked.
-    func snapshot(at key: [UInt8], _ version: UInt64) -> UInt64 {
+    /// Newest version that is replayed from the range whose turn it is, which stands at `version`
+    /// now. What is retained later comes live: the route held before the first range was asked.
+    func snapshot(_ version: UInt64) -> UInt64 {
+        let key = position.key
         if let known = snapshots.last(where: {
             isSurveyed ? !key.lexicographicallyPrecedes($0.key) : $0.key == key
         }) {
@@ -58,9 +63,9 @@ final class ReplayTask {
 
     /// Where ranges stand is to be learned before the replay waits for its client: from its own on
     /// if that has not answered yet, else from the one behind. False if it is known.
-    func beginSurvey(behind next: [UInt8]?) -> Bool {
+    func beginSurvey() -> Bool {
         guard !isSurveyed else { return false }
-        survey = snapshots.last?.key == key ? next : key
+        survey = snapshots.last?.key == position.key ? position.nextKey : position.key
         return survey != nil
     }
 

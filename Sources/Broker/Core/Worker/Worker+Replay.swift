@@ -35,8 +35,9 @@ extension Worker {
             maximumQoS: QoS(rawValue: entry.code.rawValue & 3) ?? .atMostOnce,
             subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax)
         if !task.isWildcard {
-            task.key = RetainKeys.routingKey(
+            let key = RetainKeys.routingKey(
                 tenant: tenantBytes(session.pointee.tenant), topic: entry.filter)
+            task.position = RetainPosition(key: key)
         }
         task.holder = holder
         holder.replaying += 1
@@ -115,7 +116,7 @@ extension Worker {
     private func askRetained(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         let room = replayRoom(session)
         guard room > 0 else {
-            if task.beginSurvey(behind: nextRange(task)) {
+            if task.beginSurvey() {
                 askVersion(task, session)
             } else {
                 wait(task, session)
@@ -125,7 +126,7 @@ extension Worker {
         let free = room - asked(session)
         if free <= 0 {
             replays[session.pointee.generation]?.line.append(task)
-        } else if host.home(of: .retain, at: task.key) != nil {
+        } else if host.home(of: .retain, at: task.position.key) != nil {
             // One page for each turn, so that nobody else waits for the whole.
             nearReplays.append(task)
         } else {
@@ -160,10 +161,10 @@ extension Worker {
             task.isWildcard ? WorkerLimits.retainedPageMessages : 1)
         var question = ByteWriter(capacity: 64)
         RetainQuestion.writeMatch(
-            tenant: tenant, filter: task.filter, cursor: task.cursor,
+            tenant: tenant, filter: task.filter, cursor: task.position.cursor,
             messagesMax: UInt32(messagesMax),
             bytesMax: UInt32(WorkerLimits.retainedPageBytes), into: &question)
-        guard ask(.retain, task.key, .retainedMatch(task), question.array) else {
+        guard ask(.retain, task.position.key, .retainedMatch(task), question.array) else {
             replayFailed(task, session)
             return
         }
@@ -188,16 +189,16 @@ extension Worker {
     /// Messages go from where they are kept to the client's output, as long as it takes them.
     private func walkPage(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         let room = replayRoom(session) - asked(session)
-        guard room > 0, let home = host.home(of: .retain, at: task.key),
+        guard room > 0, let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
         else { return askRetained(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
-        let snapshot = task.snapshot(at: task.key, machine.lastVersion)
+        let snapshot = task.snapshot(machine.lastVersion)
         var page = ReplayPage()
         let end = machine.walk(
             RetainWalk(
                 tenant: tenantBytes(session.pointee.tenant), filter: task.filter,
-                cursor: task.cursor,
+                cursor: task.position.cursor,
                 messagesMax: min(room, task.left, WorkerLimits.retainedPageMessages)),
             engine: home.engine
         ) { version, record in
@@ -214,13 +215,11 @@ extension Worker {
         meterMatches(page, session)
         task.left -= page.messages
         switch end {
-        case .done: endRange(task, session)
-        case .more(let cursor):
-            task.cursor = cursor
-            task.left > 0 ? askRetained(task, session) : endReplay(task, session)
+        case .done: goOn(task, at: nil, rangeEnd: machine.rangeEnd, session)
+        case .more(let cursor): goOn(task, at: cursor, rangeEnd: machine.rangeEnd, session)
         case .unread(let cursor):
-            task.cursor = cursor
-            askPage(task, max(room - page.messages, 1), session)
+            task.advance(to: cursor, rangeEnd: machine.rangeEnd)
+                ? askPage(task, max(room - page.messages, 1), session) : endReplay(task, session)
         }
     }
 
@@ -296,8 +295,8 @@ extension Worker {
             return
         }
         task.isFailing = false
-        if let key = task.survey {
-            task.surveyed(answer.lastVersion, next: task.isWildcard ? range(behind: key) : nil)
+        if task.survey != nil {
+            task.surveyed(answer.lastVersion, next: task.isWildcard ? answer.rangeEnd : nil)
             task.survey == nil ? askRetained(task, session) : askVersion(task, session)
             return
         }
@@ -306,7 +305,7 @@ extension Worker {
             askRetained(task, session)
             return
         }
-        let snapshot = task.snapshot(at: task.key, answer.lastVersion)
+        let snapshot = task.snapshot(answer.lastVersion)
         for item in answer.items where item.version <= snapshot {
             task.sent += 1
             result.withUnsafeBytes {
@@ -320,22 +319,15 @@ extension Worker {
         task.left -= answer.items.count
         // The others first: each learns early where its range stands.
         advanceLine(session)
-        if answer.hasMore, task.left > 0 {
-            task.cursor = answer.cursor
-            askRetained(task, session)
-        } else {
-            endRange(task, session)
-        }
+        goOn(task, at: answer.hasMore ? answer.cursor : nil, rangeEnd: answer.rangeEnd, session)
     }
 
-    /// A range has no more for the filter: the next one's turn, if there is one.
-    private func endRange(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
-        guard task.left > 0, let next = nextRange(task) else {
-            endReplay(task, session)
-            return
-        }
-        task.cursor = []
-        task.key = next
+    /// Behind a page: with the same range's next one, else with the next range, if there is one.
+    private func goOn(
+        _ task: ReplayTask, at cursor: [UInt8]?, rangeEnd: [UInt8]?,
+        _ session: UnsafeMutablePointer<Session>
+    ) {
+        guard task.advance(to: cursor, rangeEnd: rangeEnd) else { return endReplay(task, session) }
         askRetained(task, session)
     }
 
@@ -374,15 +366,6 @@ extension Worker {
             }
         }
         return nil
-    }
-
-    /// A filter with wildcards is asked of every range in turn.
-    private func nextRange(_ task: ReplayTask) -> [UInt8]? {
-        task.isWildcard ? range(behind: task.key) : nil
-    }
-
-    private func range(behind key: [UInt8]) -> [UInt8]? {
-        client.map.descriptor(.retain, at: key)?.bounds.end
     }
 
     private func forget(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
