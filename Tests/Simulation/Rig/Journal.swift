@@ -171,7 +171,7 @@ package struct Journal: Sendable {
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) behind "
-                        + "\(newest[lane, default: -1])")
+                        + "\(newest[lane, default: -1]): sent at \(original.step), came at \(step)")
             }
             newest[lane] = max(serial, newest[lane, default: -1])
         }
