@@ -140,6 +140,46 @@ struct PassingOnTests {
         #expect(machines.map(\.messages) == [3, 1])
     }
 
+    @Test("are not passed on to a new leader behind newer ones that the last one has had")
+    func overtakenAtLastLeader() {
+        let outbox = Outbox()
+        let places = (1...3).map { Place(node: NodeID($0), worker: WorkerIndex(0)) }
+        let (own, heir, author) = (places[0], places[1], places[2])
+        let consensus = Place(node: own.node, worker: .consensus)
+        var range = RangeMap.initialRanges(store: .inbox, count: 1, node: own.node, workers: 1)[0]
+        range.voters = [own.node, heir.node]
+        let host = RangeHost(
+            place: own, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1,
+            consensus: consensus)
+        let machine = JournalMachine()
+        host.open(AppliedState(range), machine: machine)
+        func tell(_ kind: MessageKind, from sender: Place, _ write: (inout ByteWriter) -> Void) {
+            var writer = ByteWriter()
+            write(&writer)
+            host.receive(kind, writer.array.span.bytes, from: sender, now: .zero)
+            while host.turn(now: .zero, wallTime: .zero) {}
+        }
+        func hear(_ number: UInt64) {
+            tell(.inboxUnlogged, from: author) {
+                MachineMessage.encodeHead(
+                    range: range.id, boundaryVersion: 1, key: [UInt8]([0x21]).span.bytes,
+                    serial: MachineMessage.Serial(epoch: LivenessEpoch(1), number: number),
+                    into: &$0)
+            }
+        }
+        for (term, leader, numbers) in [(2, own, [2]), (3, heir, [1, 3])] {
+            let news = Leadership(
+                range: range.id, term: UInt64(term), isHere: leader == own, leader: leader.node)
+            tell(.leadership, from: consensus) { news.encode(into: &$0) }
+            for number in numbers { hear(UInt64(number)) }
+        }
+        var passedOn = 0
+        _ = Outbox.forEachFrame(in: outbox.block(to: heir).bytes.bytes) { kind, _ in
+            if kind == .inboxUnlogged { passedOn += 1 }
+        }
+        #expect(machine.messages == 1 && host.metrics.overtaken == 1 && passedOn == 1)
+    }
+
     @Test(
         "reach the leader from a replica that does not lead, if they are for leaders",
         arguments: [MessageKind.inboxCredit, .groupCredit, .routePatchApplied])

@@ -139,12 +139,13 @@ extension RangeHost {
                 message.key.isEmpty
                 || replica.descriptor.bounds.contains(whole.extracting(message.key.range))
             let wantsLeader = kind.isForLeader && !message.key.isEmpty
-            guard isForRange, replica.isLeading || !wantsLeader else {
-                passOn(kind, message, whole, by: item.from)
+            // Also where it is only passed on: the next leader does not know what this one had.
+            if isForRange, kind.isOrderedOnce, replica.isOvertaken(message, by: item.from) {
+                metrics.overtaken += 1
                 return
             }
-            if kind.isOrderedOnce, replica.isOvertaken(message, by: item.from) {
-                metrics.overtaken += 1
+            guard isForRange, replica.isLeading || !wantsLeader else {
+                passOn(kind, message, whole, by: item.from)
                 return
             }
             replica.machine.receive(
