@@ -240,6 +240,35 @@ struct ClusterTests {
         #expect(subscriber.received.compactMap { Int($0.payload) }.sorted() == Array(0..<20))
     }
 
+    /// Only two come back, so that the fast one leads some ranges before it has heard their time.
+    @Test(
+        "after a restart of all nodes, sessions end by the clocks of most and not of a fast one",
+        arguments: 0..<2)
+    func restartWithClockAhead(fast: Int) {
+        let rig = Self.rig(3)
+        let lasting = (0..<20).map { RigClient(rig, "lasting-\($0)") }
+        let brief = (0..<20).map { RigClient(rig, "brief-\($0)") }
+        let all = lasting + brief
+        func connect() {
+            for client in lasting { client.connect(to: 0, cleanStart: false, expirySeconds: 300) }
+            for client in brief { client.connect(to: 0, cleanStart: false, expirySeconds: 30) }
+            #expect(rig.settle(all, 20_000) { all.allSatisfy(\.isConnected) })
+        }
+        connect()
+        for client in all { client.leave() }
+        _ = rig.settle(all, 500) { false }
+        for node in 0..<3 {
+            rig.kill(node, losesPower: false)
+            // They are off for a minute.
+            rig.setClock(of: node, byMilliseconds: node == fast ? 660_000 : 60_000)
+        }
+        for node in 0..<2 { rig.revive(node) }
+        #expect(rig.run(40_000) { (0..<2).allSatisfy(rig.isServing) })
+        connect()
+        #expect(lasting.allSatisfy { $0.connack?.sessionPresent == true })
+        #expect(brief.allSatisfy { $0.connack?.sessionPresent == false })
+    }
+
     @Test("a subscription waits one lease for a node that is cut off, and no longer")
     func subscribeWithoutANode() {
         let rig = Self.rig(3)

@@ -59,7 +59,7 @@ private final class Trio {
         for _ in 0..<count {
             let running = members.filter { !$0.isDown }
             for member in running {
-                member.machine.tick()
+                member.machine.tick(wallTime: .zero)
                 member.endTurn()
             }
             for member in running { deliverMail(of: member) }

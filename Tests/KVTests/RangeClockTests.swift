@@ -29,7 +29,8 @@ struct RangeClockTests {
     @Test("a range that is ahead does not stand still until the clock has caught up")
     func ahead() {
         var clock = RangeClock()
-        clock.goOn(from: Self.wall(10 * Self.minute), at: Self.instant(0), Self.wall(0))
+        clock.takeOver(
+            from: Self.wall(10 * Self.minute), ownLead: 0, at: Self.instant(0), Self.wall(0))
         let time = clock.time(at: Self.instant(100 * Self.minute), Self.wall(100 * Self.minute))
         #expect(time == Self.wall(109 * Self.minute))
     }

@@ -50,7 +50,7 @@ private final class LoneMachine {
     }
 
     /// An election timeout and more passes.
-    func wait(ticks: Int = 60) { for _ in 0..<ticks { machine.tick() } }
+    func wait(ticks: Int = 60) { for _ in 0..<ticks { machine.tick(wallTime: .zero) } }
 
     func take(_ message: RaftMessage) {
         var writer = ByteWriter()

@@ -55,7 +55,7 @@ private final class LoneLeader {
 
     func pass(ticks: Int) {
         for _ in 0..<ticks {
-            machine.tick()
+            machine.tick(wallTime: .zero)
             log.endTurn(of: machine)
         }
     }

@@ -567,7 +567,7 @@ package final class Rig {
             while lane.due <= now { lane.takeFirst { loop.receive($0, from: $1) } }
         }
         box.settle()
-        loop.endTurn(now: now)
+        loop.endTurn(now: now, wallTime: wallTime(of: index))
         carry(loop.outbox, from: loop.place, own)
     }
 

@@ -38,10 +38,10 @@ final class RigConsensus {
     /// The node is to end in good order.
     func beginEnd() { machine.beginEnd() }
 
-    func endTurn(now: Instant) {
+    func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime) {
         step += 1
         if nextTick <= now {
-            machine.tick()
+            machine.tick(wallTime: wallTime())
             nextTick = now + machine.options.tick
         }
         do throws(StoreError) {

@@ -217,9 +217,9 @@ package final class ConsensusMachine {
 
     func noteDamage() { metrics.damagedFrames += 1 }
 
-    /// `ConsensusOptions.tick` has passed.
-    package func tick() {
-        tickNeighbours()
+    /// `ConsensusOptions.tick` has passed. `wallTime` is only compared with that of other nodes.
+    package func tick(wallTime: WallTime) {
+        tickNeighbours(wallTime: wallTime)
         tickSending()
         tickReceiving()
         tickRecovery()
@@ -499,11 +499,12 @@ package final class ConsensusMachine {
     private func tellRole(of group: RangeGroup) {
         let leads = group.node.role == .leader && group.appliedTerm == group.node.term
         let isSettled = leads || group.node.role != .leader
-        let news = Leadership(
+        var news = Leadership(
             range: group.range, term: group.node.term, isHere: leads,
             leader: isSettled ? group.node(of: group.node.leader) : nil)
         guard news != group.told else { return }
         group.told = news
+        if leads { news.clockLead = neighbours.clockLead(over: group.members.voters) }
         outbox.send(.leadership, to: group.home) { news.encode(into: &$0) }
     }
 }

@@ -15,6 +15,13 @@ struct NodeTable {
     private var standings: [NodeID: Standing] = [:]
     /// Nodes that said last that they should not lead: see `ConsensusMachine.isUnfit`.
     private var unfit: Set<NodeID> = []
+    /// This node's clock at the last tick.
+    private(set) var wallTime = WallTime.zero
+    /// Milliseconds by which it was ahead of each node's when that last said that it lives.
+    private var clocksBehind: [NodeID: UInt64] = [:]
+
+    /// Milliseconds that may as well have passed on the way.
+    private static let clockTolerance: UInt64 = 2_000
 
     /// Changes when replicas of a node have ended, or stopped leading, without a word of their own.
     struct Standing: Equatable {
@@ -38,6 +45,7 @@ struct NodeTable {
             heardAt[node] = nil
             standings[node] = nil
             unfit.remove(node)
+            clocksBehind[node] = nil
         }
         nodes.removeAll { heardAt[$0] == nil }
     }
@@ -54,20 +62,36 @@ struct NodeTable {
         if isUnfit, heardAt[node] != nil { unfit.insert(node) } else { unfit.remove(node) }
     }
 
+    mutating func note(_ time: WallTime, of node: NodeID) {
+        guard heardAt[node] != nil else { return }
+        let behind = wallTime.milliseconds - min(time, wallTime).milliseconds
+        clocksBehind[node] = behind > Self.clockTolerance ? behind : 0
+    }
+
+    /// Milliseconds by which this node's clock is ahead of the time that a majority of `voters`,
+    /// of which it is one, has reached; of the slowest clock if fewer have been heard.
+    func clockLead(over voters: [NodeID]) -> UInt64 {
+        let behind = [0] + voters.compactMap { clocksBehind[$0] }.sorted()
+        return behind[min(voters.count / 2, behind.count - 1)]
+    }
+
     /// Whether a node is there, and fit to lead.
     func mayLead(_ node: NodeID, electionTicks: Int) -> Bool {
         !unfit.contains(node) && silence(of: node) < electionTicks
     }
 
-    mutating func tick() { ticks += 1 }
+    mutating func tick(wallTime: WallTime) {
+        ticks += 1
+        self.wallTime = wallTime
+    }
 
     /// Ticks since a node was last heard.
     func silence(of node: NodeID) -> Int { ticks - (heardAt[node] ?? ticks) }
 }
 
 extension ConsensusMachine {
-    func tickNeighbours() {
-        neighbours.tick()
+    func tickNeighbours(wallTime: WallTime) {
+        neighbours.tick(wallTime: wallTime)
         guard neighbours.ticks % options.heartbeatTicks == 0 else { return }
         sayAlive()
         reportSilence()
@@ -79,6 +103,7 @@ extension ConsensusMachine {
                 writer.append(bigEndian: options.epoch.rawValue)
                 writer.append(bigEndian: replicasRetired)
                 writer.append(isUnfit ? 1 : 0)
+                writer.append(bigEndian: neighbours.wallTime.milliseconds)
             }
         }
     }
@@ -91,6 +116,7 @@ extension ConsensusMachine {
         let standing = NodeTable.Standing(
             epoch: LivenessEpoch(try reader.readUInt64(body)), retired: try reader.readUInt64(body))
         neighbours.note(node, isUnfit: try reader.readUInt8(body) == 1)
+        neighbours.note(WallTime(milliseconds: try reader.readUInt64(body)), of: node)
         guard neighbours.note(standing, of: node) else { return }
         for group in groups.values.sorted(by: { $0.range < $1.range })
         where group.node.isQuiescent && group.node(of: group.node.leader) == node {

@@ -12,7 +12,8 @@ import Base
 /// ```
 /// What a replica hears after a start may be as old as the time for which its node was off. Until
 /// an entry tells of this life of the node, and so is no older, the range is not taken to be
-/// behind: a node that was off for days goes on by its own clock. Owned by a `RangeReplica`.
+/// behind: a node that was off for days goes on by its own clock, as far as most of the voters'
+/// clocks have come too. Owned by a `RangeReplica`.
 package struct RangeClock {
     /// Milliseconds.
     private static var leanInterval: UInt64 { 1_000 }
@@ -23,6 +24,7 @@ package struct RangeClock {
     private var leanedAt = Instant.zero
     /// No entry that comes is older than this life of the node.
     private var isInformed = false
+    private var hasLed = false
 
     package init() {}
 
@@ -51,8 +53,19 @@ package struct RangeClock {
         (lead, leanedAt) = (Self.lead(of: time, hostTime), now)
     }
 
+    /// The replica leads from now on, behind an entry of `time`. The host's clock is `ownLead`
+    /// milliseconds ahead of most of the voters'.
+    package mutating func takeOver(
+        from time: WallTime, ownLead: UInt64, at now: Instant, _ hostTime: WallTime
+    ) {
+        let knowsNothing = !isInformed && !hasLed && lead == 0
+        if knowsNothing, ownLead > 0 { (lead, leanedAt) = (-Int64(clamping: ownLead), now) }
+        hasLed = true
+        goOn(from: time, at: now, hostTime)
+    }
+
     /// The range's time has come to `time` at least.
-    package mutating func goOn(from time: WallTime, at now: Instant, _ hostTime: WallTime) {
+    private mutating func goOn(from time: WallTime, at now: Instant, _ hostTime: WallTime) {
         let least = Self.lead(of: time, hostTime)
         if least > lead { (lead, leanedAt) = (least, now) }
     }

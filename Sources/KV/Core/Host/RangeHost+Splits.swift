@@ -167,7 +167,7 @@ extension RangeHost {
         replica.rollCall = nil
         replica.lastWish = nil
         if news.isHere {
-            replica.clock.goOn(from: replica.time, at: now, wallTime)
+            replica.clock.takeOver(from: replica.time, ownLead: news.clockLead, at: now, wallTime)
             placementDue = .zero
             reportSoon()
             beginGranting(replica)

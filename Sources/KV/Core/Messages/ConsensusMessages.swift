@@ -71,12 +71,15 @@ package enum RefusedEntry {
 ///
 /// ```
 ///  store u8 | range number u64 | term u64 | leads u8 | leader's node u64, 0 if not known
+///  clock's lead u64
 /// ```
 package struct Leadership: Equatable, Sendable {
     package var range: RangeID
     package var term: UInt64
     package var isHere: Bool
     package var leader: NodeID?
+    /// If it leads: milliseconds by which this node's clock is ahead of most of the voters'.
+    package var clockLead: UInt64 = 0
 
     package init(range: RangeID, term: UInt64, isHere: Bool, leader: NodeID?) {
         self.range = range
@@ -90,6 +93,7 @@ package struct Leadership: Equatable, Sendable {
         writer.append(bigEndian: term)
         writer.append(isHere ? 1 : 0)
         writer.append(bigEndian: leader?.rawValue ?? 0)
+        writer.append(bigEndian: clockLead)
     }
 
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -98,6 +102,7 @@ package struct Leadership: Equatable, Sendable {
         isHere = try reader.readUInt8(bytes) != 0
         let node = try reader.readUInt64(bytes)
         leader = node == 0 ? nil : NodeID(node)
+        clockLead = try reader.readUInt64(bytes)
     }
 }
 

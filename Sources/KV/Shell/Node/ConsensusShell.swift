@@ -125,7 +125,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             return
         }
         if gossip?.fired(token) == true { return }
-        machine.tick()
+        machine.tick(wallTime: loop.wallTime)
         if let log = store.excessLog {
             machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
         }

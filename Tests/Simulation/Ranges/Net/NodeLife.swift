@@ -163,7 +163,7 @@ package final class NodeLife {
             precondition(isWhole, "a damaged block")
         }
         if nextTick <= node.now {
-            consensus.tick()
+            consensus.tick(wallTime: node.wallTime)
             log.moveTails(by: consensus)
             nextTick = node.now + options.tick
         }
