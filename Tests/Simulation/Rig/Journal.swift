@@ -85,11 +85,15 @@ package struct Journal: Sendable {
         return (deaths + returns + moves).contains { original.step <= $0 && $0 <= step }
     }
 
-    /// Whether a QoS 0 message may have waited for a node that was cut off, and had led: its new
-    /// leader cannot know what has overtaken it.
+    /// Steps that a message takes only over a slow link.
+    private static let slowSteps = 100
+
+    /// Whether a QoS 0 message may have waited for a node that was cut off, or has been on a slow
+    /// way while a leader moved: a new leader cannot know what has overtaken it.
     private func mayHaveWaited(_ original: Sent, until step: Int) -> Bool {
-        original.qos == .atMostOnce
-            && returns.contains { original.step <= $0 && $0 <= step }
+        let changes = step - original.step < Self.slowSteps ? returns : returns + moves
+        return original.qos == .atMostOnce
+            && changes.contains { original.step <= $0 && $0 <= step }
     }
 
     /// Steps in which a node gives back to a group what a member has not acknowledged, also while a
