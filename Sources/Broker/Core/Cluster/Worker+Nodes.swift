@@ -24,9 +24,12 @@ extension Worker {
     /// for them any more. What their groups may give to others goes there.
     private func forgetDeliveries(of node: NodeID) {
         var lost = awaited.removeAll(from: node)
-        for (delivery, tracker) in deferred where delivery.place.node == node {
-            lost.append(LostDelivery(tracker: tracker, message: nil))
+        // In the order of sending: that of a table differs from run to run.
+        let open = deferred.filter { $0.key.place.node == node }.sorted {
+            ($0.key.place.worker.rawValue, $0.key.number)
+                < ($1.key.place.worker.rawValue, $1.key.number)
         }
+        lost += open.map { LostDelivery(tracker: $0.value, message: nil) }
         deferred = deferred.filter { $0.key.place.node != node }
         metrics.deliveriesLost &+= UInt64(lost.count)
         answerDoors(of: node)
