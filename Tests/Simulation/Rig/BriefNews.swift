@@ -16,6 +16,10 @@ package final class BriefNews {
     /// on from there if it comes to lead: time is behind by as long as an election held that up.
     private static let slackOfClocks: UInt64 = 5_000
 
+    /// Ways over the slowest link by which time may be behind: the entry from which a restarted
+    /// node learns it has come late, and in a rolling restart each learns from the one before.
+    private static let slowWays: UInt64 = 6
+
     package let client: RigClient
     private let rig: Rig
     private let door: RigDoor
@@ -84,9 +88,10 @@ package final class BriefNews {
 
     /// Payloads say until when they live. What is sent again had begun in time.
     private func judgeAges(_ journal: inout Journal) {
+        let slowness = UInt64(rig.slowestLink.nanoseconds / 1_000_000) * Self.slowWays
         for message in client.received[judged...] where !message.isDuplicate {
             let end = UInt64(message.payload) ?? 0
-            if now > end + (rig.areClocksApart ? Self.slackOfClocks : Self.slack) {
+            if now > end + (rig.areClocksApart ? Self.slackOfClocks : Self.slack + slowness) {
                 journal.fail("a message came \(now - end) ms after its end")
             }
         }

@@ -489,6 +489,9 @@ package final class Rig {
         nodes[node].clockLead += jump
     }
 
+    /// The longest time that a block has taken over a slow link.
+    private(set) var slowestLink = Duration.zero
+
     /// Whether some node's wall clock is behind another's.
     var areClocksApart: Bool { nodes.contains { $0.clockLead != nodes[0].clockLead } }
 
@@ -646,6 +649,7 @@ package final class Rig {
             let latency = latencies[sender] ?? latencies[receiver]
         else { return .zero }
         slowUntil = max(slowUntil, now + latency)
+        slowestLink = max(slowestLink, latency)
         return now + latency
     }
 }
