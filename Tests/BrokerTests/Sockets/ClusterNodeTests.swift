@@ -110,8 +110,9 @@ struct ClusterNodeTests {
         let id = try #require(itself(node)).node.rawValue
         let watcher = node.open(.v5, "watcher").client
         watcher.send(Greeting.subscribe("$SYS/broker/nodes/\(id)/version", qos: .atMostOnce))
-        #expect(watcher.next()?.first == 0x90)
-        let packet = try #require(watcher.next())
+        // A message may come before the SUBACK (MQTT 5.0, 3.8.4).
+        var packet = try #require(watcher.next())
+        if packet[0] == 0x90 { packet = try #require(watcher.next()) }
         #expect(packet[0] >> 4 == 3 && Array(packet.suffix(4)) == Array("test".utf8))
     }
 
