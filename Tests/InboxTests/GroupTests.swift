@@ -26,10 +26,11 @@ struct GroupTests {
                 .groupLeave(GroupLeaveCommand(group: group, member: Array(member.utf8)))))?.number
     }
 
-    func credit(_ member: String, token: UInt64, _ credit: UInt32) {
+    func credit(_ member: String, token: UInt64, _ credit: UInt32, ownerEpoch: UInt64 = 0) {
         host.send(.groupCredit) {
             GroupCreditMessage(
-                group: group, member: Array(member.utf8), connectionToken: token, credit: credit
+                group: group, member: Array(member.utf8), connectionToken: token, credit: credit,
+                ownerEpoch: OwnerEpoch(ownerEpoch)
             ).encode(into: &$0)
         }
     }
@@ -100,6 +101,21 @@ struct GroupTests {
         #expect(second.map(\.text) == ["2"] && second.first?.token == 2)
         acknowledge(1)
         #expect(leased().map(\.text) == ["3"])
+    }
+
+    @Test("Late words of a member's earlier connection take nothing from its later one")
+    func lateCredit() throws {
+        let incarnation = try #require(join("anna"))
+        _ = join("bert")
+        _ = insert("1", incarnation)
+        credit("anna", token: 2, 1, ownerEpoch: 8)
+        credit("bert", token: 3, 1)
+        #expect(leased().map(\.token) == [2])
+        credit("anna", token: 1, 1, ownerEpoch: 7)
+        credit("anna", token: 1, 0, ownerEpoch: 7)
+        #expect(leased().isEmpty)
+        credit("anna", token: 4, 2, ownerEpoch: 9)
+        #expect(leased().map(\.token) == [4])
     }
 
     @Test("What is being read for a member when the range is cut, the other half sends")

@@ -308,7 +308,8 @@ extension Worker {
     ) {
         let message = GroupCreditMessage(
             group: membership.group, member: membership.name,
-            connectionToken: connectionToken(session, index), credit: credit)
+            connectionToken: connectionToken(session, index), credit: credit,
+            ownerEpoch: session.pointee.ownerEpoch)
         guard credit == 0 else { return sendGroupCredit(message) }
         membership.farewell = message
         sayFarewell(of: membership)

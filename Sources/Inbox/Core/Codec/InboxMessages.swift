@@ -362,10 +362,14 @@ package struct GroupCreditMessage: Equatable, Sendable {
     /// Messages that it may hold unacknowledged; 0: the connection has gone, and its leases of
     /// QoS 1 (and those of QoS 2 that it did not take) go to others.
     package var credit: UInt32
+    /// Of the connection: what an earlier one of the same member said may come later.
+    package var ownerEpoch: OwnerEpoch
 
     package init(
-        group: SessionName, member: [UInt8], connectionToken: UInt64, credit: UInt32
+        group: SessionName, member: [UInt8], connectionToken: UInt64, credit: UInt32,
+        ownerEpoch: OwnerEpoch = .none
     ) {
+        self.ownerEpoch = ownerEpoch
         self.group = group
         self.member = member
         self.connectionToken = connectionToken
@@ -378,6 +382,7 @@ package struct GroupCreditMessage: Equatable, Sendable {
         writer.append(lengthPrefixed16: member)
         writer.append(bigEndian: connectionToken)
         writer.append(bigEndian: credit)
+        writer.append(bigEndian: ownerEpoch.rawValue)
     }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> GroupCreditMessage? {
@@ -385,7 +390,7 @@ package struct GroupCreditMessage: Equatable, Sendable {
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
         let message = GroupCreditMessage(
             group: SessionName(&fields), member: fields.bytes16(), connectionToken: fields.u64(),
-            credit: fields.u32())
+            credit: fields.u32(), ownerEpoch: OwnerEpoch(fields.u64()))
         return fields.isComplete ? message : nil
     }
 }

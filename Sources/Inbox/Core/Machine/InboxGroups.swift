@@ -10,6 +10,7 @@ final class GroupLeases {
         let place: Place
         /// Of its connection, unique at its place.
         let token: UInt64
+        let ownerEpoch: OwnerEpoch
         /// Messages it may hold unacknowledged.
         var credit: Int
         /// Sequences of the messages it holds.
@@ -86,19 +87,23 @@ final class GroupLeases {
         nextUnleased = min(nextUnleased, sequence)
     }
 
-    /// A member is online and may hold so much. Another connection under its name has gone.
+    /// A member is online and may hold so much. An earlier connection under its name has gone.
     func grant(
-        _ credit: Int, to name: [UInt8], _ place: Place, token: UInt64, fenced: LivenessEpoch
+        _ credit: Int, to name: [UInt8], _ place: Place, token: UInt64, _ ownerEpoch: OwnerEpoch,
+        fenced: LivenessEpoch
     ) {
         if let at = places[name] {
             if members[at].place == place, members[at].token == token {
                 return change(at) { $0.credit = credit }
             }
+            if ownerEpoch < members[at].ownerEpoch { return }
             remove(name)
         }
         places[name] = members.count
         members.append(
-            Member(name: name, place: place, token: token, credit: credit, fenced: fenced))
+            Member(
+                name: name, place: place, token: token, ownerEpoch: ownerEpoch, credit: credit,
+                fenced: fenced))
         if credit > 0 { withRoom += 1 }
         // It may have taken entries that were passed over.
         nextUnleased = 0
@@ -322,7 +327,7 @@ extension InboxMachine {
             sessions[index].pointee.leases = leases
             leases.grant(
                 min(Int(credit.credit), InboxLimits.groupLeasesPerMember), to: credit.member, place,
-                token: credit.connectionToken,
+                token: credit.connectionToken, credit.ownerEpoch,
                 fenced: fences.first { $0.node == place.node }?.epoch ?? LivenessEpoch(0))
         } else {
             sessions[index].pointee.leases?.remove(place, token: credit.connectionToken)
