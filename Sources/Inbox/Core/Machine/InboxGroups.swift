@@ -10,6 +10,7 @@ final class GroupLeases {
         let place: Place
         /// Of its connection, unique at its place.
         let token: UInt64
+        /// Tells which of two connections of the member is the later one.
         let ownerEpoch: OwnerEpoch
         /// Messages it may hold unacknowledged.
         var credit: Int
@@ -89,7 +90,7 @@ final class GroupLeases {
 
     /// A member is online and may hold so much. An earlier connection under its name has gone.
     func grant(
-        _ credit: Int, to name: [UInt8], _ place: Place, token: UInt64, _ ownerEpoch: OwnerEpoch,
+        _ credit: Int, to name: [UInt8], _ place: Place, token: UInt64, ownerEpoch: OwnerEpoch,
         fenced: LivenessEpoch
     ) {
         if let at = places[name] {
@@ -327,7 +328,7 @@ extension InboxMachine {
             sessions[index].pointee.leases = leases
             leases.grant(
                 min(Int(credit.credit), InboxLimits.groupLeasesPerMember), to: credit.member, place,
-                token: credit.connectionToken, credit.ownerEpoch,
+                token: credit.connectionToken, ownerEpoch: credit.ownerEpoch,
                 fenced: fences.first { $0.node == place.node }?.epoch ?? LivenessEpoch(0))
         } else {
             sessions[index].pointee.leases?.remove(place, token: credit.connectionToken)
