@@ -24,6 +24,7 @@ package struct RangeClock {
     private var leanedAt = Instant.zero
     /// No entry that comes is older than this life of the node.
     private var isInformed = false
+    /// The range's time has been this replica's: other clocks have nothing to add.
     private var hasLed = false
 
     package init() {}
