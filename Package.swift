@@ -64,10 +64,11 @@ var products: [Product] = []
 var targets: [Target] = [
     cShim("CLinux", links: ["uring"]),
     cShim("COpenSSL", links: ["ssl", "crypto"]),
+    cShim("CArgon2", links: ["argon2"]),
     cShim("CRocksDB", links: ["rocksdb"]),
     cShim("CMallocCount"),
 
-    module("Base", ["CLinux", "COpenSSL"]),
+    module("Base", ["CLinux", "COpenSSL", "CArgon2"]),
     module("MQTT", ["Base"]),
     module("WebSocket", ["Base"]),
     module("Raft", ["Base"]),

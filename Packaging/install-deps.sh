@@ -24,6 +24,7 @@ need_command() { command -v "$1" >/dev/null 2>&1 || missing+=("$2"); } # command
 need_header liburing.h liburing-dev
 need_header openssl/ssl.h libssl-dev
 [ ! -d CShims/CRocksDB ] || need_header rocksdb/c.h librocksdb-dev
+need_header argon2.h libargon2-dev
 need_header jemalloc/jemalloc.h libjemalloc-dev
 need_command git git
 need_command mosquitto_pub mosquitto-clients

@@ -11,7 +11,7 @@ enum FloorPlan {
     }
 
     static let rows: [Row] = [
-        Row(module: "Base", floor: 1, imports: ["CLinux", "COpenSSL", "CMallocCount"]),
+        Row(module: "Base", floor: 1, imports: ["CLinux", "COpenSSL", "CArgon2", "CMallocCount"]),
         Row(module: "MQTT", floor: 2, imports: ["Base"]),
         Row(module: "WebSocket", floor: 2, imports: ["Base"]),
         Row(module: "Raft", floor: 2, imports: ["Base"]),
@@ -42,7 +42,7 @@ enum FloorPlan {
             ]),
     ]
 
-    static let shims: Set<String> = ["CLinux", "COpenSSL", "CRocksDB", "CMallocCount"]
+    static let shims: Set<String> = ["CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount"]
 
     /// Modules of the toolchain and libraries, by the first floor that may use them. Below, the C
     /// library is reached through CLinux alone, so that there is one place to look for a call.
@@ -79,6 +79,7 @@ enum FloorPlan {
 
     /// What a file under a `Core` folder may not import whatever its module's row says.
     static let forbiddenInCore: Set<String> = [
-        "EventLoops", "CLinux", "COpenSSL", "CRocksDB", "Glibc", "Foundation", "Synchronization",
+        "EventLoops", "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "Glibc", "Foundation",
+        "Synchronization",
     ]
 }

@@ -18,6 +18,11 @@ package enum Digest {
     /// 32 bytes.
     package static func sha256(_ bytes: [UInt8]) -> [UInt8] { bytes.withRawSpan { sha256($0) } }
 
+    /// 64 bytes.
+    package static func sha512(_ bytes: [UInt8]) -> [UInt8] {
+        bytes.withRawSpan { run($0, EVP_sha512(), count: 64) }
+    }
+
     private static func run(_ bytes: RawSpan, _ function: OpaquePointer?, count: Int) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: count)
         let status = bytes.withUnsafeBytes { input in

@@ -1,3 +1,4 @@
+import CArgon2
 import COpenSSL
 
 /// Slow hashes of passwords. Each call takes milliseconds by intention: never on a loop.
@@ -42,6 +43,18 @@ package enum PasswordHash {
         }
         if status != 1 { ERR_clear_error() }
         return status == 1 ? key : nil
+    }
+
+    /// Argon2id, version 1.3 (RFC 9106). Allocates `memoryKiB` and starts one thread per lane.
+    package static func argon2id(
+        password: [UInt8], salt: [UInt8], memoryKiB: UInt32, passes: UInt32, lanes: UInt32,
+        count: Int
+    ) -> [UInt8]? {
+        guard count >= 4, count <= 1024 else { return nil }
+        var key = [UInt8](repeating: 0, count: count)
+        let status = argon2id_hash_raw(
+            passes, memoryKiB, lanes, password, password.count, salt, salt.count, &key, count)
+        return status == ARGON2_OK.rawValue ? key : nil
     }
 
     /// OpenSSL takes passwords as characters, and a null pointer means something else to it.
