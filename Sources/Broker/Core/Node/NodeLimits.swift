@@ -20,6 +20,9 @@ package struct NodeLimits: Equatable, Sendable {
     package var bytesBeforeConnect = 131_072
     /// Free bytes on the disk that stored messages must leave.
     package var diskReserve = 0
+    /// Budget in bytes for the messages queued for persistent sessions and shared groups; nil if
+    /// the node derives it from its disk or memory.
+    package var queuedBytesMax: Int?
     /// Clients of the node told to leave per second when it stops.
     package var disconnectRate = 5_000
 
@@ -39,6 +42,7 @@ package struct NodeLimits: Equatable, Sendable {
         loopLag = limits.loopLag
         bytesBeforeConnect = limits.bytesBeforeConnect
         diskReserve = limits.diskReserve
+        queuedBytesMax = limits.queuedBytes
         disconnectRate = configuration.shutdown.disconnectRate
     }
 

@@ -157,6 +157,14 @@ package struct Configuration: Equatable, Sendable {
         package var loopLag = Duration.milliseconds(500)
         package var bytesBeforeConnect = 131_072
         package var diskReserve = 268_435_456
+        /// Budget in bytes for all queued messages of the node; nil is `auto`.
+        package var queuedBytes: Int?
+
+        /// `queuedBytes` as the option table reads and writes it: 0 is `auto`.
+        var queuedBytesOption: Int {
+            get { queuedBytes ?? 0 }
+            set { queuedBytes = newValue == 0 ? nil : newValue }
+        }
     }
 
     /// What is written to the log, which is standard error.

@@ -23,7 +23,7 @@ package struct ConfigurationDecoder {
         var name: String
         var mark: OptionMark
         var isOff = false
-        var values: [(name: String, value: OptionLeaf, mark: OptionMark)] = []
+        var values: [(name: String, assignment: OptionAssignment)] = []
     }
 
     package static func decode(_ sources: [OptionValue]) -> Outcome {
@@ -43,7 +43,13 @@ package struct ConfigurationDecoder {
     private mutating func flatten(_ value: OptionValue, path: [String]) -> [OptionAssignment] {
         switch value {
         case .scalar(let text, let mark):
-            return [OptionAssignment(path: path, value: .scalar(text), mark: mark)]
+            let isMissing = text.allSatisfy(\.isWhitespace)
+            let leaf = OptionLeaf.scalar(isMissing ? "" : text)
+            return [OptionAssignment(path: path, value: leaf, mark: mark, isMissing: isMissing)]
+        case .cleared(let mark):
+            return [OptionAssignment(path: path, value: .scalar(""), mark: mark)]
+        case .map(let entries, let mark) where entries.isEmpty && !Self.isSection(path):
+            return flatten(.scalar("", mark), path: path)
         case .list(let items, let mark):
             return [OptionAssignment(path: path, value: .list(items), mark: mark)]
         case .map(let entries, _):
@@ -60,6 +66,11 @@ package struct ConfigurationDecoder {
         }
     }
 
+    /// Whether `{}` at this path is a section without options, and so changes nothing.
+    private static func isSection(_ path: [String]) -> Bool {
+        path == ["fsync"] || (path.count == 2 && path[0] == "listeners")
+    }
+
     private mutating func assign(_ assignment: OptionAssignment) {
         guard let first = assignment.path.first else {
             if assignment.value.items.isEmpty { return }
@@ -67,6 +78,7 @@ package struct ConfigurationDecoder {
         }
         switch (first, assignment.path.count) {
         case ("listeners", 2...): assignListener(assignment)
+        case ("tenants", 2): declareTenant(assignment)
         case ("tenants", 3...): assignTenant(assignment)
         case ("tenantDefaults", 2): assignTenantDefault(assignment)
         case ("fsync", 1): assignFsync(assignment)
@@ -90,10 +102,24 @@ package struct ConfigurationDecoder {
             return isGroup && assignment.value.items.isEmpty
                 ? () : fail(assignment.mark, Self.unknown(path, among: Self.allNames))
         }
-        if let problem = row.write(&outcome.configuration, assignment.value) {
+        if let problem = Self.emptyValueProblem(assignment, row, defaults: Configuration())
+            ?? row.write(&outcome.configuration, assignment.value)
+        {
             return fail(assignment.mark, "\(path): \(problem)")
         }
         outcome.origins[path] = assignment.mark
+    }
+
+    /// An unset template variable leaves an empty value, which must not switch anything off.
+    /// Only an option that is unset by default may be cleared, and only explicitly.
+    private static func emptyValueProblem<Root>(
+        _ assignment: OptionAssignment, _ row: OptionRow<Root>, defaults: Root
+    ) -> String? {
+        guard assignment.value == .scalar("") else { return nil }
+        let standard = row.read(defaults)
+        if standard.isEmpty, !assignment.isMissing { return nil }
+        let problem = "the value is empty; give \(row.valid), or remove the option"
+        return standard.isEmpty ? problem + " (\(standard.text) unsets it explicitly)" : problem
     }
 
     /// Names that have options below them; an empty group in a file is harmless.
@@ -117,13 +143,26 @@ package struct ConfigurationDecoder {
 
 /// Tenants.
 extension ConfigurationDecoder {
+    private mutating func tenantName(_ text: String, _ mark: OptionMark) -> TenantName? {
+        if let name = TenantName(text) { return name }
+        fail(mark, "'\(text)' is no tenant's name: 1 to 64 letters, digits, '-', '_' and '.'")
+        return nil
+    }
+
+    /// `acme:` or `acme: {}` configures a tenant with the default settings.
+    private mutating func declareTenant(_ assignment: OptionAssignment) {
+        guard let name = tenantName(assignment.path[1], assignment.mark) else { return }
+        guard assignment.value.isEmpty || assignment.value == .scalar("{}") else {
+            return fail(
+                assignment.mark, "tenants.\(name): must hold settings as NAME: VALUE, or nothing")
+        }
+        guard outcome.configuration.tenancy.tenants[name] == nil else { return }
+        outcome.configuration.tenancy.tenants[name] = TenantOverrides()
+    }
+
     private mutating func assignTenant(_ assignment: OptionAssignment) {
         let text = assignment.path[1..<(assignment.path.count - 1)].joined(separator: ".")
-        guard let name = TenantName(text) else {
-            return fail(
-                assignment.mark,
-                "'\(text)' is no tenant's name: 1 to 64 letters, digits, '-', '_' and '.'")
-        }
+        guard let name = tenantName(text, assignment.mark) else { return }
         var overrides = outcome.configuration.tenancy.tenants[name] ?? TenantOverrides()
         if set(assignment, in: &overrides, path: "tenants.\(name)") {
             outcome.configuration.tenancy.tenants[name] = overrides
@@ -140,12 +179,13 @@ extension ConfigurationDecoder {
     private mutating func set(
         _ assignment: OptionAssignment, in overrides: inout TenantOverrides, path: String
     ) -> Bool {
-        guard case .scalar(let text) = assignment.value, let name = assignment.path.last else {
-            fail(assignment.mark, "\(path): a setting is not a list")
-            return false
-        }
         do throws(SettingError) {
-            let row = try SettingTable.row(named: name)
+            let row = try SettingTable.row(named: assignment.path.last ?? "")
+            guard let text = Self.settingText(assignment, row) else {
+                let problem = assignment.isMissing ? "the value is empty" : "a list is not allowed"
+                fail(assignment.mark, "\(path).\(row.name): \(problem); must be \(row.validText)")
+                return false
+            }
             try overrides.set(row.name, to: text)
             outcome.origins["\(path).\(row.name)"] = assignment.mark
             return true
@@ -153,6 +193,14 @@ extension ConfigurationDecoder {
             fail(assignment.mark, "\(path): \(error)")
             return false
         }
+    }
+
+    /// Nil if the value is missing, or is a list and the setting takes none.
+    private static func settingText(_ assignment: OptionAssignment, _ row: SettingRow) -> String? {
+        if assignment.isMissing { return nil }
+        if case .groups = row.field { return assignment.value.items.joined(separator: ",") }
+        guard case .scalar(let text) = assignment.value else { return nil }
+        return text
     }
 }
 
@@ -176,7 +224,7 @@ extension ConfigurationDecoder {
                 listeners[place].isOff = true
             } else {
                 listeners[place].isOff = false
-                listeners[place].values.append(("address", assignment.value, assignment.mark))
+                listeners[place].values.append(("address", assignment))
             }
             return
         }
@@ -187,7 +235,7 @@ extension ConfigurationDecoder {
                 assignment.mark, "listeners.\(name): " + Self.unknown(option, among: names))
         }
         listeners[place].isOff = false
-        listeners[place].values.append((option, assignment.value, assignment.mark))
+        listeners[place].values.append((option, assignment))
     }
 
     /// The standard listeners are there until one for clients is named. Until then each of them
@@ -204,7 +252,7 @@ extension ConfigurationDecoder {
     }
 
     private mutating func finish(_ draft: ListenerDraft) {
-        let said = draft.values.last { $0.name == "kind" }
+        let said = draft.values.last { $0.name == "kind" }?.assignment
         var kindName = draft.name
         if let said, case .scalar(let text) = said.value { kindName = text }
         guard let kind = ListenerConfiguration.Kind(rawValue: kindName) else {
@@ -214,11 +262,15 @@ extension ConfigurationDecoder {
                 "listeners.\(draft.name): say its kind: one of " + names.joined(separator: ", "))
         }
         var listener = ListenerConfiguration(name: draft.name, kind: kind)
-        for (name, value, mark) in draft.values {
+        let defaults = listener
+        for (name, assignment) in draft.values {
+            let mark = assignment.mark
             guard let row = OptionTable.listenerRows.first(where: { $0.name == name }) else {
                 continue
             }
-            if let problem = row.write(&listener, value) {
+            if let problem = Self.emptyValueProblem(assignment, row, defaults: defaults)
+                ?? row.write(&listener, assignment.value)
+            {
                 fail(mark, "listeners.\(draft.name).\(name): \(problem)")
             }
             outcome.origins["listeners.\(draft.name).\(name)"] = mark
@@ -249,10 +301,20 @@ extension ConfigurationDecoder {
                 origin("authentication.passwordFile"),
                 "authentication.order: add 'password', or the password file is never asked")
         }
+        warnIfCleared(
+            "authorisation.file", configuration.authorisation.file, "everything is allowed")
+        warnIfCleared("authentication.banFile", authentication.banFile, "nobody is banned")
         checkTenants(configuration.tenancy)
         checkKeys(configuration)
         checkCluster(configuration)
         checkVoters(configuration.cluster.voters)
+    }
+
+    /// A template variable inside quotes also leaves `""` when it is unset.
+    private mutating func warnIfCleared(_ path: String, _ value: String, _ effect: String) {
+        guard value.isEmpty, let mark = outcome.origins[path] else { return }
+        outcome.warnings.append(
+            OptionError(mark, "\(path): is empty, so \(effect); remove it if that is intended"))
     }
 
     /// One more than an odd number would not let one more fail: see `Placement`.

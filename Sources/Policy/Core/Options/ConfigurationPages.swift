@@ -41,8 +41,8 @@ package enum ConfigurationPages {
         _ name: String, _ overrides: TenantOverrides, _ prefix: String,
         _ origins: [String: OptionMark]
     ) -> [String] {
-        if overrides.isEmpty { return [] }
         let indent = prefix.isEmpty ? "" : "  "
+        if overrides.isEmpty { return prefix.isEmpty ? [] : ["\(indent)\(name): {}"] }
         return ["\(indent)\(name):"]
             + overrides.listing.map { row, value in
                 line(
@@ -91,7 +91,11 @@ package enum ConfigurationPages {
             down (`APUS_LISTENERS__TCP=127.0.0.1:1883`, `APUS_DATA_DIRECTORY=/var/lib/apus`).
             `--set NAME=VALUE` overrides both. Sizes take `KiB`, `MiB`, `GiB`, `KB`, `MB`, `GB`;
             times take `ms`, `s`, `m`, `h`, `d`. "reload" options change with SIGHUP, the others
-            with a restart.
+            with a restart. Relative paths start at the working directory.
+
+            An empty value is an error, because an unset template variable must not switch anything
+            off. To unset an option that an earlier source sets, give `""` with the quotes, or `[]`
+            for a list. A list is written `[a, b]`; in a variable or after `--set`, also `a,b`.
 
             ## Options
 
@@ -109,7 +113,8 @@ package enum ConfigurationPages {
             ## Settings of tenants
 
             Under `tenantDefaults` for all tenants and under `tenants.NAME` for one. They are read
-            again with SIGHUP, while clients stay connected.
+            again with SIGHUP, while clients stay connected. A tenant without settings (`acme: {}`)
+            is configured and has the defaults.
 
             \(SettingTable.reference)
             """
@@ -162,7 +167,7 @@ package enum ConfigurationPages {
         var page = "| Option | Default | Valid | Changes with | Meaning |\n|---|---|---|---|---|\n"
         for row in rows {
             let value = row.read(root)
-            let text = value == .scalar("") || value == .list([]) ? "" : "`\(value.text)`"
+            let text = value.isEmpty ? "" : "`\(value.text)`"
             page += "| `\(row.name)` | \(text) | \(row.valid) | \(row.change.rawValue) "
             page += "| \(row.reason) |\n"
         }

@@ -49,7 +49,8 @@ package enum OptionSources {
         _ path: ArraySlice<String>, _ value: String, _ mark: OptionMark
     ) -> OptionEntry {
         guard let name = path.first, path.count > 1 else {
-            return OptionEntry(name: path.first ?? "", mark: mark, value: .scalar(value, mark))
+            let leaf: OptionValue = value == "\"\"" ? .cleared(mark) : .scalar(value, mark)
+            return OptionEntry(name: path.first ?? "", mark: mark, value: leaf)
         }
         return OptionEntry(
             name: name, mark: mark, value: .map([nest(path.dropFirst(), value, mark)], mark))

@@ -145,6 +145,11 @@ package enum OptionTable {
             "limits.diskReserve", \.limits.diskReserve, 0...1_152_921_504_606_846_976, .reload,
             "Free disk space below which messages that would be stored are refused."),
         .bytes(
+            "limits.queuedBytes", \.limits.queuedBytesOption, 0...(1 << 60), zero: "auto", .reload,
+            "Budget for the messages queued for all persistent sessions and shared groups on a "
+                + "node; auto is half of the data disk, or a quarter of limits.memory with "
+                + "storage: memory. Near the budget the largest backlogs are refused first."),
+        .bytes(
             "limits.bytesBeforeConnect", \.limits.bytesBeforeConnect, 1_024...268_435_456, .reload,
             "Maximum size of a CONNECT packet, which comes before authentication."),
     ]
@@ -223,7 +228,7 @@ package enum OptionTable {
         .list(
             "origins", \.origins, "origins such as https://example.org", .restart,
             "Origins of web pages that may open a WebSocket; empty allows all.",
-            print: { $0 }, parse: { $0 }),
+            print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
     ]
 
     private static let secureRows: [OptionRow<ListenerConfiguration>] = [

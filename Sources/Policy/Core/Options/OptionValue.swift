@@ -19,13 +19,16 @@ package enum OptionMark: Equatable, Sendable {
 /// What a source of options says, whatever the source: a tree of names with scalars and lists at
 /// its leaves, each with its mark.
 package indirect enum OptionValue: Equatable, Sendable {
+    /// An empty or blank text is a missing value, such as an unset template variable leaves.
     case scalar(String, OptionMark)
+    /// `""` with its quotes: the option is unset on purpose.
+    case cleared(OptionMark)
     case list([String], OptionMark)
     case map([OptionEntry], OptionMark)
 
     package var mark: OptionMark {
         switch self {
-        case .scalar(_, let mark), .list(_, let mark), .map(_, let mark): mark
+        case .scalar(_, let mark), .cleared(let mark), .list(_, let mark), .map(_, let mark): mark
         }
     }
 }
@@ -61,6 +64,8 @@ struct OptionAssignment {
     var path: [String]
     var value: OptionLeaf
     var mark: OptionMark
+    /// The source names the option and gives no value.
+    var isMissing = false
 }
 
 /// A value without further names in it.
@@ -68,17 +73,33 @@ package enum OptionLeaf: Equatable, Sendable {
     case scalar(String)
     case list([String])
 
-    /// A scalar counts as a list with commas; `[]` and the empty text are the empty list.
+    /// A scalar counts as a list: `a,b`, or `[a, "b"]` as the reference page prints it.
     var items: [String] {
         switch self {
         case .list(let items): items
-        case .scalar(let text):
-            text.isEmpty || text == "[]"
-                ? []
-                : text.split(separator: ",", omittingEmptySubsequences: false).map {
-                    String($0.drop { $0 == " " })
-                }
+        case .scalar(let text): Self.items(in: text)
         }
+    }
+
+    var isEmpty: Bool { self == .scalar("") || self == .list([]) }
+
+    private static func items(in text: String) -> [String] {
+        var list = trimmed(text[...])
+        // `[::1]:7947` starts with a bracket too, but does not end with one.
+        if list.hasPrefix("["), list.hasSuffix("]") { list = trimmed(list.dropFirst().dropLast()) }
+        if list.isEmpty { return [] }
+        return list.split(separator: ",", omittingEmptySubsequences: false).map {
+            let item = trimmed($0)
+            let isQuoted =
+                item.count >= 2 && ["\"", "'"].contains(item.first) && item.first == item.last
+            return String(isQuoted ? item.dropFirst().dropLast() : item)
+        }
+    }
+
+    private static func trimmed(_ text: Substring) -> Substring {
+        var text = text.drop(while: \.isWhitespace)
+        while text.last?.isWhitespace == true { text.removeLast() }
+        return text
     }
 
     /// As it stands in `--print-config`.
