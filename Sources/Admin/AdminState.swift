@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Policy
 
 /// What the HTTP port knows beside the node: its keys, its version, and how much it is doing.
 ///

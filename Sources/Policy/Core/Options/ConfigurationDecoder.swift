@@ -32,8 +32,19 @@ package struct ConfigurationDecoder {
             for assignment in decoder.flatten(source, path: []) { decoder.assign(assignment) }
         }
         decoder.finishListeners()
+        decoder.deriveDefaults()
         decoder.check()
         return decoder.outcome
+    }
+
+    /// A `/` in a mosquitto user name is an ordinary character, unless tenants are configured.
+    private mutating func deriveDefaults() {
+        let tenancy = outcome.configuration.tenancy
+        guard outcome.configuration.authorisation.format == .mosquitto,
+            outcome.origins["tenancy.fromUsername"] == nil, tenancy.tenants.isEmpty,
+            tenancy.unknown == .accept
+        else { return }
+        outcome.configuration.tenancy.fromUsername = false
     }
 
     private mutating func fail(_ mark: OptionMark, _ problem: String) {

@@ -124,21 +124,13 @@ package enum ConfigurationPages {
         """
         ## Files of rules and bans
 
-        One rule or ban a line, and a comment on a line of its own. Words with blanks stand in
-        double quotes.
-
-        An `authorisation.file` says with `default` what holds where no rule matches. A rule is
-        `allow` or `deny`, actions (`connect` stands alone), topic filters, and where it holds:
-        `user`, `client`, `tenant`, `network`, `qos`, `retain`. `%c`, `%u` and `%t` stand for
-        client id, user and tenant, `%%` for a per cent sign; `user=""` are clients without a
-        name.
+        [SECURITY.md](SECURITY.md) describes both formats. An `authorisation.file`:
 
         ```
         \(ConfigurationExamples.rules)
         ```
 
-        An `authentication.banFile` names clients, users, addresses and networks; `until` is in
-        UTC, and without it a ban does not end.
+        An `authentication.banFile`:
 
         ```
         \(ConfigurationExamples.bans)

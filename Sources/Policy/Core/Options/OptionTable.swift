@@ -113,10 +113,12 @@ package enum OptionTable {
             "Access rules (ACL); without a file everything is allowed."),
         .choice(
             "authorisation.format", \.authorisation.format, .reload,
-            "The format of that file; mosquitto's ACL files are read too."),
+            "The format of that file; `mosquitto` reads an `acl_file` with mosquitto's meaning."),
         .flag(
             "tenancy.fromUsername", \.tenancy.fromUsername, .reload,
-            "Take the tenant from user names of the form `tenant/user`."),
+            "Take the tenant from user names of the form `tenant/user`. With "
+                + "`authorisation.format: mosquitto` the default is false, unless `tenants` or "
+                + "`tenancy.unknown: refuse` is set."),
         .choice(
             "tenancy.fromCertificate", \.tenancy.fromCertificate, .reload,
             "The field of the client certificate that names the tenant."),
