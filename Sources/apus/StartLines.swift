@@ -52,10 +52,11 @@ enum StartLines {
         _ name: String, _ address: String, _ listener: ListenerConfiguration?
     ) -> String {
         var text = "listener \(name): "
+        let path = listener.flatMap { $0.path.isEmpty ? nil : $0.path } ?? "/mqtt"
         switch listener?.kind {
         case .tls: text += "MQTT over TLS on \(address)"
-        case .ws: text += "MQTT over WebSocket on \(address)\(listener?.path ?? "")"
-        case .wss: text += "MQTT over WebSocket and TLS on \(address)\(listener?.path ?? "")"
+        case .ws: text += "MQTT over WebSocket on \(address)\(path)"
+        case .wss: text += "MQTT over WebSocket and TLS on \(address)\(path)"
         case .http: text += "API, health and metrics on http://\(address)"
         case .links: text += "other nodes on \(address)"
         case .gossip: text += "gossip on \(address), UDP and TCP"

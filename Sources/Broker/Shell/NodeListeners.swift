@@ -98,7 +98,7 @@ extension NodeOptions.Listener {
         connectTimeout = configuration.connectTimeout
         limits = ListenerLimits(configuration)
         if configuration.kind.isWebSocket {
-            upgrade = UpgradeOptions(path: configuration.path, origins: configuration.origins)
+            upgrade = UpgradeOptions(configuration)
         }
     }
 }

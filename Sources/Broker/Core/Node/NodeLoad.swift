@@ -39,6 +39,8 @@ package final class NodeLoad: Sendable {
     private let cells = AtomicCells(count: Cell.allCases.count)
     private let connects = SharedBucket()
     let leavers = SharedBucket()
+    /// Shared by the `LargePacketGate` of every loop: bytes reserved, and connections that wait.
+    let largePacketCells = AtomicCells(count: 2)
 
     package init() {}
 

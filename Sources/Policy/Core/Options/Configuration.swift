@@ -184,6 +184,6 @@ package struct Configuration: Equatable, Sendable {
     package struct Admin: Equatable, Sendable {
         /// Empty: the API is served on loopback alone.
         package var apiKeyFile = ""
-        package var bodyBytesMax = 1_048_576
+        package var bodyBytesMax = 12_582_912
     }
 }

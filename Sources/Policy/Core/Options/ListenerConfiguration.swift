@@ -58,7 +58,9 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var connectTimeout = Duration.seconds(10)
     package var proxyProtocol = false
     package var trustedNetworks: [IPNetwork] = []
-    package var path = "/mqtt"
+    /// Empty: `/mqtt` and `/`.
+    package var path = ""
+    package var headerBytes = 32_768
     package var origins: [String] = []
     package var certificates: [String] = []
     package var keys: [String] = []

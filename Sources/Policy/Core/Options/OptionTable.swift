@@ -222,14 +222,19 @@ package enum OptionTable {
             "Take client addresses from the PROXY protocol (version 1 or 2) of a load balancer."),
         .list(
             "trustedNetworks", \.trustedNetworks, "networks such as 10.0.0.0/8", .restart,
-            "Proxies whose PROXY header is trusted.", print: \.description,
+            "Proxies whose PROXY header or `X-Forwarded-For` is trusted.", print: \.description,
             parse: { IPNetwork($0) }),
         .text(
-            "path", \.path, "a path that begins with /", .restart, "The URL path of the WebSocket."
+            "path", \.path, "a path that begins with /", .restart,
+            "The only URL path of the WebSocket; if unset, `/mqtt` and `/` are served."
         ) { $0.hasPrefix("/") },
+        .bytes(
+            "headerBytes", \.headerBytes, 1_024...1_048_576, .restart,
+            "Maximum size of the HTTP header of a WebSocket upgrade, cookies included."),
         .list(
             "origins", \.origins, "origins such as https://example.org", .restart,
-            "Origins of web pages that may open a WebSocket; empty allows all.",
+            "Origins of web pages that may open a WebSocket. If unset, all may, but only pages "
+                + "from this machine count as local clients.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
     ]
 
