@@ -121,7 +121,9 @@ var targets: [Target] = [
     tests("DistTests", ["Base", "MQTT", "KV", "Dist", "TestKit"]),
     tests("InboxTests", ["Base", "MQTT", "KV", "Inbox", "TestKit"]),
     tests("RetainTests", ["Base", "MQTT", "KV", "Retain", "TestKit"]),
-    tests("PolicyTests", ["Base", "MQTT", "KV", "Policy", "TestKit"]),
+    tests(
+        "PolicyTests", ["Base", "MQTT", "KV", "Policy", "TestKit"] + fuzzing,
+        exclude: fuzzSlice("FuzzSliceTests.swift")),
     .target(
         name: "Simulation",
         dependencies: [
@@ -155,7 +157,10 @@ var targets: [Target] = [
     tests("Tidy", []),
     tool(
         "fuzz", path: "Tests/Fuzz",
-        ["Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Broker", "Simulation", "TestKit"]),
+        [
+            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker", "Simulation",
+            "TestKit",
+        ]),
     tool("simulate", path: "Tests/Simulation/Run", ["Simulation"]),
     tool("simulate-groups", path: "Tests/Simulation/Groups/Run", ["RaftSimulation"]),
     tool("simulate-gossip", path: "Tests/Simulation/Gossip/Run", ["GossipSimulation"]),

@@ -1,4 +1,3 @@
-import Admin
 import ArgumentParser
 import Base
 import Foundation
@@ -27,25 +26,13 @@ struct APIKeyCommand: ParsableCommand {
         guard let line = APIKeyTable.line(name: name, key: key) else {
             throw ValidationError("'\(name)' is no name for a key")
         }
-        let edited = EntryLines.edit(try contents(), name: name, line: delete ? nil : line)
+        let before = try EntryFile.read(file)
+        let edited = try EntryFile.attempt {
+            try EntryLines.edit(before, path: file, name: name, line: delete ? nil : line)
+        }
         if delete, !edited.existed { throw ValidationError("\(file) has no key '\(name)'") }
-        do throws(FileError) {
-            try FileBytes.replace(file, with: Array(edited.text.utf8))
-        } catch {
-            Terminal.complain("error: \(error)")
-            throw ExitCode.failure
-        }
+        try EntryFile.write(edited.bytes, to: file)
         if !delete { print(key) }
-    }
-
-    private func contents() throws -> String {
-        guard FileBytes.exists(file) else { return "" }
-        do throws(FileError) {
-            return String(decoding: try FileBytes.read(file), as: UTF8.self)
-        } catch {
-            Terminal.complain("error: \(error)")
-            throw ExitCode.failure
-        }
     }
 
     private static func hex(_ byte: UInt8) -> String {

@@ -31,41 +31,16 @@ struct PasswdCommand: ParsableCommand {
             throw ValidationError("the algorithm is scrypt, pbkdf2 or scram")
         }
         if let problem = PasswordTable.problem(withUser: user) { throw ValidationError(problem) }
-        let before = try contents()
+        let before = try EntryFile.read(file)
         let entry = delete ? nil : try makeEntry(form)
-        let edited = PasswordTable.edit(before, user: user, entry: entry)
+        let edited = try EntryFile.attempt {
+            try PasswordTable.edit(before, path: file, user: user, entry: entry)
+        }
         if delete, !edited.existed { throw ValidationError("\(file) has no user '\(user)'") }
-        try check(edited.text)
-        do throws(FileError) {
-            try FileBytes.replace(file, with: Array(edited.text.utf8))
-        } catch {
-            Terminal.complain("error: \(error)")
-            throw ExitCode.failure
-        }
-    }
-
-    private func contents() throws -> String {
-        guard FileBytes.exists(file) else { return "" }
-        do throws(FileError) {
-            return String(decoding: try FileBytes.read(file), as: UTF8.self)
-        } catch {
-            Terminal.complain("error: \(error)")
-            throw ExitCode.failure
-        }
-    }
-
-    /// A file that a node would refuse is not written, except one without users after a removal.
-    private func check(_ text: String) throws {
-        do throws(PolicyFileError) {
-            _ = try PasswordTable(Array(text.utf8), path: file)
-        } catch {
-            if delete, error.line == nil {
-                Terminal.complain("warning: \(error)")
-                return
-            }
-            Terminal.complain("error: \(error)")
-            throw ExitCode.failure
-        }
+        // A file that a node would refuse is not written.
+        let table = try EntryFile.attempt { try PasswordTable(edited.bytes, path: file) }
+        try EntryFile.write(edited.bytes, to: file)
+        for warning in table.warnings.messages { Terminal.complain("warning: \(warning)") }
     }
 
     private func makeEntry(_ form: PasswordEntry.Algorithm) throws -> PasswordEntry {

@@ -98,7 +98,7 @@ struct AccessTests {
         arguments: [
             "ops", "ops:sha256:12", "ops:md5:" + String(repeating: "0", count: 64),
             "o p:sha256:" + String(repeating: "0", count: 64),
-            "ops:sha256:" + String(repeating: "g", count: 64), "# nothing",
+            "ops:sha256:" + String(repeating: "g", count: 64),
         ])
     func badFiles(text: String) {
         #expect(throws: PolicyFileError.self) {

@@ -36,6 +36,6 @@ package enum FuzzTable {
             PacketFuzzing.target, TopicFuzzing.target, WebSocketFuzzing.target,
             ProxyFuzzing.target, SessionFuzzing.target, LinkFuzzing.target,
             GossipFuzzing.target,
-        ]
+        ] + OperatorFileFuzzing.targets
     }
 }

@@ -35,7 +35,7 @@ struct AccessControlTests {
         #expect(!access.tenants.admits(stranger))
     }
 
-    @Test("a broken file at reload leaves everything as it was")
+    @Test("a broken file at reload leaves users and rules as they were")
     func brokenReload() throws {
         let directory = try TemporaryDirectory("access")
         var configuration = Configuration()
@@ -48,7 +48,7 @@ struct AccessControlTests {
         }
         defer { access.stop() }
         let before = access.epoch
-        for (name, text) in [("users", ""), ("acl", "allow everything\n")] {
+        for (name, text) in [("users", "alice"), ("acl", "allow everything\n")] {
             let path = directory.file(name)
             let good = try FileBytes.read(path)
             try directory.write(text, to: name)

@@ -188,24 +188,27 @@ struct AccessRuleTests {
                 != .allowed(needsDeliveryCheck: false))
     }
 
+    private static let invalid = "not a valid topic filter"
+
     /// Contents, line and words of the error.
     static let faults: [(text: String, line: Int?, words: String)] = [
-        ("", nil, "does not say what holds"), ("allow publish #\n", nil, "default"),
-        ("default maybe", 1, "no default"), ("default deny\ndefault deny", 2, "second time"),
-        ("permit publish #", 1, "begins with 'permit'"), ("allow", 1, "names no action"),
-        ("allow fly #", 1, "names no action"), ("allow publish", 1, "no topic filter"),
-        ("allow connect a/b", 1, "topics for connect"),
-        ("allow connect,publish a/b", 1, "names no action"),
-        ("\nallow publish a/#/b", 2, "no topic filter"), ("allow publish a+", 1, "no topic filter"),
-        ("allow publish %x", 1, "no topic filter"), ("allow publish %", 1, "no topic filter"),
-        ("allow publish \"a b", 1, "open quotation"), ("allow publish \"\"", 1, "no topic filter"),
-        ("allow publish # network=10.0.0.0/40", 1, "no network"),
-        ("allow publish # qos=3", 1, "the QoS '3'"), ("allow publish # retain=2", 1, "retain=2"),
-        ("allow subscribe $share/g/a", 1, "no topic filter"),
-        ("allow publish a\u{1}b", 1, "no topic filter"), ("allow publish # qos=", 1, "the QoS ''"),
-        ("allow publish,subscribe devices/%c/#   # only its own", 1, "comment behind the rule"),
-        ("allow publish a/b qos=0 #", 1, "comment behind the rule"),
-        ("deny connect client=x #no", 1, "comment behind the rule"),
+        ("allow publish #\n", nil, "has no default"), ("default maybe", 1, "not a valid default"),
+        ("default deny\ndefault deny", 2, "second time"),
+        ("permit publish #", 1, "unknown keyword 'permit'"), ("allow", 1, "missing an action"),
+        ("allow fly #", 1, "unknown action 'fly'"), ("allow publish", 1, "no topic filter"),
+        ("allow connect a/b", 1, "in a connect rule"),
+        ("allow connect,publish a/b", 1, "combines connect"),
+        ("\nallow publish a/#/b", 2, invalid), ("allow publish a+", 1, invalid),
+        ("allow publish %x", 1, invalid), ("allow publish %", 1, invalid),
+        ("allow publish \"a b", 1, "open quotation"), ("allow publish \"\"", 1, invalid),
+        ("allow publish # network=10.0.0.0/40", 1, "not a valid network"),
+        ("allow publish # qos=3", 1, "'3' is not a valid QoS"),
+        ("allow publish # retain=2", 1, "the value '2'"),
+        ("allow subscribe $share/g/a", 1, "remove the prefix"),
+        ("allow publish a\u{1}b", 1, "U+0001"), ("allow publish # qos=", 1, "empty value"),
+        ("allow publish,subscribe devices/%c/#   # only its own", 1, "comment after the rule"),
+        ("allow publish a/b qos=0 #", 1, "comment after the rule"),
+        ("deny connect client=x #no", 1, "comment after the rule"),
     ]
 
     @Test("a broken file names its line, the fault and the remedy", arguments: faults)
@@ -241,17 +244,19 @@ struct AccessRuleTests {
         func publish(_ topic: String) -> AccessAction {
             .publish(topic: topic, qos: 0, retain: false)
         }
-        #expect(isAllowed(.subscribe(filter: "$SYS/broker/#", qos: 0), "c", ""))
+        #expect(isAllowed(.receive(topic: "$SYS/broker/a", qos: 0), "c", ""))
         #expect(isAllowed(publish("public/%c"), "c", ""))
         #expect(!isAllowed(publish("public/c"), "c", ""))
-        #expect(!isAllowed(.subscribe(filter: "$SYS/#", qos: 0), "c", "alice smith"))
+        #expect(!isAllowed(.receive(topic: "$SYS/a", qos: 0), "c", "alice smith"))
         #expect(isAllowed(publish("a/b/c"), "c", "alice smith"))
         #expect(!isAllowed(publish("a/secret"), "c", "alice smith"))
         #expect(isAllowed(publish("w"), "c", "alice smith"))
-        #expect(!isAllowed(.subscribe(filter: "w", qos: 0), "c", "alice smith"))
-        #expect(isAllowed(.subscribe(filter: "d/c/bob", qos: 0), "c", "bob"))
-        #expect(!isAllowed(.subscribe(filter: "d/root/bob", qos: 0), "root", "bob"))
-        for bad in ["", "topic", "user", "pattern read a/#/b", "acl x", "topic write a+b"] {
+        #expect(!isAllowed(.receive(topic: "w", qos: 0), "c", "alice smith"))
+        #expect(isAllowed(.receive(topic: "d/c/bob", qos: 0), "c", "bob"))
+        #expect(!isAllowed(.receive(topic: "d/root/bob", qos: 0), "root", "bob"))
+        for bad in [
+            "topic read", "topic", "user", "pattern read a/#/b", "acl x", "topic write a+b",
+        ] {
             #expect(throws: PolicyFileError.self) {
                 try MosquittoAccessDecoder.decode(Array(bad.utf8), path: "acl")
             }

@@ -60,10 +60,9 @@ struct PasswordTests {
 
     /// Contents, line and words of the error.
     static let broken: [(text: String, line: Int?, words: String)] = [
-        ("", nil, "has no user"), ("# nobody\n\n", nil, "has no user"),
         ("alice\n", 1, "has no 'user:'"), (":$7$", 1, "has no 'user:'"),
         ("# ok\nalice:plain\n", 2, "no hashed password"),
-        ("alice:$6$LBLzfc947h2t3zxZ$LeAPwyLO7eLAy9/L84rZ5+MP\n", 1, "not safe"),
+        ("alice:$6$LBLzfc947h2t3zxZ$LeAPwyLO7eLAy9/L84rZ5+MP\n", 1, "unknown form"),
         ("alice:$9$x$y$z\n", 1, "unknown form"),
         ("alice:\(valid)\nalice:\(valid)\n", 2, "second entry"),
     ]
@@ -96,30 +95,47 @@ struct PasswordTests {
         #expect(error?.description.contains("No such file") == true)
     }
 
+    private static func edit(
+        _ text: String, user: String, entry: PasswordEntry?
+    ) throws -> (text: String, existed: Bool) {
+        let edited = try PasswordTable.edit(Array(text.utf8), path: "p", user: user, entry: entry)
+        return (String(decoding: edited.bytes, as: UTF8.self), edited.existed)
+    }
+
+    @Test("editing finds a user after a byte order mark or indentation, and refuses UTF-16")
+    func editPadded() throws {
+        let start = "\u{FEFF}alice:old\r  bob :old\r"
+        #expect(try Self.edit(start, user: "alice", entry: nil).text == "\u{FEFF}  bob :old\r")
+        #expect(try Self.edit(start, user: "bob", entry: nil).text == "\u{FEFF}alice:old\r")
+        #expect(throws: PolicyFileError.self) {
+            try PasswordTable.edit([0xFF, 0xFE, 0x61, 0], path: "p", user: "a", entry: nil)
+        }
+    }
+
     @Test("editing sets, replaces and removes a user and keeps the rest")
     func edit() throws {
         let entry = try #require(PasswordEntry(text: Self.valid))
         let start = "# users\nalice:old\n"
-        let added = PasswordTable.edit(start, user: "bob", entry: entry)
+        let added = try Self.edit(start, user: "bob", entry: entry)
         #expect(added.text == "# users\nalice:old\nbob:\(Self.valid)\n")
         #expect(!added.existed)
-        let changed = PasswordTable.edit(added.text, user: "alice", entry: entry)
+        let changed = try Self.edit(added.text, user: "alice", entry: entry)
         #expect(changed.text == "# users\nalice:\(Self.valid)\nbob:\(Self.valid)\n")
         #expect(changed.existed)
-        let removed = PasswordTable.edit(changed.text, user: "bob", entry: nil)
+        let removed = try Self.edit(changed.text, user: "bob", entry: nil)
         #expect(removed.text == "# users\nalice:\(Self.valid)\n")
-        #expect(!PasswordTable.edit(removed.text, user: "bob", entry: nil).existed)
+        #expect(try !Self.edit(removed.text, user: "bob", entry: nil).existed)
     }
 
     @Test("editing keeps the others and the line ends of a file with carriage returns")
     func editCarriageReturns() throws {
         let entry = try #require(PasswordEntry(text: Self.valid))
         let start = "# users\r\nalice:old\r\ncarol:old\r\n"
-        let added = PasswordTable.edit(start, user: "bob", entry: entry)
+        let added = try Self.edit(start, user: "bob", entry: entry)
         #expect(added.text == start + "bob:\(Self.valid)\r\n")
-        let changed = PasswordTable.edit(start, user: "alice", entry: entry)
+        let changed = try Self.edit(start, user: "alice", entry: entry)
         #expect(changed.text == "# users\r\nalice:\(Self.valid)\r\ncarol:old\r\n")
-        let removed = PasswordTable.edit(start, user: "alice", entry: nil)
+        let removed = try Self.edit(start, user: "alice", entry: nil)
         #expect(removed.text == "# users\r\ncarol:old\r\n")
         #expect(removed.existed)
     }

@@ -3,13 +3,53 @@ import Base
 /// Who may connect and do what, as the configuration says now: the authenticator and authoriser
 /// that loops ask, and the tenants' table.
 ///
-/// A reload replaces all parts or, if a file of the new configuration is broken, none of them.
-/// Lives as long as the process; its pool of threads ends with `stop`.
+/// A reload replaces all parts together. If a file is broken, the old parts stay, because new users
+/// under old rules could get more access than the operator wrote; only revocations take effect.
+/// Loops call `permissions(for:)` again for every connection when `epoch` rises, which disconnects
+/// clients whose login is no longer valid.
+///
+/// Lives as long as the process; `stop` ends its threads. Reloads must not run concurrently.
 package final class AccessControl: Authenticator, Authoriser {
     private struct Parts {
         var authenticator: any Authenticator
         var authoriser: any Authoriser
+        var options: Configuration.Authentication
+        /// The bans of the last successful load.
+        var loadedBans: BanTable
+        /// `loadedBans`, plus the bans of the last reload if that failed on another file.
         var bans: BanTable
+        var warnings: [String]
+
+        init(_ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator) {
+            authenticator = AccessControl.authenticator(configuration, passwords)
+            if let rules = files.rules {
+                authoriser = FileAuthoriser(rules)
+            } else {
+                authoriser = OpenAuthoriser()
+            }
+            options = configuration.authentication
+            loadedBans = files.bans
+            bans = files.bans
+            warnings =
+                files.passwords.warnings.messages + files.bans.warnings.messages
+                + (files.rules?.warnings.messages ?? [])
+        }
+    }
+
+    /// The contents of the files that a configuration names.
+    private struct Files {
+        var rules: AccessTable?
+        var passwords: PasswordTable
+        var bans: BanTable
+
+        init(_ configuration: Configuration) throws(PolicyFileError) {
+            let options = configuration.authorisation
+            rules =
+                options.file.isEmpty
+                ? nil : try PolicyFiles.rules(options.file, format: options.format)
+            passwords = try AccessControl.passwords(configuration.authentication)
+            bans = try AccessControl.bans(configuration.authentication)
+        }
     }
 
     package let tenants: TenantStore
@@ -28,33 +68,49 @@ package final class AccessControl: Authenticator, Authoriser {
     ) throws(PolicyFileError) {
         self.wallTime = wallTime
         let authentication = configuration.authentication
-        let authoriser = try Self.authoriser(configuration.authorisation)
-        let table = try Self.passwords(authentication)
-        let bans = try Self.bans(authentication)
+        let files = try Files(configuration)
         pool = BlockingPool(
             threadCount: authentication.hashThreads, queueLimit: authentication.hashQueue)
         passwords = PasswordAuthenticator(
-            table, pool: pool, rule: configuration.tenancy.rule, random: random)
+            files.passwords, pool: pool, rule: configuration.tenancy.rule, random: random)
         tenants = TenantStore(Self.table(configuration.tenancy, TenantTable()))
-        let authenticator = Self.authenticator(configuration, passwords)
-        parts = Guarded(
-            Parts(authenticator: authenticator, authoriser: authoriser, bans: bans))
+        parts = Guarded(Parts(configuration, files, passwords))
         published.publish(0, 1)
     }
 
-    /// Takes over a changed configuration and reads its files anew. On an error everything stays
-    /// as it was.
+    /// Warnings about the files of the last successful load, for the log.
+    package var warnings: [String] { parts.withLock { $0.warnings } }
+
+    /// Applies a changed configuration and reads its files again. If a file is broken, only the
+    /// tenant settings, removed users, changed passwords and new bans take effect.
     package func reload(_ configuration: Configuration) throws(PolicyFileError) {
-        let authoriser = try Self.authoriser(configuration.authorisation)
-        let table = try Self.passwords(configuration.authentication)
-        let bans = try Self.bans(configuration.authentication)
-        let authenticator = Self.authenticator(configuration, passwords)
-        passwords.reload(table, rule: configuration.tenancy.rule)
-        parts.withLock {
-            $0 = Parts(authenticator: authenticator, authoriser: authoriser, bans: bans)
-        }
         tenants.replace { Self.table(configuration.tenancy, $0) }
+        let files: Files
+        do {
+            files = try Files(configuration)
+        } catch {
+            applyRevocations(configuration.authentication)
+            throw error
+        }
+        let fresh = Parts(configuration, files, passwords)
+        passwords.reload(files.passwords, rule: configuration.tenancy.rule)
+        parts.withLock { $0 = fresh }
         published.add(0, 1)
+    }
+
+    /// Revokes passwords and adds bans according to the files that can be read.
+    private func applyRevocations(_ options: Configuration.Authentication) {
+        var hasChanged = false
+        if options.order.contains(.password), let table = try? Self.passwords(options) {
+            hasChanged = passwords.revoke(accordingTo: table)
+        }
+        let loaded = parts.withLock { $0.loadedBans }
+        if let bans = try? Self.bans(options), bans != loaded {
+            let merged = loaded.merging(bans)
+            parts.withLock { $0.bans = merged }
+            hasChanged = true
+        }
+        if hasChanged { published.add(0, 1) }
     }
 
     /// Ends the threads that check passwords.
@@ -75,8 +131,10 @@ package final class AccessControl: Authenticator, Authoriser {
     package var epoch: UInt64 { published.acquire(0) }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
-        if bans(client) { return .compiled(Self.nothing) }
-        return parts.withLock { $0.authoriser }.permissions(for: client)
+        if bans(client) { return .compiled(Self.banned) }
+        let (authoriser, options) = parts.withLock { ($0.authoriser, $0.options) }
+        guard isLoginValid(client, options) else { return .compiled(Self.revoked) }
+        return authoriser.permissions(for: client)
     }
 
     package func judge(
@@ -86,18 +144,33 @@ package final class AccessControl: Authenticator, Authoriser {
         parts.withLock { $0.authoriser }.judge(action, of: client, completion)
     }
 
-    private static func authoriser(
-        _ options: Configuration.Authorisation
-    ) throws(PolicyFileError) -> any Authoriser {
-        if options.file.isEmpty { return OpenAuthoriser() }
-        return FileAuthoriser(try PolicyFiles.rules(options.file, format: options.format))
+    // MARK: Revocation and bans
+
+    /// The permissions of clients that may no longer be connected.
+    private static let banned = noAccess("access rules")
+    private static let revoked = noAccess("credentials revoked")
+
+    private static func noAccess(_ reason: String) -> CompiledPermissions {
+        CompiledPermissions(
+            [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
+            disconnectReason: reason)
     }
 
-    // MARK: Bans
-
-    /// What is left to a client that is banned while it is connected.
-    private static let nothing = CompiledPermissions(
-        [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false)
+    /// Whether the credentials with which the client connected would still be accepted.
+    private func isLoginValid(
+        _ client: ClientIdentity, _ options: Configuration.Authentication
+    ) -> Bool {
+        switch client.login?.method ?? .anonymous {
+        case .password(let fingerprint):
+            passwords.fingerprint(of: client.loginName) == fingerprint
+        case .certificate: options.order.contains(.certificate)
+        case .anonymous:
+            // An unverified user name counts only if anonymous is the only method.
+            options.order.contains(.anonymous)
+                && (client.loginName.isEmpty || options.order == [.anonymous])
+                && (options.anonymous == .everywhere || client.address?.isLoopback ?? true)
+        }
+    }
 
     private func bans(_ request: AuthenticationRequest) -> Bool {
         parts.withLock { $0.bans }.bans(request, wallTime())

@@ -119,12 +119,12 @@ struct AccessFileTests {
 
     /// Wrong contents of files, by name.
     private static let broken: [(name: String, text: String)] = [
-        ("users", ""), ("users", "alice"), ("acl", ""), ("acl", "allow"), ("acl", "\u{0}"),
+        ("users", "alice"), ("acl", "allow publish #"), ("acl", "allow"), ("acl", "\u{0}"),
         ("bans", "client"), ("bans", "planet mars"), ("bans", "address 300.1.1.1"),
         ("bans", "user a until=tomorrow"), ("bans", "client \"a"),
     ]
 
-    @Test("[attack 17] empty and broken files: an error at start, without effect at a reload")
+    @Test("[attack 17] broken files: an error at start, without effect at a reload")
     func brokenFiles() throws {
         let hash = "$7$1$c2FsdA==$AAAAAAAAAAAAAAAAAAAAAA=="
         let (control, configuration) = try control {

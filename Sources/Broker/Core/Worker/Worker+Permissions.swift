@@ -9,17 +9,18 @@ final class AccessState {
     /// Every single action is a question to the authoriser.
     let isAsked: Bool
     let identity: ClientIdentity
+    /// The name that `%u` stands for.
     let user: [UInt8]
     let safe: UInt8
 
     init(
         _ permissions: CompiledPermissions?, isAsked: Bool, identity: ClientIdentity,
-        safe: UInt8
+        user: [UInt8], safe: UInt8
     ) {
         self.permissions = permissions
         self.isAsked = isAsked
         self.identity = identity
-        user = Array(identity.user.utf8)
+        self.user = user
         self.safe = safe
     }
 }
@@ -39,8 +40,7 @@ extension Worker {
         switch port.permissions(for: identity) {
         case .everything:
             // Kept only if it could not be told again from the session alone.
-            let isPlain = !identity.isSuperuser && identity.attributes.isEmpty
-            session.pointee.access = isPlain ? nil : state(nil, false, identity, session)
+            session.pointee.access = identity.isPlain ? nil : state(nil, false, identity, session)
             return true
         case .compiled(let permissions):
             session.pointee.access = state(permissions, false, identity, session)
@@ -55,13 +55,18 @@ extension Worker {
         _ permissions: CompiledPermissions?, _ isAsked: Bool, _ identity: ClientIdentity,
         _ session: UnsafeMutablePointer<Session>
     ) -> AccessState {
-        let safe = Array(identity.user.utf8).withUnsafeBytes { user in
+        let format = permissions?.format ?? .apus
+        // Without rules the name is never put into a filter.
+        let user = permissions == nil ? [] : Array(format.userName(of: identity).utf8)
+        let safe = user.withUnsafeBytes { user in
             tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes { tenant in
                 AccessIdentity.safeMask(
-                    client: session.pointee.names.clientID, user: user, tenant: tenant)
+                    client: session.pointee.names.clientID, user: user, tenant: tenant,
+                    format: format)
             }
         }
-        return AccessState(permissions, isAsked: isAsked, identity: identity, safe: safe)
+        return AccessState(
+            permissions, isAsked: isAsked, identity: identity, user: user, safe: safe)
     }
 
     /// Who asks, for an authoriser; made anew where nothing of it was kept.
@@ -125,16 +130,22 @@ extension Worker {
         return isAllowed ? nil : .notAuthorized
     }
 
+    /// Whether a denied PUBLISH is dropped without ending the connection, as mosquitto does.
+    func dropsDeniedPublish(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.access?.permissions?.format == .mosquitto
+    }
+
     /// Whether the rules let the client subscribe; where that is asked, true.
     func permitsSubscribe(
-        _ filter: RawSpan, _ qos: QoS, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+        _ filter: RawSpan, _ qos: QoS, isShared: Bool = false,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         guard isUpToDate(session, index) else { return false }
         guard let access = session.pointee.access, let permissions = access.permissions else {
             return true
         }
         return withIdentity(access, session) {
-            switch permissions.judgeSubscribe(filter, qos: qos.rawValue, $0) {
+            switch permissions.judgeSubscribe(filter, qos: qos.rawValue, isShared: isShared, $0) {
             case .allowed(let needsDeliveryCheck):
                 if needsDeliveryCheck { session.pointee.flags.insert(.checksDelivery) }
                 return true
@@ -230,8 +241,8 @@ extension Worker {
 
     /// D07: the client may not be connected any more.
     func withdraw(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        disconnect(
-            session, index, .notAuthorized, .disconnect(.kicked(kicker: "access rules")))
+        let reason = session.pointee.access?.permissions?.disconnectReason ?? "access rules"
+        disconnect(session, index, .notAuthorized, .disconnect(.kicked(kicker: reason)))
     }
 
     /// True if by the rules that hold now the client may not be connected any more, and its turn in

@@ -62,6 +62,8 @@ public struct Principal: Hashable, Sendable {
     public var isSuperuser: Bool
     /// What the authenticator wants to hand on, for example to the authoriser.
     public var attributes: [String: String]
+    /// Nil if no built-in authenticator identified the client. Not compared by `==`.
+    package var login: Login?
 
     public init(
         tenant: TenantName, user: String, isSuperuser: Bool = false,
@@ -71,6 +73,16 @@ public struct Principal: Hashable, Sendable {
         self.user = user
         self.isSuperuser = isSuperuser
         self.attributes = attributes
+    }
+
+    public static func == (left: Self, right: Self) -> Bool {
+        left.tenant == right.tenant && left.user == right.user
+            && left.isSuperuser == right.isSuperuser && left.attributes == right.attributes
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(tenant)
+        hasher.combine(user)
     }
 }
 

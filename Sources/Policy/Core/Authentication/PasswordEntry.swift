@@ -7,12 +7,16 @@ import Base
 ///  $pbkdf2-sha512$i=210000$salt$hash         the same, where memory is short
 ///  $scram-sha-256$4096$salt$stored$server    also serves enhanced authentication (RFC 7677)
 ///  $7$101$salt$hash                          mosquitto (PBKDF2-HMAC-SHA512; base64 with padding)
+///  $6$salt$hash                              mosquitto 1.x (one round of SHA-512)
+///  $argon2id$v=19$m=47104,t=1,p=1$salt$hash  mosquitto 2.1 and the argon2 program (RFC 9106)
 /// ```
 package enum PasswordEntry: Equatable, Sendable {
     case scrypt(logCost: Int, blockSize: Int, parallelism: Int, salt: [UInt8], hash: [UInt8])
     case pbkdf2(iterations: Int, salt: [UInt8], hash: [UInt8])
     case scram(iterations: Int, salt: [UInt8], storedKey: [UInt8], serverKey: [UInt8])
     case mosquitto(iterations: Int, salt: [UInt8], hash: [UInt8])
+    case sha512(salt: [UInt8], hash: [UInt8])
+    case argon2id(memoryKiB: UInt32, passes: UInt32, lanes: UInt32, salt: [UInt8], hash: [UInt8])
 
     /// Which form a new entry gets.
     package enum Algorithm: String, CaseIterable, Sendable {
@@ -29,6 +33,10 @@ package enum PasswordEntry: Equatable, Sendable {
     static let scramIterations = 4_096
     /// A wrong digit in a file must not take a machine's memory: 2^18 with r=8 is 256 MiB.
     static let logCostMax = 18
+    /// The same limit for Argon2: 1 GiB.
+    static let argon2MemoryKiBMax: UInt32 = 1 << 20
+    /// PBKDF2 with fewer iterations is reported as weak. `mosquitto_passwd` 2.0 uses 101.
+    static let pbkdf2IterationsSafe = 10_000
 
     /// Hashes a new password. Slow by intention. `salt` are 16 unpredictable bytes.
     package static func make(
@@ -72,6 +80,32 @@ package enum PasswordEntry: Equatable, Sendable {
         case .scram(let iterations, let salt, let storedKey, _):
             let keys = ScramKeys(password: password, salt: salt, iterations: iterations)
             return keys.map { ConstantTime.equals($0.stored, storedKey) } ?? false
+        case .sha512(let salt, let hash):
+            return ConstantTime.equals(Digest.sha512(password + salt), hash)
+        case .argon2id(let memoryKiB, let passes, let lanes, let salt, let hash):
+            let derived = PasswordHash.argon2id(
+                password: password, salt: salt, memoryKiB: memoryKiB, passes: passes, lanes: lanes,
+                count: hash.count)
+            return derived.map { ConstantTime.equals($0, hash) } ?? false
+        }
+    }
+
+    /// Whether the hash is so fast that a stolen file gives little protection.
+    package var isWeak: Bool {
+        switch self {
+        case .sha512: true
+        case .pbkdf2(let iterations, _, _), .mosquitto(let iterations, _, _):
+            iterations < Self.pbkdf2IterationsSafe
+        case .scrypt, .scram, .argon2id: false
+        }
+    }
+
+    /// The first bytes of the hash, which change with the password and with the salt.
+    package var fingerprint: UInt64 {
+        switch self {
+        case .scrypt(_, _, _, _, let hash), .pbkdf2(_, _, let hash), .scram(_, _, let hash, _),
+            .mosquitto(_, _, let hash), .sha512(_, let hash), .argon2id(_, _, _, _, let hash):
+            hash.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
         }
     }
 }
@@ -89,21 +123,47 @@ extension PasswordEntry {
             "$scram-sha-256$\(iterations)$" + Self.base64(salt) + "$" + Self.base64(storedKey)
                 + "$" + Self.base64(serverKey)
         case .mosquitto(let iterations, let salt, let hash):
-            "$7$\(iterations)$" + String(decoding: Base64.encode(salt), as: UTF8.self) + "$"
-                + String(decoding: Base64.encode(hash), as: UTF8.self)
+            "$7$\(iterations)$" + Self.padded(salt) + "$" + Self.padded(hash)
+        case .sha512(let salt, let hash): "$6$" + Self.padded(salt) + "$" + Self.padded(hash)
+        case .argon2id(let memoryKiB, let passes, let lanes, let salt, let hash):
+            "$argon2id$v=19$m=\(memoryKiB),t=\(passes),p=\(lanes)$" + Self.base64(salt) + "$"
+                + Self.base64(hash)
         }
     }
 
     /// Nil if it is none of the forms, or has a parameter out of range.
     package init?(text: String) {
         let parts = text.split(separator: "$", omittingEmptySubsequences: false).map(String.init)
-        guard parts.count >= 5, parts[0].isEmpty else { return nil }
+        guard parts.count >= 4, parts[0].isEmpty else { return nil }
         switch (parts[1], parts.count) {
         case ("scrypt", 5): self.init(scrypt: parts)
         case ("pbkdf2-sha512", 5), ("7", 5): self.init(pbkdf2: parts)
         case ("scram-sha-256", 6): self.init(scram: parts)
+        case ("6", 4): self.init(sha512: parts)
+        case ("argon2id", 6): self.init(argon2id: parts)
         default: return nil
         }
+    }
+
+    private init?(sha512 parts: [String]) {
+        // crypt(3) also writes `$6$`, for a different algorithm. Its hashes have no padding.
+        guard parts[3].hasSuffix("=="), let (salt, hash) = Self.saltAndHash(parts, at: 2),
+            hash.count == 64
+        else { return nil }
+        self = .sha512(salt: salt, hash: hash)
+    }
+
+    private init?(argon2id parts: [String]) {
+        let named = parts[3].split(separator: ",").map { $0.split(separator: "=") }
+        guard parts[2] == "v=19", named.allSatisfy({ $0.count == 2 }),
+            named.map({ String($0[0]) }) == ["m", "t", "p"],
+            let passes = UInt32(named[1][1]), (1...100).contains(passes),
+            let lanes = UInt32(named[2][1]), (1...64).contains(lanes),
+            let memoryKiB = UInt32(named[0][1]),
+            (8 * lanes...Self.argon2MemoryKiBMax).contains(memoryKiB),
+            let (salt, hash) = Self.saltAndHash(parts, at: 4), salt.count >= 8
+        else { return nil }
+        self = .argon2id(memoryKiB: memoryKiB, passes: passes, lanes: lanes, salt: salt, hash: hash)
     }
 
     private init?(scrypt parts: [String]) {
@@ -141,11 +201,15 @@ extension PasswordEntry {
             iterations: iterations, salt: salt, storedKey: storedKey, serverKey: serverKey)
     }
 
-    private static func saltAndHash(_ parts: [String]) -> ([UInt8], [UInt8])? {
-        guard let salt = bytes(parts[3]), (1...64).contains(salt.count),
-            let hash = bytes(parts[4]), (16...64).contains(hash.count)
+    private static func saltAndHash(_ parts: [String], at index: Int = 3) -> ([UInt8], [UInt8])? {
+        guard let salt = bytes(parts[index]), (1...64).contains(salt.count),
+            let hash = bytes(parts[index + 1]), (16...64).contains(hash.count)
         else { return nil }
         return (salt, hash)
+    }
+
+    private static func padded(_ bytes: [UInt8]) -> String {
+        String(decoding: Base64.encode(bytes), as: UTF8.self)
     }
 
     private static func base64(_ bytes: [UInt8]) -> String {

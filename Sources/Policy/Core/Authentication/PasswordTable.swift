@@ -1,82 +1,94 @@
 import Base
 
-/// The users of a password file. A value: a reload makes a new one or keeps the old.
+/// The users of a password file. A reload makes a new table or keeps the old one.
 ///
-/// One `user:entry` per line; empty lines and lines that begin with `#` are ignored. A user of a
-/// tenant is written as it logs in (`tenant/user`). A second entry of the same user is an error,
-/// because one of the two is not meant.
+/// Each line is `user:entry`. A user of a tenant is written as it logs in (`tenant/user`). A file
+/// without users is valid and admits nobody. A second entry for the same user is an error.
 package struct PasswordTable: Equatable, Sendable {
     /// Users in one file.
     package static let usersMax = 1_000_000
 
     package private(set) var entries: [String: PasswordEntry] = [:]
+    package private(set) var warnings = FileWarnings()
+    /// The entries in file order, for `decoy`.
+    private var ordered: [PasswordEntry] = []
 
     package init() {}
 
-    /// Reads a whole file. `path` is for the errors.
+    /// Reads a whole file. `path` is for error messages.
     package init(_ text: [UInt8], path: String) throws(PolicyFileError) {
-        for (index, line) in text.split(separator: 0x0A, omittingEmptySubsequences: false)
-            .enumerated()
-        {
-            func fault(_ problem: String, _ remedy: String) -> PolicyFileError {
-                PolicyFileError(path: path, line: index + 1, problem: problem, remedy: remedy)
-            }
-            guard let line = String(validating: Self.trimmed(line), as: UTF8.self) else {
-                throw fault("is not UTF-8 text", "remove the line")
-            }
-            if line.isEmpty || line.hasPrefix("#") { continue }
-            guard let colon = line.firstIndex(of: ":"), colon != line.startIndex else {
-                throw fault("has no 'user:' before the password", "run: apus passwd \(path) USER")
-            }
-            let user = String(line[..<colon])
-            let hash = String(line[line.index(after: colon)...])
-            guard let entry = PasswordEntry(text: hash) else {
-                throw fault(
-                    Self.problem(with: hash, of: user), "run: apus passwd \(path) \(user)")
-            }
-            guard entries[user] == nil else {
-                throw fault("is a second entry of '\(user)'", "remove one of the two")
-            }
+        var weak: [(line: TextLine, user: String)] = []
+        for line in try TextFile.entries(text, path: path) {
+            let (user, entry) = try Self.parse(line)
             guard entries.count < Self.usersMax else {
-                throw fault("is beyond the limit of \(Self.usersMax) users", "split the file")
+                throw line.error("exceeds the limit of \(Self.usersMax) users", "remove users")
             }
-            entries[user] = entry
+            guard entries.updateValue(entry, forKey: user) == nil else {
+                throw line.error("is a second entry for \(user.excerpt)", "remove one of the two")
+            }
+            ordered.append(entry)
+            if entry.isWeak { weak.append((line, user)) }
+        }
+        if let (line, user) = weak.first {
+            warnings.add(
+                line.error(
+                    "\(user.excerpt) has a weak password hash (\(weak.count) of \(entries.count) "
+                        + "users do), which is fast to crack if the file is stolen",
+                    "set the password again with: apus passwd \(path) USER"))
         }
         if entries.isEmpty {
-            throw PolicyFileError(
-                path: path, problem: "has no user", remedy: "run: apus passwd \(path) USER")
+            warnings.add(
+                PolicyFileError(
+                    path: path, problem: "has no users, so no password is accepted",
+                    remedy: "add one with: apus passwd \(path) USER"))
         }
     }
 
-    private static func trimmed(_ line: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
-        line.last == 0x0D ? line.dropLast() : line
-    }
-
-    private static func problem(with hash: String, of user: String) -> String {
-        if hash.hasPrefix("$6$") {
-            return "'\(user)' has a hash of one fast round (mosquitto's $6$), which is not safe"
+    /// Error messages never repeat the text after the colon, which may be a password.
+    private static func parse(
+        _ line: TextLine
+    ) throws(PolicyFileError) -> (user: String, entry: PasswordEntry) {
+        let remedy = "run: apus passwd \(line.path) USER"
+        guard let (head, tail) = line.text.cut(at: ":"), !head.isEmpty else {
+            throw line.error("has no 'user:' before the password", remedy)
         }
-        return hash.hasPrefix("$")
-            ? "'\(user)' has a hash of an unknown form or with parameters out of range"
-            : "'\(user)' has no hashed password"
+        let (user, hash) = (head.trimmed, tail.trimmed)
+        try line.checkUnquotable(user)
+        if let entry = PasswordEntry(text: hash) { return (user, entry) }
+        throw line.error(
+            hash.hasPrefix("$")
+                ? "\(user.excerpt) has a hash of an unknown form or with parameters out of range"
+                : "\(user.excerpt) has no hashed password", remedy)
     }
 
-    /// The text of a file with a user's entry set, or removed if nil; the rest stays as it is.
-    /// Says whether the user was there before.
+    /// The entry to verify in place of an unknown user's, so that the response time does not show
+    /// which users exist. `number` must be secret, and the same for every attempt with one name.
+    package func decoy(_ number: UInt64) -> PasswordEntry? {
+        ordered.isEmpty ? nil : ordered[Int(number % UInt64(ordered.count))]
+    }
+
+    /// The users of both tables, with their entries from `other`.
+    func restricted(toUsersOf other: PasswordTable) -> PasswordTable {
+        var table = self
+        table.entries = other.entries.filter { entries[$0.key] != nil }
+        return table
+    }
+
+    /// Sets a user's entry in a file's bytes, or removes it if `entry` is nil. See `EntryLines`.
     package static func edit(
-        _ text: String, user: String, entry: PasswordEntry?
-    ) -> (text: String, existed: Bool) {
-        EntryLines.edit(text, name: user, line: entry.map { "\(user):\($0.text)" })
+        _ bytes: [UInt8], path: String, user: String, entry: PasswordEntry?
+    ) throws(PolicyFileError) -> (bytes: [UInt8], existed: Bool) {
+        try EntryLines.edit(bytes, path: path, name: user, line: entry.map { "\(user):\($0.text)" })
     }
 
-    /// Why a name cannot stand in a password file, or nil if it can.
+    /// Why a name cannot be stored in a password file, or nil if it can.
     package static func problem(withUser user: String) -> String? {
         if user.isEmpty { return "a user name cannot be empty" }
         if user.hasPrefix("#") { return "a user name cannot begin with '#'" }
         if user.utf8.count > 1_024 { return "a user name has at most 1024 bytes" }
-        if user.unicodeScalars.contains(where: { $0 == ":" || $0.value < 0x20 || $0.value == 0x7F })
-        {
-            return "a user name cannot contain ':' or control characters"
+        if user != user.trimmed { return "a user name cannot begin or end with a space" }
+        if user.unicodeScalars.contains(where: { $0 == ":" || $0 == "\t" || $0.isInvisible }) {
+            return "a user name cannot contain ':', control characters or invisible characters"
         }
         return nil
     }

@@ -17,7 +17,8 @@ package struct TenantRule: Equatable, Sendable {
 
     /// The tenant and the user of a request whose user is known by `username`.
     package func principal(
-        _ username: String, _ request: AuthenticationRequest, isSuperuser: Bool = false
+        _ username: String, _ request: AuthenticationRequest, isSuperuser: Bool = false,
+        method: Login.Method = .anonymous
     ) -> Principal {
         var user = username
         var tenant = request.listenerTenant ?? .standard
@@ -30,7 +31,9 @@ package struct TenantRule: Equatable, Sendable {
         if let certificate = request.certificate, let named = tenantName(of: certificate) {
             tenant = named
         }
-        return Principal(tenant: tenant, user: user, isSuperuser: isSuperuser)
+        var principal = Principal(tenant: tenant, user: user, isSuperuser: isSuperuser)
+        principal.login = Login(name: username, method: method)
+        return principal
     }
 
     private func tenantName(of certificate: PeerCertificate) -> TenantName? {

@@ -1,198 +1,200 @@
 import Base
 
-/// Reads access files.
+/// Reads a rule file in Apus's own format.
 ///
 /// ```
-///  # who may do what; the first rule that matches decides
+///  # The first rule that matches decides.
 ///  default deny
 ///  allow publish,subscribe  devices/%c/#
 ///  allow publish            "plant one/alarms"  user=alice,bob  qos=0,1  retain=no
-///  deny  subscribe          secret/#            network=10.0.0.0/8
 ///  deny  connect            client=test-*       tenant=acme
 /// ```
-/// One rule per line: `allow` or `deny`, actions, topic filters, qualifiers. `%c`, `%u` and `%t`
-/// stand for client id, user and tenant; `%%` is a per cent sign. Words with blanks, and filters
-/// that look like a qualifier, stand in double quotes. `user=""` are clients without a name.
-/// The default must be said. A comment has a line of its own: behind a filter its `#` would be a
-/// second one, for all topics.
+/// A rule is `allow` or `deny`, actions, topic filters and conditions (`RuleCondition`). Almost any
+/// word is a valid topic filter, so a mistyped condition could pass for one and leave the rule
+/// without its condition. The decoder therefore rejects an unquoted filter that resembles a
+/// condition or an action.
 package struct AccessFileDecoder {
-    private let path: String
-    private var line = 0
+    private static let actionNames = ["connect", "publish", "subscribe"]
+    private static let actionAliases = [
+        "pub": "publish", "write": "publish", "sub": "subscribe", "read": "subscribe",
+        "all": "publish,subscribe", "pubsub": "publish,subscribe",
+        "readwrite": "publish,subscribe",
+    ]
+    private static let quoteHint = "Put a topic filter of that name in double quotes."
+
     private var rules: [AccessRule] = []
     private var isDefaultAllow: Bool?
+    private var warnings = FileWarnings()
 
-    private init(path: String) { self.path = path }
+    private init() {}
 
-    /// Reads a whole file. `path` is for the errors.
+    /// Reads a whole file. `path` is for error messages. A file without entries denies everything.
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> AccessTable {
-        var decoder = AccessFileDecoder(path: path)
-        for line in text.split(separator: 0x0A, omittingEmptySubsequences: false) {
-            try decoder.receive(line)
+        var decoder = AccessFileDecoder()
+        for line in try TextFile.entries(text, path: path) { try decoder.read(line) }
+        if decoder.isDefaultAllow == nil {
+            guard decoder.rules.isEmpty else {
+                throw PolicyFileError(
+                    path: path, problem: "has no default for requests that no rule matches",
+                    remedy: "add the line: default deny")
+            }
+            decoder.warnings.add(AccessTable.emptyFileWarning(path))
         }
-        guard let isDefaultAllow = decoder.isDefaultAllow else {
-            throw PolicyFileError(
-                path: path, problem: "does not say what holds where no rule matches",
-                remedy: "add the line: default deny")
-        }
-        return AccessTable(decoder.rules, isDefaultAllow: isDefaultAllow)
+        return AccessTable(
+            decoder.rules, isDefaultAllow: decoder.isDefaultAllow ?? false,
+            warnings: decoder.warnings)
     }
 
-    private func fault(_ problem: String, _ remedy: String) -> PolicyFileError {
-        PolicyFileError(path: path, line: line, problem: problem, remedy: remedy)
-    }
-
-    private mutating func receive(_ bytes: ArraySlice<UInt8>) throws(PolicyFileError) {
-        line += 1
-        guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw fault("is not UTF-8 text", "remove the line")
-        }
-        let words = try words(of: text)
-        guard let first = words.first, first.isQuoted || !first.text.hasPrefix("#") else { return }
-        switch first.text {
-        case "default": try takeDefault(words)
-        case "allow", "deny": try takeRule(words, isAllowing: first.text == "allow")
-        default:
-            throw fault("begins with '\(first.text)'", "begin with allow, deny or default")
+    private mutating func read(_ line: TextLine) throws(PolicyFileError) {
+        let words = try line.words(hasEscapes: true)
+        switch words.first?.text ?? "" {
+        case "default": try readDefault(words, line)
+        case "allow", "deny": try readRule(words, line)
+        case "user", "topic", "pattern":
+            throw line.error(
+                "is a line of a mosquitto ACL file", "set authorisation.format to mosquitto")
+        case let word: throw line.unknown("keyword", word, known: ["allow", "deny", "default"])
         }
     }
 
-    private mutating func takeDefault(_ words: [Word]) throws(PolicyFileError) {
+    private mutating func readDefault(
+        _ words: [TextLine.Word], _ line: TextLine
+    ) throws(PolicyFileError) {
         guard words.count == 2, ["allow", "deny"].contains(words[1].text) else {
-            throw fault("is no default", "write: default deny, or: default allow")
+            throw line.error("is not a valid default", "write 'default deny' or 'default allow'")
         }
         guard isDefaultAllow == nil else {
-            throw fault("says the default a second time", "remove one of the two")
+            throw line.error("sets the default a second time", "remove one of the two lines")
         }
         isDefaultAllow = words[1].text == "allow"
     }
 
-    private mutating func takeRule(
-        _ words: [Word], isAllowing: Bool
+    private mutating func readRule(
+        _ words: [TextLine.Word], _ line: TextLine
     ) throws(PolicyFileError) {
-        guard words.count >= 2, let actions = Self.actions(words[1].text) else {
-            throw fault(
-                "names no action", "name connect, publish or subscribe, or several with commas")
-        }
-        var rule = AccessRule(isAllowing: isAllowing, actions: actions, line: line)
-        for word in words.dropFirst(2) {
-            if !word.isQuoted, let equals = word.text.firstIndex(of: "="),
-                Self.qualifiers.contains(String(word.text[..<equals]))
+        var rule = AccessRule(
+            isAllowing: words[0].text == "allow",
+            actions: try Self.actions(words.dropFirst().first?.text ?? "", line), line: line.number)
+        let rest = words.dropFirst(2)
+        let filterCount = rest.count { !RuleCondition.isCondition($0) }
+        // Nil until the first condition.
+        var filtersBeforeConditions: Int?
+        for word in rest {
+            if !word.isQuoted, word.text.hasPrefix("#"),
+                !rule.filters.isEmpty || rule.actions == .connect
             {
-                let value = String(word.text[word.text.index(after: equals)...])
-                try qualify(&rule, String(word.text[..<equals]), value)
-            } else if !word.isQuoted, word.text.hasPrefix("#"),
-                !rule.filters.isEmpty || actions == .connect
-            {
-                throw fault(
-                    "has a comment behind the rule",
-                    "give it a line of its own; a filter # for all topics stands first")
-            } else if let filter = FilterPattern(word.text) {
-                rule.filters.append(filter)
-            } else {
-                throw fault(
-                    "has '\(word.text)', which is no topic filter",
-                    "correct it; %c, %u and %t are the placeholders, %% a per cent sign")
+                throw line.error(
+                    "has a comment after the rule",
+                    "move it to its own line; the filter # must be the rule's first filter")
             }
+            if RuleCondition.isCondition(word) {
+                try RuleCondition.apply(word, to: &rule, line)
+                filtersBeforeConditions = filtersBeforeConditions ?? rule.filters.count
+                continue
+            }
+            if !word.isQuoted {
+                try checkUnquoted(word.text, isOnlyFilter: filterCount == 1, rule.actions, line)
+                try Self.checkPosition(word.text, filtersBeforeConditions, line)
+            }
+            rule.filters.append(try Self.filter(word.text, line))
         }
-        guard rule.filters.isEmpty == (actions == .connect) else {
-            throw fault(
-                rule.filters.isEmpty ? "names no topic filter" : "has topics for connect",
-                rule.filters.isEmpty
-                    ? "add one; # stands for all topics" : "write connect in a rule of its own")
-        }
-        guard rules.count < AccessTable.rulesMax else {
-            throw fault("is beyond the limit of \(AccessTable.rulesMax) rules", "use placeholders")
-        }
+        try check(rule, line)
         rules.append(rule)
     }
 
-    private static let qualifiers: Set<String> = [
-        "user", "client", "tenant", "network", "qos", "retain",
-    ]
-
-    private static func actions(_ text: String) -> AccessRule.Actions? {
+    private static func actions(
+        _ text: String, _ line: TextLine
+    ) throws(PolicyFileError) -> AccessRule.Actions {
         var actions: AccessRule.Actions = []
         for name in text.split(separator: ",", omittingEmptySubsequences: false) {
             switch name {
             case "connect": actions.insert(.connect)
             case "publish": actions.insert(.publish)
             case "subscribe": actions.insert(.subscribe)
-            default: return nil
+            case "":
+                throw line.error(
+                    "is missing an action",
+                    "write connect, publish, subscribe or publish,subscribe (without a space)")
+            default:
+                throw line.unknown(
+                    "action", String(name), known: actionNames, aliases: actionAliases)
             }
         }
-        return actions.contains(.connect) && actions != .connect ? nil : actions
+        guard actions == .connect || !actions.contains(.connect) else {
+            throw line.error("combines connect with another action", "give connect its own rule")
+        }
+        return actions
     }
 
-    private func qualify(
-        _ rule: inout AccessRule, _ name: String, _ value: String
+    private static func filter(
+        _ text: String, _ line: TextLine
+    ) throws(PolicyFileError) -> FilterPattern {
+        if let filter = FilterPattern(text) { return filter }
+        throw line.error(
+            "\(text.excerpt) is not a valid topic filter",
+            FilterPattern.isShared(text)
+                ? "remove the prefix and group name: rules apply to the filter after them"
+                : "+ and # must fill a level and # must be last; write %% for a percent sign")
+    }
+
+    /// Rejects a word that is more likely a mistyped action, list or condition than a topic.
+    private mutating func checkUnquoted(
+        _ text: String, isOnlyFilter: Bool, _ actions: AccessRule.Actions, _ line: TextLine
     ) throws(PolicyFileError) {
-        let parts = value.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
-        switch name {
-        case "user": rule.users += parts.map { .init($0) }
-        case "client": rule.clients += parts.map { .init($0) }
-        case "tenant": rule.tenants += parts.map { .init($0) }
-        case "network":
-            for part in parts {
-                guard let network = IPNetwork(part) else {
-                    throw fault("has '\(part)', which is no network", "write it as 10.0.0.0/8")
-                }
-                rule.networks.append(network)
-            }
-        case "qos":
-            rule.qosMask = 0
-            for part in parts {
-                guard let qos = UInt8(part), qos <= 2 else {
-                    throw fault("has the QoS '\(part)'", "write 0, 1, 2 or several with commas")
-                }
-                rule.qosMask |= 1 << qos
-            }
-        default:
-            guard let flag = Units.flag(value) else {
-                throw fault("has retain=\(value)", "write retain=yes or retain=no")
-            }
-            rule.retain = flag
+        if !isOnlyFilter || actions == .connect, let name = RuleCondition.resembled(by: text, line)
+        {
+            throw line.error(
+                "\(text.excerpt) looks like a condition without its '='",
+                "write \(name)=VALUE without spaces. \(Self.quoteHint)")
+        }
+        if !isOnlyFilter, Self.actionNames.contains(text) {
+            throw line.error(
+                "has the action '\(text)' among its topic filters",
+                "write publish,subscribe without a space. \(Self.quoteHint)")
+        }
+        if text.utf8.first == UInt8(ascii: ",") || text.utf8.last == UInt8(ascii: ",") {
+            throw line.error(
+                "\(text.excerpt) begins or ends with a comma",
+                "separate actions with a comma and topic filters with a space. \(Self.quoteHint)")
+        }
+        if text.contains(",") || text.contains("*") || text.contains("{") {
+            warnings.add(
+                line.error(
+                    "',', '*' and '{' are ordinary characters in the filter \(text.excerpt)",
+                    "the wildcards are + and #. \(Self.quoteHint)"))
         }
     }
-}
 
-extension AccessFileDecoder {
-    /// A word of a line; quoted ones are never a qualifier.
-    private struct Word {
-        var text: String
-        var isQuoted: Bool
+    /// A word after a condition is usually a list item without its comma: `user=alice bob`.
+    private static func checkPosition(
+        _ text: String, _ filtersBeforeConditions: Int?, _ line: TextLine
+    ) throws(PolicyFileError) {
+        guard let filtersBeforeConditions else { return }
+        let looksLikeFilter = text.contains("/") || text == "#" || text == "+"
+        if filtersBeforeConditions == 0, looksLikeFilter { return }
+        throw line.error(
+            "has \(text.excerpt) after a condition",
+            "separate values with commas (user=alice,bob), and put topic filters before conditions")
     }
 
-    /// Splits at blanks; within double quotes a backslash takes the next character as it is.
-    private func words(of line: String) throws(PolicyFileError) -> [Word] {
-        var words: [Word] = []
-        var current: Word?
-        var isInside = false
-        var rest = line.unicodeScalars[...]
-        while let scalar = rest.popFirst() {
-            if isInside {
-                if scalar == "\"" {
-                    isInside = false
-                } else {
-                    let taken = scalar == "\\" ? rest.popFirst() : scalar
-                    current?.text.unicodeScalars.append(taken ?? scalar)
-                }
-            } else if scalar == "\"" {
-                current = current ?? Word(text: "", isQuoted: true)
-                isInside = true
-            } else if scalar == " " || scalar == "\t" || scalar == "\r" {
-                if let word = current { words.append(word) }
-                current = nil
-            } else if words.isEmpty, current == nil, scalar == "#" {
-                return []
-            } else {
-                current = current ?? Word(text: "", isQuoted: false)
-                current?.text.unicodeScalars.append(scalar)
-            }
+    private mutating func check(_ rule: AccessRule, _ line: TextLine) throws(PolicyFileError) {
+        if rule.actions == .connect, !rule.filters.isEmpty {
+            throw line.error("has a topic filter in a connect rule", "remove the filter")
         }
-        guard !isInside else { throw fault("has an open quotation mark", "close it with \"") }
-        if let word = current { words.append(word) }
-        return words
+        if rule.actions != .connect, rule.filters.isEmpty {
+            throw line.error("has no topic filter", "add one; # matches all topics")
+        }
+        guard rules.count < AccessTable.rulesMax else {
+            throw line.error(
+                "exceeds the limit of \(AccessTable.rulesMax) rules", "use placeholders")
+        }
+        if rule.retain != nil, !rule.actions.contains(.publish) {
+            warnings.add(line.error("retain= applies only to publish", "remove the condition"))
+        }
+        if rule.qosMask != AccessRule.everyQoS, rule.actions == .connect {
+            warnings.add(line.error("qos= does not apply to connect", "remove the condition"))
+        }
     }
 }

@@ -23,10 +23,19 @@ package struct AccessRule: Equatable, Sendable {
         package func matches(_ name: String) -> Bool {
             switch self {
             case .exact(let wanted): name == wanted
-            case .prefix(let prefix): name.hasPrefix(prefix)
+            case .prefix(let prefix): name.utf8.starts(with: prefix.utf8)
+            }
+        }
+
+        /// Whether the pattern may name a tenant too: `acme/bob`, `acme/*`.
+        var hasSlash: Bool {
+            switch self {
+            case .exact(let text), .prefix(let text): text.utf8.contains(UInt8(ascii: "/"))
             }
         }
     }
+
+    static let everyQoS: UInt8 = 0b111
 
     package var isAllowing: Bool
     package var actions: Actions
@@ -38,9 +47,11 @@ package struct AccessRule: Equatable, Sendable {
     package var tenants: [NamePattern] = []
     package var networks: [IPNetwork] = []
     /// Bit n: QoS n.
-    package var qosMask: UInt8 = 0b111
+    package var qosMask = AccessRule.everyQoS
     /// Nil for both.
     package var retain: Bool?
+    /// The rule is a `pattern` line of a mosquitto file.
+    var isMosquittoPattern = false
     /// Line in the file, for the answer to "why".
     package var line: Int
 
@@ -52,15 +63,36 @@ package struct AccessRule: Equatable, Sendable {
 
     var gap: FilterPattern.Gap { isAllowing ? .nothing : .everythingBelow }
 
-    /// Whether the rule speaks of this client.
-    package func concerns(_ client: ClientIdentity, _ address: IPAddress?) -> Bool {
+    /// Whether the rule applies to this client. `user` is the client's user name in the file's
+    /// format, and `qualifiedNames` are its spellings with a tenant prefix.
+    func applies(to client: ClientIdentity, user: String, qualifiedNames: [String]) -> Bool {
+        if isMosquittoPattern { return patternApplies(clientID: client.clientID, user: user) }
         func holds(_ patterns: [NamePattern], _ name: String) -> Bool {
             patterns.isEmpty || patterns.contains { $0.matches(name) }
         }
-        return holds(users, client.user) && holds(clients, client.clientID)
+        let isUser =
+            holds(users, user)
+            || users.contains { $0.hasSlash && qualifiedNames.contains(where: $0.matches) }
+        let isInNetwork =
+            networks.isEmpty
+            || client.address.map { address in networks.contains { $0.contains(address) } } ?? false
+        return isUser && isInNetwork && holds(clients, client.clientID)
             && holds(tenants, client.tenant.text)
-            && (networks.isEmpty
-                || address.map { address in networks.contains { $0.contains(address) } } ?? false)
+    }
+
+    /// mosquitto applies no pattern to a client with `+` or `#` in either name, and skips `%u`
+    /// patterns for a client without a user name. In addition, Apus does not let a name such as
+    /// `$SYS` open the server's topics through a pattern that begins with a placeholder.
+    private func patternApplies(clientID: String, user: String) -> Bool {
+        let hasWildcard = [clientID, user].contains {
+            $0.utf8.contains(UInt8(ascii: "+")) || $0.utf8.contains(UInt8(ascii: "#"))
+        }
+        guard !hasWildcard, let bytes = filters.first?.bytes else { return false }
+        if user.isEmpty, bytes.contains(FilterPattern.userMark) { return false }
+        let leadingName =
+            bytes.first == FilterPattern.clientMark
+            ? clientID : bytes.first == FilterPattern.userMark ? user : ""
+        return !isAllowing || leadingName.utf8.first != UInt8(ascii: "$")
     }
 
     /// The one user that the rule is for, if it is for one alone: the key of an index.

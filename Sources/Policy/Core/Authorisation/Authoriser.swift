@@ -16,6 +16,8 @@ public struct ClientIdentity: Equatable, Sendable {
     public var isSuperuser: Bool
     /// What the authenticator handed on.
     public var attributes: [String: String]
+    /// Nil if no built-in authenticator identified the client. Not compared by `==`.
+    package var login: Login?
 
     public init(_ principal: Principal, clientID: String, peerAddress: String) {
         self.init(principal, clientID: clientID, address: IPAddress(peerAddress: peerAddress))
@@ -28,6 +30,13 @@ public struct ClientIdentity: Equatable, Sendable {
         attributes = principal.attributes
         self.clientID = clientID
         self.address = address
+        login = principal.login
+    }
+
+    public static func == (left: Self, right: Self) -> Bool {
+        left.tenant == right.tenant && left.user == right.user && left.clientID == right.clientID
+            && left.address == right.address && left.isSuperuser == right.isSuperuser
+            && left.attributes == right.attributes
     }
 }
 

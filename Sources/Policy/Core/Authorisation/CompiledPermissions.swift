@@ -17,8 +17,16 @@ public final class CompiledPermissions: Sendable {
     package let allowsEveryPublish: Bool
     /// True if no delivery can be refused.
     package let allowsEveryReceive: Bool
+    package let format: AccessFormat
+    /// The reason that is logged when a connected client loses the permission to connect.
+    package let disconnectReason: String
 
-    package init(_ rules: [AccessRule], isDefaultAllow: Bool) {
+    package init(
+        _ rules: [AccessRule], isDefaultAllow: Bool, format: AccessFormat = .apus,
+        disconnectReason: String = "access rules"
+    ) {
+        self.format = format
+        self.disconnectReason = disconnectReason
         let publishRules = rules.filter { $0.actions.contains(.publish) }
         subscribeRules = rules.filter { $0.actions.contains(.subscribe) }
         publishRows = AccessRows(publishRules)
@@ -48,9 +56,36 @@ public final class CompiledPermissions: Sendable {
 
     /// May the client subscribe to this filter, given without `$share` and group?
     ///
-    /// Only if the whole filter lies in what an allowing rule allows. A denying rule that holds
-    /// all of it refuses; one that holds a part makes every delivery be checked.
+    /// mosquitto's format grants every subscription and checks each delivery. The exception is a
+    /// shared subscription that can deliver nothing: its member would only take messages away from
+    /// the group's other members.
     package func judgeSubscribe(
+        _ filter: RawSpan, qos: UInt8, isShared: Bool = false, _ client: borrowing AccessIdentity
+    ) -> AccessVerdict {
+        let verdict = judgeWholeFilter(filter, qos: qos, client)
+        guard format == .mosquitto, case .denied = verdict else { return verdict }
+        return isShared && !mayDeliver(filter, client)
+            ? verdict : .allowed(needsDeliveryCheck: true)
+    }
+
+    /// True if an allowing rule overlaps the filter, and no earlier denying rule covers all of it.
+    private func mayDeliver(_ filter: RawSpan, _ client: borrowing AccessIdentity) -> Bool {
+        for rule in subscribeRules {
+            for pattern in rule.filters {
+                guard let outer = pattern.filter(client, gap: rule.gap) else { continue }
+                if rule.isAllowing {
+                    if outer.withRawSpan({ FilterOverlap.overlaps(filter, $0) }) { return true }
+                } else if outer.withRawSpan({ FilterSubset.isSubset(filter, of: $0) }) {
+                    return false
+                }
+            }
+        }
+        return false
+    }
+
+    /// Allows the filter only if one allowing rule covers all of it. An earlier denying rule that
+    /// covers all of it refuses; one that covers a part makes every delivery be checked.
+    private func judgeWholeFilter(
         _ filter: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
         var isPartlyDenied = false
@@ -74,7 +109,7 @@ public final class CompiledPermissions: Sendable {
 
     /// The verdict of an action given as text, for queries and for `why`.
     package func judge(_ action: AccessAction, of client: ClientIdentity) -> AccessVerdict {
-        client.withAccessIdentity { identity in
+        client.withAccessIdentity(format: format) { identity in
             func verdict(_ isAllowed: Bool) -> AccessVerdict {
                 isAllowed
                     ? .allowed(needsDeliveryCheck: false) : .denied(reason: "the access rules")

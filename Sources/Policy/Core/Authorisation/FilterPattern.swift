@@ -58,6 +58,11 @@ package struct FilterPattern: Equatable, Sendable {
         self.hasMark = hasMark
     }
 
+    /// Whether the text begins like a shared subscription.
+    static func isShared(_ text: String) -> Bool {
+        ["$share", "$oshare"].contains { text == $0 || text.utf8.starts(with: ($0 + "/").utf8) }
+    }
+
     private static func isFilter(_ bytes: [UInt8]) -> Bool {
         bytes.withRawSpan { span in
             let filter = try? TopicFilter.parse(
@@ -153,12 +158,14 @@ package struct AccessIdentity: ~Copyable {
         self.safe = safe
     }
 
-    /// Which of the names can be put into a filter.
+    /// Which of the names can be put into a filter. In mosquitto's format all can, because
+    /// `AccessRule.applies` has already excluded the patterns that are unsafe for the client.
     package static func safeMask(
         client: UnsafeRawBufferPointer, user: UnsafeRawBufferPointer,
-        tenant: UnsafeRawBufferPointer
+        tenant: UnsafeRawBufferPointer, format: AccessFormat
     ) -> UInt8 {
-        (isSafe(client) ? 1 << FilterPattern.clientMark : 0)
+        if format == .mosquitto { return .max }
+        return (isSafe(client) ? 1 << FilterPattern.clientMark : 0)
             | (isSafe(user) ? 1 << FilterPattern.userMark : 0)
             | (isSafe(tenant) ? 1 << FilterPattern.tenantMark : 0)
     }
@@ -197,11 +204,14 @@ package struct AccessIdentity: ~Copyable {
 
 extension ClientIdentity {
     /// Calls `body` with the names as bytes.
-    package func withAccessIdentity<R>(_ body: (borrowing AccessIdentity) -> R) -> R {
+    package func withAccessIdentity<R>(
+        format: AccessFormat = .apus, _ body: (borrowing AccessIdentity) -> R
+    ) -> R {
         Array(clientID.utf8).withUnsafeBytes { client in
-            Array(user.utf8).withUnsafeBytes { user in
+            Array(format.userName(of: self).utf8).withUnsafeBytes { user in
                 Array(tenant.text.utf8).withUnsafeBytes { tenant in
-                    let safe = AccessIdentity.safeMask(client: client, user: user, tenant: tenant)
+                    let safe = AccessIdentity.safeMask(
+                        client: client, user: user, tenant: tenant, format: format)
                     return body(
                         AccessIdentity(client: client, user: user, tenant: tenant, safe: safe))
                 }

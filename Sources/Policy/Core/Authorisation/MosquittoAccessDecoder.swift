@@ -1,88 +1,158 @@
 import Base
 
-/// Reads the access files of mosquitto: lines `user`, `topic` and `pattern`.
+/// Reads a mosquitto ACL file, which has `user`, `topic` and `pattern` lines.
 ///
-/// Their meaning there, as an order of rules here: a user's denials, its permissions, then the
-/// denials and permissions of patterns; nothing else is allowed. Lines before the first `user`
-/// are for clients without a name. One difference stays: a subscription must lie wholly in what
-/// is allowed, where mosquitto grants it and filters the messages.
+/// mosquitto checks a user's denials, the user's permissions, the pattern denials and then the
+/// pattern permissions, and denies everything else. The decoder puts the rules in that order.
+/// `topic` lines before the first `user` line apply to clients without a user name.
 package struct MosquittoAccessDecoder {
-    private let path: String
-    private var line = 0
-    /// Whose `topic` lines follow.
+    private static let accessWords = ["read", "write", "readwrite", "deny"]
+
+    /// The user whose `topic` lines follow.
     private var user = ""
     private var topics: [AccessRule] = []
     private var patterns: [AccessRule] = []
+    private var warnings = FileWarnings()
 
-    private init(path: String) { self.path = path }
+    private init() {}
 
-    /// Reads a whole file. `path` is for the errors.
+    /// Reads a whole file. `path` is for error messages. A file without rules denies everything.
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> AccessTable {
-        var decoder = MosquittoAccessDecoder(path: path)
-        for line in text.split(separator: 0x0A, omittingEmptySubsequences: false) {
-            try decoder.receive(line)
+        var decoder = MosquittoAccessDecoder()
+        for line in try TextFile.entries(text, path: path) { try decoder.read(line) }
+        try checkWrappedLines(TextFile.lines(text, path: path))
+        let rules = [decoder.topics, decoder.patterns].flatMap { rules in
+            rules.filter { !$0.isAllowing } + rules.filter(\.isAllowing)
         }
-        let rules =
-            decoder.topics.filter { !$0.isAllowing } + decoder.topics.filter(\.isAllowing)
-            + decoder.patterns.filter { !$0.isAllowing } + decoder.patterns.filter(\.isAllowing)
-        guard !rules.isEmpty else {
-            throw PolicyFileError(
-                path: path, problem: "has no rule", remedy: "add one, or turn authorisation off")
-        }
-        return AccessTable(rules, isDefaultAllow: false)
+        if rules.isEmpty { decoder.warnings.add(AccessTable.emptyFileWarning(path)) }
+        return AccessTable(
+            rules, isDefaultAllow: false, format: .mosquitto, warnings: decoder.warnings)
     }
 
-    private func fault(_ problem: String, _ remedy: String) -> PolicyFileError {
-        PolicyFileError(path: path, line: line, problem: problem, remedy: remedy)
+    /// An indented `#` after `topic WORD` may be the filter of a rule that was wrapped. Skipping it
+    /// as a comment would turn a misspelt `deny` into a topic. mosquitto refuses the line too.
+    private static func checkWrappedLines(_ lines: [TextLine]) throws(PolicyFileError) {
+        for (previous, line) in zip(lines, lines.dropFirst())
+        where line.text.utf8.first != UInt8(ascii: "#") && line.text.trimmed == "#" {
+            let (keyword, rest) = firstWord(of: previous.text.trimmed)
+            guard keyword == "topic" || keyword == "pattern", firstWord(of: rest).rest.isEmpty
+            else { continue }
+            throw line.error("has an indented '#'", "join it to the line above, or remove it")
+        }
     }
 
-    private mutating func receive(_ bytes: ArraySlice<UInt8>) throws(PolicyFileError) {
-        line += 1
-        guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw fault("is not UTF-8 text", "remove the line")
-        }
-        let trimmed = Self.trimmed(text[...])
-        guard !trimmed.isEmpty, !trimmed.hasPrefix("#") else { return }
-        let keyword = trimmed.prefix { $0 != " " && $0 != "\t" }
-        let rest = Self.trimmed(trimmed.dropFirst(keyword.count))
-        guard !rest.isEmpty else { throw fault("has nothing behind '\(keyword)'", "complete it") }
+    private mutating func read(_ line: TextLine) throws(PolicyFileError) {
+        let (keyword, rest) = Self.firstWord(of: line.text)
         switch keyword {
-        case "user": user = String(rest)
-        case "topic": topics.append(try rule(rest, isPattern: false))
-        case "pattern": patterns.append(try rule(rest, isPattern: true))
-        default: throw fault("begins with '\(keyword)'", "begin with user, topic or pattern")
+        case "user": try readUser(rest, line)
+        case "topic", "pattern": try readRule(rest, isPattern: keyword == "pattern", line)
+        case "allow", "default":
+            throw line.error("is a line in Apus's own format", "set authorisation.format to apus")
+        default: throw line.unknown("keyword", keyword, known: ["user", "topic", "pattern"])
         }
         guard topics.count + patterns.count <= AccessTable.rulesMax else {
-            throw fault("is beyond the limit of \(AccessTable.rulesMax) rules", "use patterns")
+            throw line.error("exceeds the limit of \(AccessTable.rulesMax) rules", "use patterns")
         }
     }
 
-    private func rule(_ text: Substring, isPattern: Bool) throws(PolicyFileError) -> AccessRule {
-        let word = text.prefix { $0 != " " && $0 != "\t" }
-        let known: [Substring: (isAllowing: Bool, actions: AccessRule.Actions)] = [
-            "read": (true, .subscribe), "write": (true, .publish),
-            "readwrite": (true, [.publish, .subscribe]), "deny": (false, [.publish, .subscribe]),
-        ]
-        let access = known[word]
-        let topic = access == nil ? text : Self.trimmed(text.dropFirst(word.count))
-        // Per cent signs are placeholders in patterns alone.
-        let written = isPattern ? String(topic) : String(topic.replacing("%", with: "%%"))
+    private mutating func readUser(_ name: String, _ line: TextLine) throws(PolicyFileError) {
+        guard !name.isEmpty else { throw line.error("has no user name", "write: user NAME") }
+        try line.checkUnquotable(name)
+        warnIfLiteral(name, line)
+        user = name
+    }
+
+    private mutating func readRule(
+        _ text: String, isPattern: Bool, _ line: TextLine
+    ) throws(PolicyFileError) {
+        let (access, topic) = try Self.accessAndTopic(text, line)
+        try line.checkUnquotable(topic)
+        let isShared = FilterPattern.isShared(topic)
+        // Without its first character, a shared filter is validated like any other.
+        let written = Self.escaped(isShared ? String(topic.dropFirst()) : topic, isPattern)
         guard let filter = FilterPattern(written) else {
-            throw fault("has '\(topic)', which is no topic filter", "correct it")
+            throw line.error(
+                "\(topic.excerpt) is not a valid topic filter",
+                "+ and # must fill a level and # must be last; a comment needs its own line")
         }
-        var rule = AccessRule(
-            isAllowing: access?.isAllowing ?? true,
-            actions: access?.actions ?? [.publish, .subscribe], line: line)
+        guard !isShared else {
+            warnings.add(
+                line.error(
+                    "\(topic.excerpt) has no effect, as in mosquitto",
+                    "a shared subscription needs read access to the topics after the group name"))
+            return
+        }
+        warnIfLiteral(topic, line)
+        let actions: AccessRule.Actions =
+            access == "read" ? .subscribe : access == "write" ? .publish : [.publish, .subscribe]
+        var rule = AccessRule(isAllowing: access != "deny", actions: actions, line: line.number)
         rule.filters = [filter]
-        if !isPattern { rule.users = [.exact(user)] }
-        return rule
+        if isPattern {
+            rule.isMosquittoPattern = true
+            patterns.append(rule)
+        } else {
+            rule.users = [.exact(user)]
+            topics.append(rule)
+        }
     }
 
-    private static func trimmed(_ text: Substring) -> Substring {
-        var text = text.drop { $0 == " " || $0 == "\t" }
-        while let last = text.last, last.isWhitespace { text.removeLast() }
-        return text
+    /// A single word is a topic with `readwrite` access. With more words, the first is the access.
+    private static func accessAndTopic(
+        _ text: String, _ line: TextLine
+    ) throws(PolicyFileError) -> (access: String, topic: String) {
+        let (word, rest) = firstWord(of: text)
+        let isAccess = accessWords.contains(word)
+        if rest.isEmpty {
+            guard !word.isEmpty, !isAccess else {
+                throw line.error("has no topic", "add one; # matches all topics")
+            }
+            return ("readwrite", word)
+        }
+        guard isAccess else {
+            throw line.unknown(
+                "access type", word, known: accessWords,
+                hint: "A topic that contains spaces needs an access type before it.")
+        }
+        return (word, rest)
+    }
+
+    /// Warns of text that looks like syntax, but which mosquitto takes as part of the name.
+    private mutating func warnIfLiteral(_ value: String, _ line: TextLine) {
+        let (first, rest) = Self.firstWord(of: value)
+        let suspects: [(isFound: Bool, what: String)] = [
+            (value.hasPrefix("\"") || value.hasPrefix("'"), "the quotes"),
+            (value.contains("${"), "${...}"), (value.contains(" #"), "the comment"),
+            (!rest.isEmpty && Self.accessWords.contains(first), "the word '\(first)'"),
+            (value.unicodeScalars.contains { $0.isSpace && !$0.isASCII }, "a no-break space"),
+            (
+                line.text.hasPrefix("topic") && (value.contains("%c") || value.contains("%u")),
+                "%c or %u outside a pattern line"
+            ),
+        ]
+        guard let suspect = suspects.first(where: \.isFound) else { return }
+        warnings.add(
+            line.error(
+                "\(value.excerpt) is matched literally, including \(suspect.what)",
+                "check that this is intended"))
+    }
+
+    /// The topic in the notation of `FilterPattern`. Only `%c` and `%u` in a pattern are
+    /// placeholders; every other percent sign is literal.
+    private static func escaped(_ topic: String, _ isPattern: Bool) -> String {
+        var result = ""
+        var rest = topic.unicodeScalars[...]
+        while let scalar = rest.popFirst() {
+            result.unicodeScalars.append(scalar)
+            let isPlaceholder = isPattern && (rest.first == "c" || rest.first == "u")
+            if scalar == "%", !isPlaceholder { result += "%" }
+        }
+        return result
+    }
+
+    private static func firstWord(of text: String) -> (word: String, rest: String) {
+        let word = text.unicodeScalars.prefix { !$0.isSpace }
+        return (String(word), String(text.unicodeScalars[word.endIndex...]).trimmed)
     }
 }

@@ -1,107 +1,112 @@
 import Base
 
-/// Reads files of bans.
+/// Reads a ban file.
 ///
 /// ```
-///  # who may not connect
 ///  client   sensor-7        tenant=acme
 ///  client   "my sensor"
-///  user     mallory         until=2026-12-31T12:00:00Z
+///  user     acme/mallory    until=2026-12-31T12:00:00Z
 ///  address  203.0.113.9     until=2027-01-01
 ///  network  2001:db8::/32
 /// ```
-/// One ban per line. `until` is in UTC; without it a ban does not end. Words with blanks stand in
-/// double quotes. An empty file bans nobody.
+/// Each line is one ban. `until` is in UTC; a ban without it does not end. An empty file is valid.
 package struct BanFileDecoder {
-    /// Bans of one file.
+    /// Bans in one file.
     package static let bansMax = 100_000
 
-    private let path: String
-    private var line = 0
+    private static let kinds = ["client", "user", "address", "network"]
+
     private var count = 0
     private var table = BanTable()
 
-    private init(path: String) { self.path = path }
+    private init() {}
 
-    /// Reads a whole file. `path` is for the errors.
+    /// Reads a whole file. `path` is for error messages.
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> BanTable {
-        var decoder = BanFileDecoder(path: path)
-        for line in text.split(separator: 0x0A, omittingEmptySubsequences: false) {
-            try decoder.receive(line)
-        }
+        var decoder = BanFileDecoder()
+        for line in try TextFile.entries(text, path: path) { try decoder.read(line) }
         return decoder.table
     }
 
-    private func fault(_ problem: String, _ remedy: String) -> PolicyFileError {
-        PolicyFileError(path: path, line: line, problem: problem, remedy: remedy)
-    }
-
-    private mutating func receive(_ bytes: ArraySlice<UInt8>) throws(PolicyFileError) {
-        line += 1
-        guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw fault("is not UTF-8 text", "remove the line")
-        }
-        guard let words = Self.words(of: text) else {
-            throw fault("has a quote without its partner", "add the other quote")
-        }
-        guard let kind = words.first, !kind.hasPrefix("#") else { return }
+    private mutating func read(_ line: TextLine) throws(PolicyFileError) {
+        let words = try line.words(hasEscapes: false)
         guard words.count >= 2 else {
-            throw fault(
-                "does not say who is banned", "write: client, user, address or network, and whom")
+            throw line.error(
+                "does not say who is banned",
+                "write client, user, address or network, then a space and the name or address")
+        }
+        let (kind, name) = (words[0].text, words[1].text)
+        guard Self.kinds.contains(kind) else {
+            throw line.unknown("keyword", kind, known: Self.kinds, aliases: RuleCondition.aliases)
         }
         count += 1
         guard count <= Self.bansMax else {
-            throw fault("is beyond the limit of \(Self.bansMax) bans", "use networks or rules")
+            throw line.error("exceeds the limit of \(Self.bansMax) bans", "ban whole networks")
         }
-        try enter(kind, words[1], try ban(words.dropFirst(2)))
-    }
-
-    private mutating func enter(
-        _ kind: String, _ whom: String, _ ban: BanTable.Ban
-    ) throws(PolicyFileError) {
+        if !words[1].isQuoted { try checkUnquoted(name, line) }
+        let ban = try Self.ban(words.dropFirst(2), line)
         switch kind {
-        case "client": table.banClient(whom, ban)
-        case "user": table.banUser(whom, ban)
-        case "address", "network":
-            guard let network = IPNetwork(whom), kind == "network" || !whom.contains("/") else {
-                throw fault("has '\(whom)', which is no \(kind)", "correct it")
+        case "client": table.banClient(name, ban)
+        case "user": table.banUser(name, ban)
+        default:
+            guard let network = IPNetwork(name), kind == "network" || !name.contains("/") else {
+                throw line.error(
+                    "\(name.excerpt) is not a valid \(kind)",
+                    "write 'address 203.0.113.9' or 'network 203.0.113.0/24'")
             }
             table.banNetwork(network, ban)
-        default:
-            throw fault("begins with '\(kind)'", "begin with client, user, address or network")
         }
     }
 
-    private func ban(_ qualifiers: ArraySlice<String>) throws(PolicyFileError) -> BanTable.Ban {
+    /// Catches names that would load and then ban nobody.
+    private mutating func checkUnquoted(_ name: String, _ line: TextLine) throws(PolicyFileError) {
+        let hint = "Put a literal name in double quotes."
+        if ["=", "tenant=", "until="].contains(where: { name.hasPrefix($0) }) {
+            throw line.error(
+                "has \(name.excerpt) in the place of a name", "write: user NAME. \(hint)")
+        }
+        if name.contains("*") || name.contains(",") {
+            table.warnings.add(
+                line.error(
+                    "\(name.excerpt) is one exact name, not a pattern or a list",
+                    "write one ban per name, or a 'deny connect' rule. \(hint)"))
+        }
+    }
+
+    private static func ban(
+        _ conditions: ArraySlice<TextLine.Word>, _ line: TextLine
+    ) throws(PolicyFileError) -> BanTable.Ban {
         var ban = BanTable.Ban(tenant: nil, until: .distantFuture)
-        for word in qualifiers {
-            if word.hasPrefix("tenant="), let tenant = TenantName(String(word.dropFirst(7))) {
+        var seen: Set<String> = []
+        for word in conditions {
+            guard let (name, value) = word.text.cut(at: "=") else {
+                throw line.error(
+                    "has \(word.text.excerpt) after the name",
+                    "only tenant=NAME and until=TIME may follow; a comment needs its own line")
+            }
+            guard seen.insert(name).inserted else {
+                throw line.error("has \(name)= twice", "write one ban for each")
+            }
+            switch name {
+            case "tenant":
+                guard let tenant = TenantName(value) else {
+                    throw line.error(
+                        "\(value.excerpt) is not a valid tenant name",
+                        "name one tenant: 1 to 64 letters, digits, '-', '_' and '.'")
+                }
                 ban.tenant = tenant
-            } else if word.hasPrefix("until="), let time = WallTime(utc: String(word.dropFirst(6)))
-            {
+            case "until":
+                guard let time = WallTime(utc: value) else {
+                    throw line.error(
+                        "\(value.excerpt) is not a valid time",
+                        "write until=2026-12-31 or until=2026-12-31T12:00:00Z (UTC)")
+                }
                 ban.until = time
-            } else {
-                throw fault(
-                    "has '\(word)'", "write tenant=NAME or until=2026-12-31T12:00:00Z (UTC)")
+            default: throw line.unknown("condition", name, known: ["tenant", "until"])
             }
         }
         return ban
-    }
-
-    /// Words between blanks, or between quotes; nil if a quote is not closed.
-    private static func words(of text: String) -> [String]? {
-        var words: [String] = []
-        for (number, part) in text.split(separator: "\"", omittingEmptySubsequences: false)
-            .enumerated()
-        {
-            if number % 2 == 1 {
-                words.append(String(part))
-            } else {
-                words += part.split { $0 == " " || $0 == "\t" || $0 == "\r" }.map(String.init)
-            }
-        }
-        return text.count { $0 == "\"" } % 2 == 0 ? words : nil
     }
 }

@@ -19,6 +19,7 @@ package struct BanTable: Equatable, Sendable {
     private var clients: [String: [Ban]] = [:]
     private var users: [String: [Ban]] = [:]
     private var networks: [(network: IPNetwork, ban: Ban)] = []
+    package internal(set) var warnings = FileWarnings()
 
     package init() {}
 
@@ -31,6 +32,15 @@ package struct BanTable: Equatable, Sendable {
     mutating func banUser(_ user: String, _ ban: Ban) { users[user, default: []].append(ban) }
 
     mutating func banNetwork(_ network: IPNetwork, _ ban: Ban) { networks.append((network, ban)) }
+
+    /// The bans of both tables.
+    func merging(_ other: BanTable) -> BanTable {
+        var table = self
+        table.clients.merge(other.clients, uniquingKeysWith: +)
+        table.users.merge(other.users, uniquingKeysWith: +)
+        table.networks += other.networks
+        return table
+    }
 
     /// Whether a client is banned that says who it is and has not been believed yet: only bans
     /// that hold in every tenant, and not those of users.
@@ -45,8 +55,9 @@ package struct BanTable: Equatable, Sendable {
     package func bans(_ client: ClientIdentity, _ now: WallTime) -> Bool {
         guard !isEmpty else { return false }
         let here = { (ban: Ban) in ban.holds(client.tenant, now) }
+        let names = [client.user] + client.qualifiedNames
         return clients[client.clientID]?.contains(where: here) == true
-            || users[client.user]?.contains(where: here) == true
+            || names.contains { users[$0]?.contains(where: here) == true }
             || bans(client.address, where: here)
     }
 

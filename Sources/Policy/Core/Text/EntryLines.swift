@@ -1,22 +1,26 @@
-/// Changes files whose lines are a name, a colon and what belongs to the name: passwords and keys.
+/// Edits files whose lines have the form `name:value`: passwords and API keys.
 package enum EntryLines {
-    /// The text with a name's line set, or removed if nil; the rest stays as it is, and new lines
-    /// end as the first does. Says whether the name was there before.
+    /// Sets the line of `name`, or removes it if `line` is nil. All other bytes stay as they are,
+    /// and a new line gets the file's line ending. `existed` is true if the name was in the file.
     package static func edit(
-        _ text: String, name: String, line: String?
-    ) -> (text: String, existed: Bool) {
-        // By bytes: a carriage return and the line feed behind it are one Character.
-        var lines = Array(text.utf8).split(separator: 0x0A, omittingEmptySubsequences: false)
-            .map { String(decoding: $0, as: UTF8.self) }
-        if lines.last == "" { lines.removeLast() }
-        let ending = lines.first?.hasSuffix("\r") == true ? "\r" : ""
-        let place = lines.firstIndex { $0.hasPrefix(name + ":") }
-        switch (place, line) {
-        case (let place?, let line?): lines[place] = line + ending
-        case (_?, nil): lines.removeAll { $0.hasPrefix(name + ":") }
-        case (nil, let line?): lines.append(line + ending)
-        case (nil, nil): break
+        _ bytes: [UInt8], path: String, name: String, line: String?
+    ) throws(PolicyFileError) -> (bytes: [UInt8], existed: Bool) {
+        try TextFile.checkEncoding(bytes, path: path)
+        let lines = TextFile.rawLines(bytes)
+        let firstEnding = lines.first?.ending ?? []
+        let ending = firstEnding.isEmpty ? [0x0A] : firstEnding
+        var edited = bytes.starts(with: TextFile.byteOrderMark) ? TextFile.byteOrderMark : []
+        var existed = false
+        for old in lines {
+            let oldName = String(decoding: old.content, as: UTF8.self).cut(at: ":")?.head.trimmed
+            if oldName != name {
+                edited += old.content + (old.ending.isEmpty ? ending : old.ending)
+                continue
+            }
+            if let line, !existed { edited += Array(line.utf8) + ending }
+            existed = true
         }
-        return (lines.map { $0 + "\n" }.joined(), place != nil)
+        if let line, !existed { edited += Array(line.utf8) + ending }
+        return (edited, existed)
     }
 }

@@ -1,6 +1,6 @@
 import Base
 
-/// What is wrong with a password or rule file, and what to do about it.
+/// What is wrong with an operator's text file, and what to do about it.
 package struct PolicyFileError: Error, Equatable, CustomStringConvertible {
     package var path: String
     /// From 1; nil if the whole file is meant.
@@ -16,6 +16,7 @@ package struct PolicyFileError: Error, Equatable, CustomStringConvertible {
     }
 
     package var description: String {
-        (line.map { "\(path):\($0)" } ?? path) + ": \(problem.escapedForLog); \(remedy)"
+        (line.map { "\(path):\($0)" } ?? path)
+            + ": \(problem.escapedForLog); \(remedy.escapedForLog)"
     }
 }

@@ -20,6 +20,6 @@ package struct CertificateAuthenticator: Authenticator {
         guard let user, !user.isEmpty else {
             return .refused(.notAuthorized("the client certificate has no \(field.rawValue)"))
         }
-        return .accepted(rule.principal(user, request))
+        return .accepted(rule.principal(user, request, method: .certificate))
     }
 }

@@ -47,6 +47,21 @@ package final class PasswordAuthenticator: Authenticator {
         }
     }
 
+    /// Takes over the removed users and changed passwords of `table`, but not its new users.
+    /// Returns true if anything changed.
+    func revoke(accordingTo table: PasswordTable) -> Bool {
+        let (current, rule) = contents.withLock { ($0.table, $0.rule) }
+        let restricted = current.restricted(toUsersOf: table)
+        guard restricted.entries != current.entries else { return false }
+        reload(restricted, rule: rule)
+        return true
+    }
+
+    /// The fingerprint of the user's current entry; nil if there is no such user.
+    func fingerprint(of user: String) -> UInt64? {
+        contents.withLock { $0.table.entries[user] }?.fingerprint
+    }
+
     package func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
@@ -56,7 +71,8 @@ package final class PasswordAuthenticator: Authenticator {
         let (entry, remembered, rule) = contents.withLock {
             ($0.table.entries[user], $0.remembered[user], $0.rule)
         }
-        let principal = rule.principal(user, request)
+        let principal = rule.principal(
+            user, request, method: .password(fingerprint: entry?.fingerprint ?? 0))
         if let entry, let remembered,
             ConstantTime.equals(remembered, proof(user, password, entry))
         {
@@ -78,7 +94,9 @@ package final class PasswordAuthenticator: Authenticator {
     ) -> AuthenticationResult {
         guard let entry else {
             // As slow as a wrong password, so that the time does not tell which users exist.
-            _ = PasswordEntry.make(.scrypt, password: password, salt: key)
+            let number = KeyedDigest.hmacSHA256(key: key, [0] + Array(user.utf8))
+                .reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+            _ = contents.withLock { $0.table.decoy(number) }?.verify(password)
             return .refused(.badUserOrPassword("unknown user"))
         }
         guard entry.verify(password) else {
@@ -100,7 +118,10 @@ package final class PasswordAuthenticator: Authenticator {
         switch machine.receiveFirst(request.data, { table.entries[$0] }) {
         case .failure(let refusal): return .refused(refusal)
         case .success(let reply):
-            let exchange = ScramExchange(machine: machine) { rule.principal($0, request) }
+            let fingerprint = table.entries[machine.user]?.fingerprint ?? 0
+            let exchange = ScramExchange(machine: machine) {
+                rule.principal($0, request, method: .password(fingerprint: fingerprint))
+            }
             return .challenge(data: reply, exchange)
         }
     }

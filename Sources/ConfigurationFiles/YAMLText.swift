@@ -1,0 +1,66 @@
+import Policy
+
+/// Prepares the text of a configuration file for the YAML parser, keeping the line numbers.
+///
+/// YAML rejects tabs in indentation and takes no-break spaces as part of a name or value. Editors
+/// and web pages produce both, so they become plain spaces wherever that is unambiguous.
+struct YAMLText {
+    private let lines: [TextLine]
+    /// The normalised lines, in the same order.
+    private let normalised: [String]
+
+    init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
+        lines = try TextFile.lines(bytes, path: path)
+        try Self.checkIndentation(lines)
+        normalised = lines.map { Self.normalise($0.text) }
+    }
+
+    var text: String { normalised.joined(separator: "\n") + "\n" }
+
+    /// The line on which `key` appears again, at the column of its first occurrence. Yams reports
+    /// only the first occurrence. Lines and columns count from 1.
+    func line(repeating key: String, after line: Int, column: Int) -> Int? {
+        let spellings = [key, "\"\(key)\"", "'\(key)'"]
+        return normalised.indices.dropFirst(max(line, 0)).first { index in
+            let rest = normalised[index].drop { $0 == " " }
+            let name = String(rest.prefix { $0 != ":" }).trimmed
+            return normalised[index].count - rest.count == column - 1 && spellings.contains(name)
+        }.map { $0 + 1 }
+    }
+
+    /// The width of a tab is unknown, so a file must not indent with both tabs and spaces.
+    private static func checkIndentation(_ lines: [TextLine]) throws(PolicyFileError) {
+        let content = lines.filter { !isBlankOrComment($0.text) }
+        guard let tabbed = content.first(where: { indentation($0.text).contains("\t") }),
+            content.contains(where: { indentation($0.text).contains { $0 != "\t" } })
+        else { return }
+        throw tabbed.error(
+            "is indented with a tab, but the file also indents with spaces", "use only spaces")
+    }
+
+    private static func isBlankOrComment(_ line: String) -> Bool {
+        let trimmed = line.trimmed
+        return trimmed.isEmpty || trimmed.utf8.first == UInt8(ascii: "#")
+    }
+
+    private static func indentation(_ line: String) -> [Unicode.Scalar] {
+        line.unicodeScalars.prefix(while: \.isPadding).filter(\.isSpace)
+    }
+
+    /// Replaces the indentation, and spaces next to YAML's punctuation up to the first quote.
+    private static func normalise(_ line: String) -> String {
+        if isBlankOrComment(line) { return "" }
+        var result = indentation(line).map { $0 == "\t" ? "    " : " " }.joined()
+        var rest = line.trimmed.unicodeScalars[...]
+        while let scalar = rest.first, scalar != "\"", scalar != "'" {
+            rest.removeFirst()
+            let previous = result.unicodeScalars.last ?? " "
+            let isSeparator =
+                scalar.isSpace
+                && (" :-,[{".unicodeScalars.contains(previous)
+                    || " :#,]}".unicodeScalars.contains(rest.first ?? " "))
+            result.unicodeScalars.append(isSeparator ? " " : scalar)
+        }
+        return result + String(rest)
+    }
+}

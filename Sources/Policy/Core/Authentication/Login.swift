@@ -1,0 +1,33 @@
+/// How a built-in authenticator identified a client. The connection keeps it, so that a reload can
+/// tell whether the same credentials would still be accepted.
+package struct Login: Equatable, Sendable {
+    /// What the client proved.
+    package enum Method: Equatable, Sendable {
+        case anonymous
+        case certificate
+        /// `fingerprint` identifies the password entry; it changes when the entry does.
+        case password(fingerprint: UInt64)
+    }
+
+    /// The user name as the client sent it, including any `tenant/` prefix.
+    package var name: String
+    package var method: Method
+}
+
+extension ClientIdentity {
+    /// The user name as the client sent it.
+    package var loginName: String { login?.name ?? user }
+
+    /// The spellings with a tenant prefix that refer to this user in rules and bans. They are
+    /// distinct, and none equals `user`.
+    var qualifiedNames: [String] {
+        let qualified = "\(tenant.text)/\(user)"
+        return loginName == user || loginName == qualified ? [qualified] : [qualified, loginName]
+    }
+
+    /// True if tenant, user, client id and address are all there is to know about the client.
+    package var isPlain: Bool {
+        !isSuperuser && attributes.isEmpty && loginName == user
+            && (login?.method ?? .anonymous) == .anonymous
+    }
+}

@@ -1,0 +1,94 @@
+/// Reads the text files that operators write: rules, bans, passwords, API keys and configuration.
+///
+/// Accepts UTF-8 with or without a byte order mark, and LF, CRLF or CR line endings. Other
+/// encodings are errors that name the encoding. The caller bounds the file's size.
+package enum TextFile {
+    /// A line's bytes and the line ending after them. The last line may have no ending.
+    typealias RawLine = (content: ArraySlice<UInt8>, ending: ArraySlice<UInt8>)
+
+    static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+
+    /// The trimmed lines that are neither blank nor comments. A comment may be in any encoding.
+    package static func entries(
+        _ bytes: [UInt8], path: String
+    ) throws(PolicyFileError) -> [TextLine] {
+        try checkEncoding(bytes, path: path)
+        var entries: [TextLine] = []
+        for (index, raw) in rawLines(bytes).enumerated() {
+            let text = String(decoding: raw.content, as: UTF8.self).trimmed
+            if text.isEmpty || text.utf8.first == UInt8(ascii: "#") { continue }
+            let line = TextLine(path: path, number: index + 1, text: text)
+            try checkUTF8(raw.content, of: line)
+            entries.append(line)
+        }
+        return entries
+    }
+
+    /// Every line, untrimmed, for formats in which indentation has a meaning.
+    package static func lines(
+        _ bytes: [UInt8], path: String
+    ) throws(PolicyFileError) -> [TextLine] {
+        try checkEncoding(bytes, path: path)
+        var lines: [TextLine] = []
+        for (index, raw) in rawLines(bytes).enumerated() {
+            let text = String(decoding: raw.content, as: UTF8.self)
+            let line = TextLine(path: path, number: index + 1, text: text)
+            let isComment = text.trimmed.utf8.first == UInt8(ascii: "#")
+            if !isComment { try checkUTF8(raw.content, of: line) }
+            lines.append(line)
+        }
+        return lines
+    }
+
+    /// Splits the bytes after the byte order mark into lines.
+    static func rawLines(_ bytes: [UInt8]) -> [RawLine] {
+        var lines: [RawLine] = []
+        var start = bytes.starts(with: byteOrderMark) ? byteOrderMark.count : 0
+        while start < bytes.count {
+            var end = start
+            while end < bytes.count, bytes[end] != 0x0A, bytes[end] != 0x0D { end += 1 }
+            let rest = bytes[end...]
+            // A file that was converted to CRLF twice has CR CR LF.
+            let length =
+                rest.starts(with: [0x0D, 0x0A])
+                ? 2 : rest.starts(with: [0x0D, 0x0D, 0x0A]) ? 3 : min(1, rest.count)
+            lines.append((bytes[start..<end], bytes[end..<end + length]))
+            start = end + length
+        }
+        return lines
+    }
+
+    /// Throws for UTF-16, UTF-32 and binary data.
+    static func checkEncoding(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
+        if let encoding = wideEncoding(of: bytes) {
+            throw PolicyFileError(path: path, problem: "is \(encoding)", remedy: "save it as UTF-8")
+        }
+        guard bytes.contains(0) else { return }
+        throw PolicyFileError(
+            path: path, line: rawLines(bytes).firstIndex { $0.content.contains(0) }.map { $0 + 1 },
+            problem: "contains a NUL byte, as UTF-16 text and binary files do",
+            remedy: "save the file as UTF-8")
+    }
+
+    /// Without a byte order mark, the zero bytes of the first two characters tell the encoding.
+    private static func wideEncoding(of bytes: [UInt8]) -> String? {
+        if bytes.starts(with: [0xFF, 0xFE, 0, 0]) || bytes.starts(with: [0, 0, 0xFE, 0xFF]) {
+            return "UTF-32"
+        }
+        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
+            return "UTF-16"
+        }
+        switch bytes.prefix(4).map({ $0 == 0 }) {
+        case [false, true, false, true], [true, false, true, false]: return "UTF-16"
+        case [false, true, true, true], [true, true, true, false]: return "UTF-32"
+        default: return nil
+        }
+    }
+
+    private static func checkUTF8(
+        _ bytes: ArraySlice<UInt8>, of line: TextLine
+    ) throws(PolicyFileError) {
+        guard String(validating: bytes, as: UTF8.self) == nil else { return }
+        throw line.error("is not UTF-8 text (it may be Windows-1252)", "save the file as UTF-8")
+    }
+}

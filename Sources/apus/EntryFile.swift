@@ -1,0 +1,24 @@
+import ArgumentParser
+import Base
+
+/// File access for `apus passwd` and `apus apikey`. Prints an error and exits with 1 on failure.
+enum EntryFile {
+    /// The file's bytes; none if the file does not exist yet.
+    static func read(_ path: String) throws -> [UInt8] {
+        FileBytes.exists(path) ? try attempt { try FileBytes.read(path) } : []
+    }
+
+    /// Replaces the file atomically.
+    static func write(_ bytes: [UInt8], to path: String) throws {
+        try attempt { try FileBytes.replace(path, with: bytes) }
+    }
+
+    static func attempt<Value>(_ body: () throws -> Value) throws -> Value {
+        do {
+            return try body()
+        } catch {
+            Terminal.complain("error: \(error)")
+            throw ExitCode.failure
+        }
+    }
+}

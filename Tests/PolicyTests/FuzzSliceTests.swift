@@ -1,0 +1,16 @@
+import TestKit
+import Testing
+import fuzz
+
+/// A slice of each file reader's fuzz target; `make fuzz-files` runs them for longer.
+@Suite("Fuzz slice of file readers")
+struct FuzzSliceTests {
+    @Test(
+        "mutated files load or give a clear error",
+        arguments: ["rules", "mosquitto-acl", "bans", "passwords", "api-keys"], Seed.series(2))
+    func slice(target: String, seed: Seed) throws {
+        let target = try #require(FuzzTable.all.first { $0.name == target })
+        let found = target.feed(seed: seed.value, first: 0, count: 1_500)
+        #expect(found == nil, "\(found?.failure ?? "")")
+    }
+}
