@@ -9,7 +9,8 @@ SWIFT_FILES = Package.swift Sources Tests Perf
 .PHONY: run test conformance core deps format lint docs data fuzz sanitize bench bench-check \
 	bench-baselines clients mutants simulate simulate-coverage simulate-sessions simulate-cluster \
 	simulate-ranges simulate-groups simulate-gossip soak cluster-test any-node failover crashes \
-	power-cuts cluster-slice bad-input elections bench-targets cluster-soak cluster-costs
+	power-cuts cluster-slice bad-input elections bench-targets cluster-soak cluster-costs \
+	differential fuzz-files
 
 run: deps ## serve on loopback; ARGS="…" are passed on
 	$(SWIFT) run -c release apus serve $(ARGS)
@@ -28,8 +29,17 @@ deps:
 format:
 	$(SWIFT) format format --in-place --parallel --recursive $(SWIFT_FILES)
 
-lint:
+lint: .build-lint/installed ## swift format, shellcheck, ruff and mypy
+	@Packaging/install-deps.sh --lint
 	$(SWIFT) format lint --strict --parallel --recursive $(SWIFT_FILES)
+	Packaging/lint-scripts.sh
+
+# Debian 12 has no ruff, so ruff and mypy come from PyPI, into a virtual environment.
+.build-lint/installed: Packaging/lint-requirements.txt
+	Packaging/install-deps.sh --lint
+	python3 -m venv --clear .build-lint
+	.build-lint/bin/pip install --quiet --disable-pip-version-check --requirement $<
+	touch $@
 
 docs: deps ## writes the generated pages (Docs/CONFORMANCE.md, Docs/CONFIGURATION.md)
 	APUS_CORE=1 $(SWIFT) build -c release --build-tests --build-path .build-core
@@ -41,6 +51,19 @@ data: ## VERSION=x.y.z: keeps a data directory of this version, for later ones t
 
 fuzz: deps ## TARGET=name [SEED=n]
 	$(CORE) run -c release --build-path .build-core fuzz $(TARGET) $(SEED)
+
+FILE_READERS = rules mosquitto-acl bans passwords api-keys
+
+fuzz-files: deps ## the readers of rules, bans, passwords and keys, 10 minutes in all [EACH=seconds] [SEED=n]
+	$(CORE) build -c release --build-path .build-core --product fuzz
+	for target in $(FILE_READERS); do \
+		.build-core/release/fuzz $$target $(or $(SEED),random) $(or $(EACH),120) || exit 1; \
+	done
+
+differential: ## random ACL files must mean the same to mosquitto and Apus [ARGS="--rounds 20"]
+	Packaging/install-deps.sh --mosquitto
+	$(SWIFT) build -c release --product apus
+	Tests/Access/mosquitto_differential.py $(ARGS)
 
 sanitize: deps ## AddressSanitizer, then ThreadSanitizer, over everything up to Broker
 	ASAN_OPTIONS=detect_leaks=0 $(CORE) test --sanitize=address --build-path .build-address \

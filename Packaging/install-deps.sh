@@ -4,6 +4,8 @@
 #   Packaging/install-deps.sh            libraries and tools for building and testing
 #   Packaging/install-deps.sh --clients  also the MQTT clients that `make clients` runs
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
+#   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
+#   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
 # Says nothing and changes nothing when everything is there.
 set -euo pipefail
@@ -21,13 +23,23 @@ have_header() { # header
 need_header() { have_header "$1" || missing+=("$2"); }                # header, package
 need_command() { command -v "$1" >/dev/null 2>&1 || missing+=("$2"); } # command, package
 
-need_header liburing.h liburing-dev
-need_header openssl/ssl.h libssl-dev
-[ ! -d CShims/CRocksDB ] || need_header rocksdb/c.h librocksdb-dev
-need_header argon2.h libargon2-dev
-need_header jemalloc/jemalloc.h libjemalloc-dev
 need_command git git
-need_command mosquitto_pub mosquitto-clients
+if [ "${1:-}" = "--lint" ]; then
+    need_command shellcheck shellcheck
+    python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
+else
+    need_header liburing.h liburing-dev
+    need_header openssl/ssl.h libssl-dev
+    [ ! -d CShims/CRocksDB ] || need_header rocksdb/c.h librocksdb-dev
+    need_header argon2.h libargon2-dev
+    need_header jemalloc/jemalloc.h libjemalloc-dev
+    need_command mosquitto_pub mosquitto-clients
+    need_command python3 python3
+fi
+
+if [ "${1:-}" = "--mosquitto" ]; then
+    PATH="$PATH:/usr/sbin" need_command mosquitto mosquitto
+fi
 
 if [ "${1:-}" = "--clients" ]; then
     need_command mosquitto mosquitto

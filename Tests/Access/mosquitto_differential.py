@@ -1,0 +1,351 @@
+#!/usr/bin/env python3
+"""Runs seeded random ACL files and requests against mosquitto and Apus, and compares the results.
+
+Each round loads one ACL file into both brokers and plays the same scenario: live, shared, retained and
+queued messages, and wills. The brokers must deliver the same messages, give the same SUBACK and
+PUBACK verdicts, and keep the same clients connected. Exits with 1 at the first difference.
+"""
+
+import argparse
+import base64
+import getpass
+import hashlib
+import json
+import random
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Checker"))
+from wire import frames, packet, text  # noqa: E402
+
+PATIENCE_SECONDS = 30
+USERS = ["ann", "bob", "site/dev", "two words", "pl+us", "a"]
+CLIENT_IDS = ["c1", "c2", "hall/1", "a", "b", "x#y", "ann", "100%"]
+LEVELS = ["a", "b", "ann", "c1", "", "100%", "%temp", "x y"]
+# Every client may read SYNC, and the user "sync" may write it. See Run.settle.
+SYNC = "zz/sync"
+
+
+@dataclass
+class Actor:
+    client_id: str
+    user: str | None
+    version: int
+    is_stored: bool
+    filters: list
+    will: str | None
+
+
+@dataclass
+class Scenario:
+    acl: str
+    actors: list
+    # (index of the actor, topic, QoS) for each phase.
+    retained: list
+    live: list
+    queued: list
+
+
+def random_filter(rng, extra=()):
+    levels = [rng.choice(LEVELS + ["a", "b", "+", "+", "+", *extra]) for _ in range(rng.randint(0, 2))]
+    if not levels or rng.random() < 0.6:
+        levels.append("#")
+    return "/".join(levels) or "+"
+
+
+def random_rule(rng, keyword):
+    topic = random_filter(rng, ["%c", "%u", "%c", "%u", "d%c", "%u%c"] if keyword == "pattern" else ["%c"])
+    if rng.random() < 0.06:
+        topic = "$share/g/" + topic
+    access = rng.choice(["read", "write", "readwrite", "readwrite", "deny", ""])
+    if access == "deny" and topic in ("#", "+/#", "+/+", "+/+/#"):
+        topic = "a/" + topic  # It would deny SYNC.
+    if not access and " " in topic:
+        access = "readwrite"
+    return " ".join(word for word in (keyword, access, topic) if word)
+
+
+def random_acl(rng):
+    lines = []
+    for user in [None, *rng.sample(USERS, len(USERS)), rng.choice(USERS)]:
+        lines += [f"user {user}"] if user else []
+        lines.append(f"topic read {SYNC}")
+        lines += [random_rule(rng, "topic") for _ in range(rng.randint(0, 4))]
+        lines += [random_rule(rng, "pattern") for _ in range(rng.choice([0, 0, 1, 2]))]
+        lines += rng.choice([[], [""], ["# a comment"]])
+    lines += ["user sync", f"topic write {SYNC}"]
+    return "".join(line + rng.choice(["\n", "\n", "\r\n", " \n"]) for line in lines)
+
+
+def random_topic(rng, client_id, user):
+    names = [client_id, user or "a", "d" + client_id]
+    levels = LEVELS + ["a", "b", "%c"] + [name for name in names if not set(name) & set("+#")] * 2
+    return "/".join(rng.choice(levels) for _ in range(rng.randint(1, 3))) or "a"
+
+
+def random_scenario(seed):
+    rng = random.Random(seed)
+    actors = []
+    for number, client_id in enumerate(rng.sample(CLIENT_IDS, 6)):
+        user = rng.choice([None, *USERS])
+        filters = sorted({rng.choice(["#", random_filter(rng)]) for _ in range(2)})
+        if rng.random() < 0.2:
+            # A group of one, since the brokers choose members differently.
+            filters = [f"$share/g{number}/" + rng.choice(["#", "a/#", "+/+"])]
+        is_stored = number < 2 and not filters[0].startswith("$share")
+        will = random_topic(rng, client_id, user) if number == 5 else None
+        actors.append(Actor(client_id, user, rng.choice([4, 5]), is_stored, filters, will))
+
+    def publishes(count, first, qos_levels):
+        chosen = [rng.randrange(first, len(actors)) for _ in range(count)]
+        return [(i, random_topic(rng, actors[i].client_id, actors[i].user), rng.choice(qos_levels)) for i in chosen]
+
+    return Scenario(random_acl(rng), actors, publishes(10, 0, [1]), publishes(40, 0, [0, 1, 2]), publishes(10, 2, [1]))
+
+
+class Client:
+    """A blocking MQTT 3.1.1 or 5.0 client that records the messages it receives."""
+
+    def __init__(self, port, actor, received):
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_SECONDS)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.received, self.buffer, self.unread, self.packet_id = received, b"", [], 0
+        self.no_properties = b"\0" if actor.version == 5 else b""
+        flags = (0 if actor.is_stored else 0x02) | (0xC0 if actor.user else 0) | (0x0C if actor.will else 0)
+        properties = b"\x05\x11\0\0\x0e\x10" if actor.version == 5 and actor.is_stored else self.no_properties
+        body = text(b"MQTT") + bytes([actor.version, flags, 0, 0]) + properties + text(actor.client_id.encode())
+        if actor.will:
+            body += self.no_properties + text(actor.will.encode()) + text(b"will")
+        if actor.user:
+            body += text(actor.user.encode()) + text(b"secret")
+        self.socket.sendall(packet(0x10, body))
+        if code := self.expect(0x20)[1]:
+            raise ConnectionError(f"CONNACK {code:#x} for {actor}")
+
+    def next_packet(self):
+        while not self.unread:
+            data = self.socket.recv(1 << 16)
+            if not data:
+                raise ConnectionError("the broker closed a connection")
+            self.unread, self.buffer = frames(self.buffer + data)
+        first, body = self.unread.pop(0)
+        if first & 0xF0 == 0x30:
+            end = 2 + struct.unpack(">H", body[:2])[0]
+            topic, rest = body[2:end].decode(), body[end:]
+            if first & 0x06:
+                self.socket.sendall(packet(0x40, rest[:2]))
+                rest = rest[2:]
+            self.received.add((topic, rest[1 + rest[0] :].decode() if self.no_properties else rest.decode()))
+        return first & 0xF0, body
+
+    def expect(self, wanted):
+        while True:
+            kind, body = self.next_packet()
+            if kind == wanted:
+                return body
+            if kind != 0x30:
+                raise ConnectionError(f"got packet {kind:#x} {body.hex()} instead of {wanted:#x}")
+
+    def next_id(self):
+        self.packet_id += 1
+        return struct.pack(">H", self.packet_id)
+
+    def subscribe(self, topic_filter):
+        self.socket.sendall(packet(0x82, self.next_id() + self.no_properties + text(topic_filter.encode()) + b"\1"))
+        return self.expect(0x90)[-1]
+
+    def publish(self, topic, payload, qos, retain=False):
+        """Returns the reason code of a refusal, else 0."""
+        packet_id = self.next_id() if qos else b""
+        body = text(topic.encode()) + packet_id + self.no_properties + payload.encode()
+        self.socket.sendall(packet(0x30 | qos << 1 | retain, body))
+        if qos == 0:
+            return 0
+        answer = self.expect(0x40 if qos == 1 else 0x50)
+        if len(answer) > 2 and answer[2] >= 0x80:
+            return answer[2]
+        if qos == 2:
+            self.socket.sendall(packet(0x62, packet_id))
+            self.expect(0x70)
+        return 0
+
+    def ping(self):
+        self.socket.sendall(b"\xc0\0")
+        self.expect(0xD0)
+
+    def leave(self, is_clean=True):
+        """Returns when the broker has closed its side."""
+        self.socket.sendall(b"\xe0\0" if is_clean else b"")
+        self.socket.shutdown(socket.SHUT_WR)
+        while self.socket.recv(1 << 16):
+            pass
+        self.socket.close()
+
+
+class Run:
+    """Plays a scenario against one broker. `facts` is what the clients observed."""
+
+    def __init__(self, port, scenario):
+        self.port, self.actors, self.facts, self.sync_count = port, scenario.actors, set(), 0
+        self.received = [set() for _ in self.actors]
+        self.clients = {index: self.connect(index) for index in range(len(self.actors))}
+        self.sync = Client(port, Actor("sync", "sync", 4, False, [], None), set())
+        self.publish("retained", scenario.retained, retain=True)
+        for index, client in self.clients.items():
+            for topic_filter in [*self.actors[index].filters, SYNC]:
+                code = client.subscribe(topic_filter)
+                # Deliberate difference: Apus refuses a shared subscription that can deliver nothing.
+                if not topic_filter.startswith("$share"):
+                    self.facts.add((index, "SUBACK", topic_filter, code))
+        self.settle()
+        self.publish("live", scenario.live)
+        self.settle()
+        stored = [index for index in self.clients if self.actors[index].is_stored]
+        for index in stored:
+            self.clients.pop(index).leave()
+        self.publish("queued", scenario.queued)
+        self.clients.pop(5).leave(is_clean=False)
+        self.clients.update({index: self.connect(index) for index in stored})
+        self.settle()
+
+    def connect(self, index):
+        return Client(self.port, self.actors[index], self.received[index])
+
+    def publish(self, phase, publishes, retain=False):
+        for number, (index, topic, qos) in enumerate(publishes):
+            code = self.clients[index].publish(topic, f"{phase} {number} from {index}", qos, retain)
+            self.facts.add((index, "PUBACK", f"{phase} {number} {topic}", code))
+        for client in self.clients.values():
+            client.ping()
+
+    def settle(self):
+        """Waits until every client has received a message that was published after all others."""
+        self.sync_count += 1
+        self.sync.publish(SYNC, str(self.sync_count), 1)
+        for client in self.clients.values():
+            while (SYNC, str(self.sync_count)) not in client.received:
+                client.next_packet()
+            client.ping()
+
+    def observations(self):
+        messages = {(index, "received", *message) for index, some in enumerate(self.received) for message in some}
+        return self.facts | {message for message in messages if message[2] != SYNC}
+
+    def close(self):
+        for client in [self.sync, *self.clients.values()]:
+            client.socket.close()
+
+
+def password_line(user, is_old):
+    """An entry of mosquitto 1.x ($6$) or 2.0 ($7$) for the password "secret"."""
+    salt = b"twelve bytes"
+    if is_old:
+        form, digest = "$6$", hashlib.sha512(b"secret" + salt).digest()
+    else:
+        form, digest = "$7$101$", hashlib.pbkdf2_hmac("sha512", b"secret", salt, 101)
+    return f"{user}:{form}{base64.b64encode(salt).decode()}${base64.b64encode(digest).decode()}\n"
+
+
+def start(command, log, is_ready):
+    with log.open("w") as output:
+        process = subprocess.Popen(command, stdout=output, stderr=output)
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not is_ready():
+        if process.poll() is not None or time.monotonic() > deadline:
+            stop(process)
+            raise RuntimeError(f"{command[0]} did not start:\n{log.read_text()}")
+        time.sleep(0.01)
+    return process
+
+
+def stop(process):
+    process.send_signal(signal.SIGKILL)
+    process.wait()
+
+
+def start_apus(program, folder):
+    ready = folder / "ready.json"
+    command = [program, "serve", "--data", folder / "data", "--ready-file", ready]
+    for setting in [
+        "listeners.tcp=127.0.0.1:0",
+        "loops=1",
+        "storage=memory",
+        "authentication.order=password,anonymous",
+        f"authentication.passwordFile={folder}/passwords",
+        f"authorisation.file={folder}/acl",
+        "authorisation.format=mosquitto",
+    ]:
+        command += ["--set", setting]
+    process = start(command, folder / "apus.log", lambda: ready.exists() and ready.stat().st_size > 0)
+    return process, int(json.loads(ready.read_text())["listeners"]["tcp"].rsplit(":", 1)[1])
+
+
+def start_mosquitto(program, folder):
+    # mosquitto cannot listen on port 0, so the kernel chooses a port beforehand.
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        port = probe.getsockname()[1]
+    configuration, log = folder / "mosquitto.conf", folder / "mosquitto.log"
+    configuration.write_text(
+        f"user {getpass.getuser()}\nlistener {port} 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\n"
+        f"password_file {folder}/passwords\nacl_file {folder}/acl\n"
+    )
+    return start([program, "-c", configuration], log, lambda: " running" in log.read_text()), port
+
+
+def play(seed, apus, mosquitto):
+    """Returns the number of delivered messages; exits if the brokers differ."""
+    scenario = random_scenario(seed)
+    with tempfile.TemporaryDirectory(prefix="apus-differential-") as name:
+        folder, processes, runs = Path(name), [], []
+        (folder / "acl").write_bytes(scenario.acl.encode())
+        (folder / "passwords").write_text("".join(password_line(user, len(user) == 3) for user in [*USERS, "sync"]))
+        try:
+            for starter, program in [(start_mosquitto, mosquitto), (start_apus, apus)]:
+                process, port = starter(program, folder)
+                processes.append(process)
+                runs.append(Run(port, scenario))
+            # Wills, replays and shared groups are not ordered with the SYNC message.
+            deadline = time.monotonic() + 5
+            while runs[0].observations() != runs[1].observations() and time.monotonic() < deadline:
+                for run in runs:
+                    run.settle()
+            expected, found = (run.observations() for run in runs)
+            problems = [f"only mosquitto: {fact}" for fact in expected - found]
+            problems += [f"only Apus: {fact}" for fact in found - expected]
+        except (OSError, RuntimeError) as error:
+            problems = [f"{program}: {error}"]
+        finally:
+            for process in processes:
+                stop(process)
+            for run in runs:
+                run.close()
+    if problems:
+        print(scenario.acl, *enumerate(scenario.actors), *sorted(problems), sep="\n")
+        sys.exit(f"seed {seed} differs; repeat it with: {sys.argv[0]} --apus {apus} --seed {seed} --rounds 1")
+    return sum(fact[1] == "received" for fact in expected)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--apus", default=".build/release/apus")
+    parser.add_argument("--mosquitto", default=shutil.which("mosquitto") or "/usr/sbin/mosquitto")
+    parser.add_argument("--seed", type=int, default=1, help="the first seed")
+    parser.add_argument("--rounds", type=int, default=200)
+    options = parser.parse_args()
+    seeds = range(options.seed, options.seed + options.rounds)
+    delivered = sum(play(seed, options.apus, options.mosquitto) for seed in seeds)
+    print(f"{options.rounds} ACL files, {delivered} messages delivered by both brokers, no difference")
+
+
+if __name__ == "__main__":
+    main()
