@@ -73,6 +73,17 @@ if ! command -v swift >/dev/null 2>&1; then
     echo "swift is not on the PATH: install Swift 6.3 or newer from https://www.swift.org/install/" >&2
     exit 1
 fi
+
+check_liburing_version() {
+    local header
+    for header in /usr/local/include/liburing/io_uring.h /usr/include/liburing/io_uring.h; do
+        [ -e "$header" ] || continue
+        grep -q IORING_SETUP_DEFER_TASKRUN "$header" && return 0
+        echo "Apus needs liburing 2.3 or newer (Debian 12, Ubuntu 24.04); $header is older" >&2
+        exit 1
+    done
+}
+[ "${1:-}" = "--lint" ] || check_liburing_version
 [ ${#missing[@]} -gt 0 ] || exit 0
 
 echo "missing: ${missing[*]}"
@@ -94,3 +105,4 @@ install=(apt-get install -y --no-install-recommends "${missing[@]}")
 "${as_root[@]}" "${install[@]}" || {
     "${as_root[@]}" apt-get update && "${as_root[@]}" "${install[@]}"
 }
+[ "${1:-}" = "--lint" ] || check_liburing_version
