@@ -37,6 +37,15 @@ enum HeaderText {
         }
     }
 
+    /// True if the part begins with `text`, which is given in lower case.
+    static func begins(_ bytes: RawSpan, _ part: Range<Int>, lowercase text: StaticString) -> Bool {
+        matches(bytes, part.prefix(text.utf8CodeUnitCount), lowercase: text)
+    }
+
+    static func text(_ bytes: RawSpan, _ part: Range<Int>) -> String {
+        String(decoding: bytes.extracting(part).array, as: UTF8.self)
+    }
+
     /// True if the part is `text`.
     static func equals(
         _ bytes: RawSpan, _ part: Range<Int>, _ text: [UInt8], ignoringCase: Bool

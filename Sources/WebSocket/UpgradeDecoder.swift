@@ -10,6 +10,8 @@ import Base
 package struct UpgradeDecoder {
     /// Leading bytes known to hold no end of the header.
     private var searched: UInt32 = 0
+    /// The path or origin for which the request was refused, for the log; otherwise empty.
+    package private(set) var refusedValue = ""
 
     package init() {}
 
@@ -25,7 +27,9 @@ package struct UpgradeDecoder {
         }
         var fields = UpgradeFields()
         if let refusal = fields.read(bytes, end: end, options) { return .refused(refusal) }
-        return fields.judge(bytes, options, consumed: end)
+        let result = fields.judge(bytes, options, consumed: end)
+        if case .refused(let refusal) = result { refusedValue = fields.value(of: refusal, bytes) }
+        return result
     }
 
     /// One past the empty line that ends the header.
@@ -59,6 +63,9 @@ package struct UpgradeRequest: Equatable, Sendable {
     package let subprotocol: Subprotocol
     /// The value of Sec-WebSocket-Accept.
     package let acceptKey: [UInt8]
+    package let forwarding: Forwarding
+    /// Its Origin is neither this machine nor listed in the options: any web site may have sent it.
+    package let hasForeignOrigin: Bool
 }
 
 /// The names under which MQTT travels over WebSocket.
@@ -81,8 +88,8 @@ package enum Subprotocol: Sendable {
 
 /// What a WebSocket listener accepts.
 package struct UpgradeOptions: Sendable {
-    /// The only path that is served; a query behind it is ignored.
-    package var path: [UInt8]
+    /// The paths that are served; a query behind one is ignored.
+    package var paths: [[UInt8]]
     /// Bytes of request line and header fields together.
     package var headerBytesMax: Int
     /// Header fields.
@@ -90,14 +97,18 @@ package struct UpgradeOptions: Sendable {
     /// Whether a client must offer `mqtt` or `mqttv3.1`, as [MQTT-6.0.0-3] asks.
     package var requiresSubprotocol: Bool
     /// Origins of web pages that may connect, such as `https://example.org`, compared without
-    /// case. Empty: any. Clients that send no Origin are no browsers and are not concerned.
+    /// case. Empty: any. Clients that send no Origin are no browsers and are not concerned, nor
+    /// are libraries that send the host which they connect to, as Paho does.
     package var origins: [[UInt8]]
+    /// Proxies whose `X-Forwarded-For` gives the client's address.
+    package var trustedProxies: [IPNetwork] = []
 
+    /// Without a `path`, `/mqtt` and `/` are served.
     package init(
-        path: String = "/mqtt", headerBytesMax: Int = 8192, headerCountMax: Int = 64,
+        path: String? = nil, headerBytesMax: Int = 32_768, headerCountMax: Int = 128,
         requiresSubprotocol: Bool = true, origins: [String] = []
     ) {
-        self.path = Array(path.utf8)
+        paths = (path.map { [$0] } ?? ["/mqtt", "/"]).map { Array($0.utf8) }
         self.headerBytesMax = headerBytesMax
         self.headerCountMax = headerCountMax
         self.requiresSubprotocol = requiresSubprotocol

@@ -4,7 +4,10 @@ import Base
 struct UpgradeFields {
     private var method = 0..<0
     private var target = 0..<0
+    private var host = 0..<0
     private var hostCount = 0
+    private var isBrowser = false
+    private var forwarding = Forwarding()
     private var key = 0..<0
     private var keyCount = 0
     private var version = 0..<0
@@ -90,6 +93,7 @@ struct UpgradeFields {
             return found
         }
         if named("host") {
+            host = value
             hostCount += 1
         } else if named("upgrade") {
             hasUpgrade = hasUpgrade || lists("websocket")
@@ -109,6 +113,18 @@ struct UpgradeFields {
             hasBody = true
         } else if named("content-length") {
             hasBody = hasBody || !HeaderText.matches(bytes, value, lowercase: "0")
+        } else if named("user-agent") {
+            isBrowser = isBrowser || HeaderText.begins(bytes, value, lowercase: "mozilla/")
+        } else if named("x-forwarded-for") {
+            forwarding.isForwarded = true
+            HeaderText.forEachElement(bytes, value) {
+                forwarding.addHop(HeaderText.text(bytes, $0))
+                return true
+            }
+        } else if named("forwarded") || named("x-real-ip")
+            || HeaderText.begins(bytes, name, lowercase: "x-forwarded-")
+        {
+            forwarding.isForwarded = true
         }
     }
 
@@ -139,7 +155,14 @@ struct UpgradeFields {
         return .complete(
             UpgradeRequest(
                 consumed: consumed, subprotocol: subprotocol,
-                acceptKey: UpgradeEncoder.acceptKey(for: text)))
+                acceptKey: UpgradeEncoder.acceptKey(for: text), forwarding: forwarding,
+                hasForeignOrigin: hasForeignOrigin(bytes, options)))
+    }
+
+    /// The part of the request that a refusal is about, if that is the path or the origin.
+    func value(of refusal: UpgradeRefusal, _ bytes: RawSpan) -> String {
+        if refusal == .pathNotFound { return HeaderText.text(bytes, path(bytes)) }
+        return refusal == .originNotAllowed ? HeaderText.text(bytes, origin) : ""
     }
 
     private func refusal(_ bytes: RawSpan, _ options: UpgradeOptions) -> UpgradeRefusal? {
@@ -148,9 +171,8 @@ struct UpgradeFields {
         }
         guard !hasBody else { return .badRequest("a request for a WebSocket has no body") }
         guard hostCount == 1 else { return .badRequest("a request names one host") }
-        guard HeaderText.equals(bytes, path(bytes), options.path, ignoringCase: false) else {
-            return .pathNotFound
-        }
+        let path = bytes.extracting(path(bytes)).array
+        guard options.paths.contains(path) else { return .pathNotFound }
         guard hasUpgrade, hasConnectionUpgrade,
             HeaderText.matches(bytes, version, lowercase: "13")
         else { return .upgradeRequired }
@@ -180,7 +202,21 @@ struct UpgradeFields {
 
     private func allowsOrigin(_ bytes: RawSpan, _ options: UpgradeOptions) -> Bool {
         guard !options.origins.isEmpty, originCount > 0 else { return true }
-        return originCount == 1
+        if isOriginListed(bytes, options) { return true }
+        // A browser gets no exemption: DNS rebinding makes any page's origin equal to the host.
+        return originCount == 1 && !isBrowser
+            && Authority(origin: HeaderText.text(bytes, origin))
+                == Authority(HeaderText.text(bytes, host))
+    }
+
+    private func hasForeignOrigin(_ bytes: RawSpan, _ options: UpgradeOptions) -> Bool {
+        guard originCount > 0, !isOriginListed(bytes, options) else { return false }
+        return originCount > 1
+            || Authority(origin: HeaderText.text(bytes, origin))?.isLoopback != true
+    }
+
+    private func isOriginListed(_ bytes: RawSpan, _ options: UpgradeOptions) -> Bool {
+        originCount == 1
             && options.origins.contains {
                 HeaderText.equals(bytes, origin, $0, ignoringCase: true)
             }

@@ -113,7 +113,7 @@ struct PreflightTests {
         #expect(options.loops.poller == .epoll && options.seed == 7)
         let first = options.listeners[0]
         #expect(first.socket.address.text == "127.0.0.1:8083")
-        #expect(first.upgrade?.path == Array("/m".utf8))
+        #expect(first.upgrade?.paths == [Array("/m".utf8)])
         #expect(first.tenant == TenantName("acme") && first.connectTimeout == .seconds(3))
         #expect(first.socket.proxy == nil)
         let second = options.listeners[1]

@@ -295,7 +295,7 @@ struct DeliveryTests {
         let suback = try client.subscribe("forbidden/#", scene.topic())
         #expect(suback.reasonCodes.map(\.isFailure) == [true, false])
         #expect(suback.reasonString == nil && suback.userProperties.isEmpty)
-        let unsuback = try client.unsubscribe("forbidden/+", "a#")
+        let unsuback = try client.unsubscribe("forbidden/+", "a/#")
         #expect(unsuback.reasonString == nil && unsuback.userProperties.isEmpty)
         client.sendPublish("forbidden/t", qos: .atLeastOnce, packetID: 1)
         client.sendPublish("forbidden/t", qos: .exactlyOnce, packetID: 2)

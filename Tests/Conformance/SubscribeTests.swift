@@ -27,12 +27,14 @@ struct SubscribeTests {
         for client in [
             try scene.connected("a", version), try scene.kept("b", version).client,
         ] {
+            // Well-formed, and longer than any setting allows.
+            let refused = String(repeating: "x", count: TopicLimits.patternLengthMax) + "/#"
             let suback = try client.subscribe(
                 SubscribeRequest(
                     packetID: 0xABCD,
                     entries: [
-                        entry(scene.topic("0"), .atMostOnce), entry("wrong#"),
-                        entry(scene.topic("2"), .exactlyOnce), entry("a/#/b"),
+                        entry(scene.topic("0"), .atMostOnce), entry(refused),
+                        entry(scene.topic("2"), .exactlyOnce), entry(refused),
                         entry(scene.topic("1"), .atLeastOnce),
                     ]))
             let bad: ReasonCode = version == .v5 ? .topicFilterInvalid : .unspecifiedError
@@ -282,11 +284,11 @@ struct SubscribeTests {
         ] {
             try client.subscribe(scene.topic("1"), scene.topic("2"))
             let first = try client.unsubscribe(
-                scene.topic("none"), scene.topic("2"), "a#", scene.topic("1"))
+                scene.topic("none"), scene.topic("2"), "other/#", scene.topic("1"))
             if version == .v5 {
                 #expect(
                     first.reasonCodes == [
-                        .noSubscriptionExisted, .success, .topicFilterInvalid, .success,
+                        .noSubscriptionExisted, .success, .noSubscriptionExisted, .success,
                     ])
             }
             let second = try client.unsubscribe(scene.topic("1"))

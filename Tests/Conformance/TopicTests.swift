@@ -103,19 +103,28 @@ struct TopicTests {
     @Test(
         """
         [MQTT-4.7.1-1, MQTT-4.7.1-2, MQTT-4.7.3-1, MQTT-4.8.2-1, MQTT-4.8.2-2] \
-        [v3 MQTT-4.7.1-2, MQTT-4.7.1-3, MQTT-4.7.3-1] filters that are none are refused in SUBACK
+        [v3 MQTT-4.7.1-2, MQTT-4.7.1-3, MQTT-4.7.3-1] a malformed filter ends the connection
         """, arguments: Host.all, versions)
     func wrongFilters(host: Host, version: ProtocolVersion) throws {
-        let client = try Scene(host).connected("a", version)
-        let filters = [
-            "a#", "#/a", "a/#/b", "##", "a+", "+a/b", "a/++", "$share/", "$share//a",
-            "$share/g", "$share/g/", "$share/g+/a", "$share/g#/a", "$share/+/a",
+        let scene = Scene(host)
+        let wildcards = [
+            "a#", "#/a", "a/#/b", "##", "a+", "+a/b", "a/++", "$share/g+/a", "$share/g#/a",
+            "$share/+/a",
         ]
-        for filter in filters {
-            let code = try client.subscribe(filter).reasonCodes
-            #expect(
-                code == [version == .v5 ? .topicFilterInvalid : .unspecifiedError], "\(filter)")
+        let shares = ["$share/", "$share//a", "$share/g", "$share/g/"]
+        for filter in wildcards + shares {
+            let client = try scene.connected("a", version)
+            if version != .v5, shares.contains(filter) {
+                #expect(try client.subscribe(filter).reasonCodes == [.unspecifiedError])
+                continue
+            }
+            let options = SubscriptionOptions(rawValue: 0)
+            let request = SubscribeRequest(
+                packetID: 1, entries: [.init(filter: Array(filter.utf8), options: options)])
+            client.send { request.encode(version, into: &$0) }
+            try client.expectRefusal(.malformedPacket)
         }
+        let client = try scene.connected("b", version)
         #expect(try client.subscribe("$share/g/a/#", "/", "+/+").reasonCodes.count == 3)
     }
 
@@ -131,7 +140,7 @@ struct TopicTests {
     @Test(
         """
         [MQTT-4.7.2-1] [v3 MQTT-4.7.2-1] a filter that begins with a wildcard does not match a \
-        topic that begins with $, and what clients publish there goes nowhere
+        topic that begins with $, and what clients publish to a reserved one goes nowhere
         """, arguments: Host.all, versions)
     func dollarTopics(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -139,7 +148,7 @@ struct TopicTests {
         #expect(try client.subscribe("$SYS/#").reasonCodes == [.grantedQoS2])
         #expect(try client.subscribe("$own/#", scene.topic("#")).reasonCodes.count == 2)
         let code: ReasonCode = version == .v5 ? .topicNameInvalid : .success
-        for (packetID, name) in ["$SYS/", "$own/", "$share/g/"].enumerated() {
+        for (packetID, name) in ["$SYS/", "$oshare/g/", "$share/g/"].enumerated() {
             let topic = name + scene.topic("x")
             client.sendPublish(topic)
             client.sendPublish(topic, qos: .atLeastOnce, packetID: UInt16(packetID + 1))

@@ -66,8 +66,8 @@ struct MalformedPacketTests {
             "level 4 under the name MQIsdp [MQTT-3.1.2-2] [v3 MQTT-3.1.2-2]", server4, first: 0x10,
             "('MQIsdp') 04 02 0000 ('a')", .protocolVersionUnsupported),
         Vector(
-            "a bridge's level 0x84 [MQTT-3.1.2-2] [v3 MQTT-3.1.2-2]", server4, first: 0x10,
-            "('MQTT') 84 02 0000 ('a')", .protocolVersionUnsupported),
+            "level 0x85 [MQTT-3.1.2-2] [v3 MQTT-3.1.2-2]", server4, first: 0x10,
+            "('MQTT') 85 02 0000 ('a')", .protocolVersionUnsupported),
         Vector(
             "3.1.1 reserved flag [v3 MQTT-3.1.2-3]", server4, first: 0x10,
             "('MQTT') 04 03 0000 ('a')", .connectFlagReserved),

@@ -113,4 +113,9 @@ let eventSamples: [(name: String, event: Event)] = [
     ("OVERLOAD_STARTED", .node(.overloadStarted(resource: "x", value: 1, limit: 1))),
     ("OVERLOAD_ENDED", .node(.overloadEnded(resource: "x"))),
     ("RANGE_RECOVERED", .node(.rangeRecovered(range: "x", lastIndex: 1))),
+    ("WRITE_TIMEOUT", .disconnect(.writeTimeout(unsentBytes: 1))),
+    ("PUBLISH_REFUSED", .publish(.publishRefused(packetID: 1, code: "x"))),
+    ("SUBSCRIBE_REFUSED", .packet(.subscribeRefused(packetType: "x", filter: "x", code: "x"))),
+    ("STORED_DROPPED", .session(.storedDropped(reason: .expired))),
+    ("TENANT_DERIVED", .session(.tenantDerived(username: "x"))),
 ]

@@ -120,7 +120,7 @@ struct EventTests {
         #expect(totals.value(.expired, of: last) == 2)
     }
 
-    @Test("the log gets so many lines of a kind per second and then the number left out")
+    @Test("the log gets the first repeats in full and then the number left out")
     func logLimit() {
         let lines = Guarded<[String]>([])
         let now = Guarded(Instant(nanoseconds: 5_000_000_000))
@@ -130,10 +130,10 @@ struct EventTests {
         let record = EventRecord(
             milliseconds: 0, tenant: "t", subject: nil, event: .disconnect(.byServer))
         sink.receive([EventRecord](repeating: record, count: 100))
-        #expect(lines.withLock { $0.count } == LogEventSink.linesPerSecond)
+        #expect(lines.withLock { $0.count } == LogFolder.linesInFull)
         now.withLock { $0 = $0 + .seconds(1) }
-        sink.receive([record])
-        #expect(lines.withLock { $0.last ?? "" }.hasSuffix("(and 80 more like it before)"))
+        sink.writeDueSums()
+        #expect(lines.withLock { $0.last ?? "" }.hasSuffix("(and 96 more like it before)"))
     }
 
     @Test("the latest events of a tenant are kept, oldest first, of one client if asked")

@@ -8,7 +8,7 @@ struct SettingTests {
     /// Default and one refused value of every setting of the reference system.
     static let reference: [(name: String, standard: String, refused: String)] = [
         ("MQTT3Enabled", "true", "1"), ("MQTT4Enabled", "true", ""), ("MQTT5Enabled", "true", "2"),
-        ("NoLWTWhenServerShuttingDown", "true", "maybe"), ("DebugModeEnabled", "false", "-"),
+        ("NoLWTWhenServerShuttingDown", "auto", "maybe"), ("DebugModeEnabled", "false", "-"),
         ("ForceTransient", "false", "0"), ("ByPassPermCheckError", "false", "t"),
         ("PayloadFormatValidationEnabled", "true", "x"), ("RetainEnabled", "true", "x"),
         ("WildcardSubscriptionEnabled", "true", "x"),
@@ -21,11 +21,11 @@ struct SettingTests {
         ("MsgPubPerSec", "unlimited", "-1"), ("ReceivingMaximum", "200", "0"),
         ("InBoundBandWidth", "unlimited", "-1"), ("OutBoundBandWidth", "unlimited", "-1"),
         ("MaxLastWillBytes", "262144000", "262144001"),
-        ("MaxUserPayloadBytes", "262144", "268435457"), ("MinSendPerSec", "8", "0"),
+        ("MaxUserPayloadBytes", "8388608", "268435457"), ("MinSendPerSec", "8", "0"),
         ("MaxResendTimes", "3", "-1"), ("ResendTimeoutSeconds", "10", "0"),
         ("MaxTopicFiltersPerSub", "1000", "1001"), ("MaxGroupFanout", "100", "0"),
         ("MaxPersistentFanout", "2147483647", "0"), ("MaxPersistentFanoutBytes", "unlimited", "0"),
-        ("MaxSessionExpirySeconds", "86400", "4294967296"), ("MinSessionExpirySeconds", "1", "0"),
+        ("MaxSessionExpirySeconds", "auto", "4294967296"), ("MinSessionExpirySeconds", "1", "0"),
         ("MinKeepAliveSeconds", "1", "65535"), ("SessionInboxSize", "1000", "65536"),
         ("QoS0DropOldest", "false", "x"), ("RetainMessageMatchLimit", "unlimited", "-1"),
     ]

@@ -98,7 +98,7 @@ struct UpgradeTests {
             ("GET /mqtt HTTP/1.1", "POST /mqtt HTTP/1.1", 405),
             ("GET /mqtt HTTP/1.1", "get /mqtt HTTP/1.1", 405),
             ("GET /mqtt HTTP/1.1", "GET /mqttx HTTP/1.1", 404),
-            ("GET /mqtt HTTP/1.1", "GET / HTTP/1.1", 404),
+            ("GET /mqtt HTTP/1.1", "GET /ws HTTP/1.1", 404),
             ("GET /mqtt HTTP/1.1", "GET http:///x HTTP/1.1", 404),
             ("GET /mqtt HTTP/1.1", "GET http://h HTTP/1.1", 404),
             ("GET /mqtt HTTP/1.1", "GET /mqtt HTTP/1.0", 505),
@@ -200,7 +200,7 @@ struct UpgradeTests {
         #expect(early == .needMore)
         #expect(
             text.withRawSpan { decoder.decode($0, UpgradeOptions()) } == .refused(.headerTooLarge))
-        let many = Self.goodLines + (0..<100).map { "X\($0): y" }
+        let many = Self.goodLines + (0..<200).map { "X\($0): y" }
         #expect(decode(Self.text(many)) == .refused(.headerTooLarge))
     }
 

@@ -86,7 +86,13 @@ final class SysTopicPublisher: Sendable {
             message.retain = true
             var publish = DoorPublish(tenant: due.0, message: message)
             publish.isSystem = true
-            door.ask(.publish(publish), .any(BucketHash.hash(message.topic))) { _ in }
+            door.ask(.publish(publish), .any(BucketHash.hash(message.topic))) { [self] answer in
+                if answer == .published(.delivered) || answer == .published(.noMatchingSubscribers)
+                {
+                    return
+                }
+                state.withLock { $0.machine?.forget(value) }
+            }
         }
     }
 }

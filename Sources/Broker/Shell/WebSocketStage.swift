@@ -9,6 +9,10 @@ package struct WebSocketStage {
     let options: UpgradeOptions
     var upgrade = UpgradeDecoder()
     package var decoder = FrameDecoder()
+    /// Index of the listener that accepted it.
+    var listener = 0
+    /// Why this layer closed the connection, if it did.
+    var end: ConnectionEnd?
     var isUpgraded = false
     /// Open in the sense of the protocol: a close frame is owed when we end it.
     var isOpen = false

@@ -109,8 +109,11 @@ extension WorkerShell {
     func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView {
         OutsideView(
             peer: loop.peerAddress(of: id(connection))?.description ?? "",
-            listener: Int(listener) < listeners.count ? listeners[Int(listener)].name : "",
-            isWebSocket: stageOf(connection) >= 0)
+            listener: listenerName(listener), isWebSocket: stageOf(connection) >= 0)
+    }
+
+    func listenerName(_ listener: UInt16) -> String {
+        Int(listener) < listeners.count ? listeners[Int(listener)].name : ""
     }
 
     func answerDoor(_ ticket: UInt64, _ answer: [UInt8]) {

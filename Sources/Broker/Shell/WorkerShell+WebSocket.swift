@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Policy
 import WebSocket
 
 /// Connections that speak WebSocket: the upgrade, then packets out of frames and into them.
@@ -14,9 +15,11 @@ extension WorkerShell {
         stages.count == 0 ? -1 : stage(of: loop.slot(of: id(connection)))
     }
 
-    func addStage(_ slot: Int32, _ upgrade: UpgradeOptions) {
+    func addStage(_ slot: Int32, _ upgrade: UpgradeOptions, listener: Int) {
         while stageOfSlot.count <= Int(slot) { stageOfSlot.append(-1) }
-        stageOfSlot[Int(slot)] = stages.insert(WebSocketStage(options: upgrade))
+        var stage = WebSocketStage(options: upgrade)
+        stage.listener = listener
+        stageOfSlot[Int(slot)] = stages.insert(stage)
     }
 
     func receiveFrames(
@@ -43,11 +46,16 @@ extension WorkerShell {
                         UnsafeRawBufferPointer(rebasing: bytes[range]), to: &control)
                 }
                 if stage.pointee.countControl(now: loop.now) { continue }
+                stage.pointee.end = .refused(EventCause("too many WebSocket pings per second"))
                 FrameEncoder.appendClose(.policyViolation, to: &control)
                 return endFrames(connection, stage, bytes)
             case .close(let code): return closeFrames(connection, slot, stage, code, bytes)
             case .fault(let code):
                 _ = handOver(slot, stage, bytes)
+                stage.pointee.end = .refused(
+                    EventCause(
+                        "malformed, oversize or non-binary WebSocket frame (close code "
+                            + "\(code.rawValue))"))
                 FrameEncoder.appendClose(code, to: &control)
                 return endFrames(connection, stage, bytes)
             }
@@ -65,6 +73,7 @@ extension WorkerShell {
             stage.pointee.pendingClose = code
             return consumed
         }
+        stage.pointee.end = .peerClosed
         FrameEncoder.appendClose(code, to: &control)
         return endFrames(connection, stage, bytes)
     }
@@ -108,16 +117,60 @@ extension WorkerShell {
         switch stage.pointee.upgrade.decode(span, stage.pointee.options) {
         case .needMore: return 0
         case .complete(let request):
+            if let refusal = identify(connection, slot, stage, request) {
+                stage.pointee.end = .refused(refusal)
+                loop.close(connection, afterFlush: false)
+                return bytes.count
+            }
             UpgradeEncoder.appendAccept(request, to: &control)
             stage.pointee.isUpgraded = true
             stage.pointee.isOpen = true
             return request.consumed
         case .refused(let refusal):
+            stage.pointee.end = .refused(Self.cause(of: refusal, stage))
             UpgradeEncoder.appendRefusal(refusal, to: &control)
             appendControl(connection, slot)
             control.removeAll()
             loop.close(connection, afterFlush: true)
             return bytes.count
+        }
+    }
+
+    /// Tells the worker who is behind an upgrade. Returns why that address is refused, if it is.
+    private func identify(
+        _ connection: ConnectionID, _ slot: Int32, _ stage: UnsafeMutablePointer<WebSocketStage>,
+        _ request: UpgradeRequest
+    ) -> EventCause? {
+        guard let socketPeer = worker.peer(of: slot) else { return nil }
+        let traits = listeners[stage.pointee.listener]
+        let peer = stage.pointee.options.client(of: request, from: socketPeer)
+        var refusal: EventCause?
+        if traits.upgrade?.trusts(socketPeer.address) == true {
+            refusal = door.identify(connection, traits, as: peer.address, now: loop.now)
+        }
+        worker.upgraded(slot, from: peer, isTooFast: door.isTooFast(connection))
+        return refusal
+    }
+
+    private static func cause(
+        of refusal: UpgradeRefusal, _ stage: UnsafeMutablePointer<WebSocketStage>
+    ) -> EventCause {
+        let text = "WebSocket upgrade refused with \(refusal.status): \(refusal.reason)"
+        let value = stage.pointee.upgrade.refusedValue
+        let options = stage.pointee.options
+        func list(_ values: [[UInt8]]) -> String {
+            values.map { String(decoding: $0, as: UTF8.self) }.joined(separator: ",")
+        }
+        switch refusal {
+        case .pathNotFound:
+            return EventCause("\(text): \(value)", "listeners.NAME.path=\(list(options.paths))")
+        case .originNotAllowed:
+            return EventCause(
+                "\(text): \(value)", "listeners.NAME.origins=\(list(options.origins))")
+        case .headerTooLarge:
+            return EventCause(text, "listeners.NAME.headerBytes=\(options.headerBytesMax)")
+        case .badRequest, .methodNotAllowed, .upgradeRequired, .versionNotSupported:
+            return EventCause(text)
         }
     }
 }

@@ -23,6 +23,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         var connectTimeout: Duration
         /// Shared by all loops.
         let gate: ListenerGate
+        let limits: ListenerLimits
         /// Addresses come from a PROXY header.
         var isRelayed: Bool
 
@@ -33,6 +34,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             isSealed = listener.socket.tls != nil
             connectTimeout = listener.connectTimeout
             gate = ListenerGate(listener.limits, seed: seed)
+            limits = listener.limits
             isRelayed = listener.socket.proxy != nil
         }
     }
@@ -69,10 +71,12 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// The way to the state store, if there is one.
     private var stateDoor: WorkerDoor?
     private var isReady = false
+    /// The last turn began after the start: replaying the log does not count as loop lag.
+    private var wasReady = false
     /// Listeners that found no descriptor, until a connection is accepted again.
     private var exhausted: Set<Int> = []
     var control = ByteWriter(capacity: 256)
-    private var door = ConnectionDoor()
+    var door = ConnectionDoor()
     /// To the other nodes, if there are any.
     var links: LinkDesk?
     var rosterLinks = RosterLinks()
@@ -91,6 +95,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private static let memoryToken: UInt64 = 1
     /// Token of the timer for the $SYS topics.
     private static let sysTimer: UInt64 = 2
+    /// Token of the timer for write timeouts, which runs while the loop has clients.
+    private static let writeTimer: UInt64 = 3
+    private var hasWriteTimer = false
+    /// The $SYS topics are first published this soon after the node is ready.
+    private static let sysStartInterval = Duration.milliseconds(10)
 
     init(
         loop: EventLoop, listeners: [ListenerTraits], access: AccessDoor, options: NodeOptions
@@ -101,6 +110,12 @@ final class WorkerShell: LoopHandler, WorkerPort {
         self.options = options
     }
 
+    /// The loop has ended: the log gets the last events, and the sums of folded ones.
+    deinit {
+        if worker != nil { deliverEvents() }
+        for case let log as LogEventSink in options.sinks { log.flush() }
+    }
+
     @inline(__always)
     func withLoop<Result>(_ body: (EventLoop) -> Result) -> Result {
         owner._withUnsafeGuaranteedRef(body)
@@ -109,11 +124,17 @@ final class WorkerShell: LoopHandler, WorkerPort {
     // MARK: LoopHandler: connections and bytes
 
     func started(_ loop: EventLoop) {
-        if loop.worker == WorkerIndex(0), options.sysPublisher != nil { armSysTimer() }
+        if loop.worker == WorkerIndex(0), options.sysPublisher != nil {
+            _ = loop.schedule(at: loop.now + Self.sysStartInterval, token: Self.sysTimer)
+        }
         stateDoor = options.store?.door(of: loop.worker)
         worker = options.makeWorker(
             port: self, index: loop.worker, now: loop.now, loop.wallTime, source: options.store,
             door: stateDoor)
+        let logs = options.sinks.compactMap { $0 as? LogEventSink }
+        if logs.count == options.sinks.count {
+            worker.events.foldRepeats(keepsRoutine: logs.contains { $0.level <= .info })
+        }
         // Once the node's life has begun, the others count on each of its workers.
         options.loaded?.pass()
         options.loaded?.wait()
@@ -150,11 +171,13 @@ final class WorkerShell: LoopHandler, WorkerPort {
             loop.close(connection, afterFlush: false)
             return
         }
+        if !hasWriteTimer { armWriteTimer() }
         if let upgrade = traits.upgrade {
-            addStage(slot, upgrade)
+            addStage(slot, upgrade, listener: listener)
             // The worker set it before there was a stage.
             setInputLimit(
-                ConnectionKey(connection.rawValue), worker.limits.bytesBeforeConnect)
+                ConnectionKey(connection.rawValue),
+                max(worker.limits.bytesBeforeConnect, upgrade.headerBytesMax))
         }
     }
 
@@ -164,9 +187,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
         guard listener < listeners.count else { return true }
         let traits = listeners[listener]
         let refusal = door.enter(
-            connection, traits.gate, peer.ip, worker.limits, options.load, now: loop.now)
+            connection, traits, peer.ip, worker.limits, options.load, now: loop.now)
         if let refusal {
-            worker.turnedAway(Self.name(of: peer, traits), cause: refusal)
+            worker.turnedAway(Self.name(of: peer, traits), because: refusal)
             return false
         }
         let pause = max(
@@ -200,9 +223,16 @@ final class WorkerShell: LoopHandler, WorkerPort {
             switch Self.end(of: reason) {
             case .peerClosed: "closed by the client in the handshake"
             case .failed(let text): text
-            case .byUs, .inputLimit: "closed in the handshake"
+            case .byUs, .inputLimit, .refused: "closed in the handshake"
             }
-        worker.turnedAway(Self.name(of: peer, listeners[listener]), cause: cause)
+        let mayBeHealthCheck =
+            switch reason {
+            case .peerClosed, .reset, .timeout, .closedByUs: true
+            case .handshakeFailed, .inputLimit: false
+            }
+        worker.turnedAway(
+            Self.name(of: peer, listeners[listener]), because: EventCause(cause),
+            isRoutine: mayBeHealthCheck)
     }
 
     static func name(of peer: PeerAddress, _ traits: ListenerTraits) -> PeerName {
@@ -234,12 +264,14 @@ final class WorkerShell: LoopHandler, WorkerPort {
             return
         }
         let stage = stage(of: slot)
+        var end = Self.end(of: reason)
         if stage >= 0 {
+            end = stages[pointer: stage].pointee.end ?? end
             worker.settleOutput(slot)
             stages.remove(stage)
             stageOfSlot[Int(slot)] = -1
         }
-        worker.closed(slot, Self.end(of: reason))
+        worker.closed(slot, end)
     }
 
     static func end(of reason: CloseReason) -> ConnectionEnd {
@@ -268,6 +300,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func fired(_ token: UInt64) {
         if token == Self.sysTimer { return publishSysTopics() }
         if token == Self.memoryToken { return measureMemory() }
+        if token == Self.writeTimer { return checkWrites() }
         if token == LinkDesk.timerToken {
             links?.fired()
             return
@@ -307,7 +340,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let worker: Worker<WorkerShell> = self.worker
         beginTurn(worker)
         takeLateAnswers(worker)
-        worker.noteTurn(withLoop { $0.turnLast })
+        if wasReady { worker.noteTurn(withLoop { $0.turnLast }) }
+        wasReady = isReady
         stateDoor?.deliver(to: worker.host)
         takeSelfMail(worker)
         var hasMore = worker.endTurn()
@@ -421,8 +455,20 @@ final class WorkerShell: LoopHandler, WorkerPort {
     }
 
     private func deliverEvents() {
-        let records = worker.events.flush()
+        let records = worker.takeEvents()
         for sink in options.sinks { sink.receive(records) }
+    }
+
+    private func armWriteTimer() {
+        hasWriteTimer = true
+        _ = loop.schedule(at: loop.now + .seconds(1), token: Self.writeTimer)
+    }
+
+    private func checkWrites() {
+        beginTurn()
+        hasWriteTimer = false
+        worker.checkWrites()
+        if worker.hasConnections { armWriteTimer() }
     }
 
     // MARK: Memory and $SYS topics
@@ -443,6 +489,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             nextNotice = loop.now + .seconds(5)
             options.notice("still stopping: waiting for \(worker.drainObstacle)")
         }
+        for case let log as LogEventSink in options.sinks { log.writeDueSums() }
         if let used = options.usedMemory { worker.noteMemory(used) }
         if let store = options.store { measureDisk(store) }
         let span =
@@ -460,17 +507,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         store.makeRoom(free: free)
     }
 
-    private func armSysTimer() {
-        guard let publisher = options.sysPublisher else { return }
-        _ = loop.schedule(at: loop.now + publisher.pause, token: Self.sysTimer)
-    }
-
     private func publishSysTopics() {
-        if let publisher = options.sysPublisher, let door = options.door, isReady,
-            !worker.isDraining
-        {
-            publisher.tick(door, now: loop.now)
-        }
-        armSysTimer()
+        guard let publisher = options.sysPublisher, let door = options.door else { return }
+        let isServing = options.readiness?.isComplete != false && door.workers > 0
+        if isServing, !worker.isDraining { publisher.tick(door, now: loop.now) }
+        let pause = isServing ? publisher.pause : Self.sysStartInterval
+        _ = loop.schedule(at: loop.now + pause, token: Self.sysTimer)
     }
 }

@@ -36,6 +36,8 @@ package struct ConnectPacket: Equatable, Sendable {
     package var password: [UInt8]?
     package var will: WillMessage?
     package var properties = ConnectProperties()
+    /// Bit 7 of the protocol level was set, as mosquitto's bridges do with MQTT 3.x.
+    package var isBridge = false
 
     package init(
         version: ProtocolVersion, cleanStart: Bool, keepAlive: UInt16, clientID: [UInt8]
@@ -81,7 +83,7 @@ extension ConnectPacket {
         _ header: FixedHeader, _ bytes: RawSpan, _ options: DecodeOptions
     ) throws(DecodeFault) -> ConnectPacket {
         var reader = BodyReader(header.body, bytes, options)
-        let version = try reader.readVersion(bytes)
+        let (version, isBridge) = try reader.readVersion(bytes)
         try header.check(version)
         let flags = try reader.readUInt8(bytes)
         try checkFlags(flags, version)
@@ -89,6 +91,7 @@ extension ConnectPacket {
         var packet = ConnectPacket(
             version: version, cleanStart: flags & ConnectFlags.cleanStart != 0,
             keepAlive: keepAlive, clientID: [])
+        packet.isBridge = isBridge
         if version == .v5 {
             let block = try reader.takeProperties(bytes)
             packet.properties = try ConnectProperties.decode(block, bytes, options)
@@ -152,17 +155,19 @@ extension ConnectPacket {
 }
 
 extension BodyReader {
-    /// Protocol name and level. Level bit 7, by which some bridges mark themselves, is no version
-    /// of the specification and refused like any other unknown level.
-    fileprivate mutating func readVersion(_ bytes: RawSpan) throws(DecodeFault) -> ProtocolVersion {
+    /// Protocol name and level. The levels 0x83 and 0x84 are 3.1 and 3.1.1, spoken by a bridge.
+    fileprivate mutating func readVersion(
+        _ bytes: RawSpan
+    ) throws(DecodeFault) -> (version: ProtocolVersion, isBridge: Bool) {
         let name = try takeBinary(bytes)
         let isMQTT = bytes.matches(name, "MQTT")
         guard isMQTT || bytes.matches(name, "MQIsdp") else { throw .protocolNameUnknown }
         let level = try readUInt8(bytes)
-        guard let version = ProtocolVersion(rawValue: level), isMQTT == (version != .v31) else {
-            throw .protocolVersionUnsupported
-        }
-        return version
+        let isBridge = level == 0x83 || level == 0x84
+        guard let version = ProtocolVersion(rawValue: isBridge ? level & 0x7F : level),
+            isMQTT == (version != .v31)
+        else { throw .protocolVersionUnsupported }
+        return (version, isBridge)
     }
 }
 

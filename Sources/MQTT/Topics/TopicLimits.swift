@@ -49,6 +49,18 @@ package enum TopicFault: UInt8, Error, CaseIterable, Sendable {
     /// `$share/group` without a filter behind it.
     case shareFilterMissing
 
+    /// Whether a topic filter with this fault is a protocol violation, not just refused.
+    package func isMalformed(in version: ProtocolVersion) -> Bool {
+        switch self {
+        case .tooLong, .tooManyLevels, .levelTooLong: false
+        case .empty, .notText, .wildcardInName, .wildcardInsideLevel, .multiLevelNotLast,
+            .shareGroupWildcard:
+            true
+        // MQTT 3.x has no rules for shared subscriptions.
+        case .shareGroupEmpty, .shareFilterMissing: version == .v5
+        }
+    }
+
     /// What is wrong, as a phrase.
     @usableFromInline
     package var what: StaticString {

@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Retained messages of one range: the last one of each topic, found by filter.
 ///
@@ -31,8 +32,8 @@ package final class RetainMachine: RangeMachine {
 
     package init(usage: UsageLedger = UsageLedger()) { self.usage = usage }
 
-    /// Topics in the range, over all tenants.
-    package var topicCount: Int { index.count }
+    /// Topics in the range, over all tenants, without the broker's own `$SYS` topics.
+    package var topicCount: Int { index.tenants.reduce(0) { $0 + ($1?.chargedTopics ?? 0) } }
     package var byteCount: Int { index.byteCount + index.records.byteCount }
     /// Topics that will expire.
     package var expiringCount: Int { index.heap.count }
@@ -124,7 +125,7 @@ package final class RetainMachine: RangeMachine {
                 ? WallTime.distantFuture : time.advanced(bySeconds: UInt64(seconds))
             let version = nextVersion()
             count(
-                tenant, topics: known == nil ? 1 : 0,
+                tenant, topic, topics: known == nil ? 1 : 0,
                 bytes: Int(record.count) - (known.map { Int(index.recordBytes($0)) } ?? 0))
             let entry = index.set(
                 tenant, topic, version: version, expiry: expiry, recordBytes: record.count)
@@ -180,8 +181,16 @@ package final class RetainMachine: RangeMachine {
 
     private func remove(_ entry: UInt32, _ output: MachineOutput) {
         output.writes.delete(key: key(entry))
-        count(index.tenantName(entry), topics: -1, bytes: -Int(index.recordBytes(entry)))
+        count(
+            index.tenantName(entry), index.topic(entry), topics: -1,
+            bytes: -Int(index.recordBytes(entry)))
         index.remove(entry)
+    }
+
+    private func count(
+        _ tenant: [UInt8], _ topic: UnsafeRawBufferPointer, topics: Int, bytes: Int
+    ) {
+        if !ReservedTopics.isBrokerStatistic(topic) { count(tenant, topics: topics, bytes: bytes) }
     }
 
     private func count(_ tenant: [UInt8], topics: Int, bytes: Int) {
@@ -194,8 +203,8 @@ package final class RetainMachine: RangeMachine {
         var holdings: [UsageLedger.Holding] = []
         for case let tenant? in index.tenants {
             var holding = UsageLedger.Holding(tenant: tenant.name)
-            holding.amounts.retainedTopics = tenant.topics
-            holding.amounts.retainedBytes = Int(tenant.bytes)
+            holding.amounts.retainedTopics = tenant.chargedTopics
+            holding.amounts.retainedBytes = tenant.chargedBytes
             holdings.append(holding)
         }
         return holdings
@@ -203,7 +212,7 @@ package final class RetainMachine: RangeMachine {
 
     package func takeBackUsage() {
         for case let tenant? in index.tenants {
-            count(tenant.name, topics: -tenant.topics, bytes: -Int(tenant.bytes))
+            count(tenant.name, topics: -tenant.chargedTopics, bytes: -tenant.chargedBytes)
         }
     }
 
@@ -412,8 +421,8 @@ package final class RetainMachine: RangeMachine {
         let expiry = UInt64(
             bigEndian: value.unsafeLoadUnaligned(fromByteOffset: 9, as: UInt64.self))
         lastVersion = max(lastVersion, version)
-        count(tenant, topics: 1, bytes: value.byteCount - RetainKeys.valueHead)
         topic.withUnsafeBytes {
+            count(tenant, $0, topics: 1, bytes: value.byteCount - RetainKeys.valueHead)
             _ = index.set(
                 tenant, $0, version: version, expiry: WallTime(milliseconds: expiry),
                 recordBytes: UInt32(value.byteCount - RetainKeys.valueHead))

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 
 /// The retained topics of one range in memory: by tenant in `TopicOrder`, and by expiry.
 ///
@@ -21,6 +22,13 @@ struct TopicIndex: ~Copyable {
         var topics = 0
         /// Bytes of its records.
         var bytes: UInt64 = 0
+        /// The part of `topics` and `bytes` that the broker's own `$SYS` topics take.
+        var systemTopics = 0
+        var systemBytes = 0
+
+        /// What counts against the tenant's quotas.
+        var chargedTopics: Int { topics - systemTopics }
+        var chargedBytes: Int { Int(bytes) - systemBytes }
     }
 
     /// A position in a tenant's blocks.
@@ -157,11 +165,16 @@ struct TopicIndex: ~Copyable {
         recordBytes: UInt32
     ) -> UInt32 {
         let number = makeTenant(tenant)
-        let entry = find(number, topic) ?? insert(number, topic)
+        let known = find(number, topic)
+        let entry = known ?? insert(number, topic)
         forgetRecord(entry)
         let before = UInt64(self.recordBytes(entry))
         tenants[number]?.bytes += UInt64(recordBytes)
         tenants[number]?.bytes -= before
+        if ReservedTopics.isBrokerStatistic(topic) {
+            tenants[number]?.systemTopics += known == nil ? 1 : 0
+            tenants[number]?.systemBytes += Int(recordBytes) - Int(before)
+        }
         leaveHeap(entry)
         let base = arena[entry]
         base.storeBytes(of: version, toByteOffset: Entry.version, as: UInt64.self)
@@ -227,6 +240,10 @@ struct TopicIndex: ~Copyable {
         let bytes = UInt64(recordBytes(entry))
         tenants[number]?.bytes -= bytes
         tenants[number]?.topics -= 1
+        if ReservedTopics.isBrokerStatistic(topic) {
+            tenants[number]?.systemTopics -= 1
+            tenants[number]?.systemBytes -= Int(bytes)
+        }
         tenants[number]?.blocks[position.block].remove(at: position.offset)
         if tenants[number]?.blocks[position.block].isEmpty == true {
             tenants[number]?.blocks.remove(at: position.block)

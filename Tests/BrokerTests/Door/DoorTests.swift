@@ -123,7 +123,7 @@ struct DoorTests {
                 $0.properties.userProperties = .init(
                     repeating: .init(name: [], value: []), count: 101)
             } == .refused(.propertyInvalid))
-        #expect(refusal { $0.payload = .init(repeating: 0, count: 2 << 20) } == .refused(.tooLarge))
+        #expect(refusal { $0.payload = .init(repeating: 0, count: 9 << 20) } == .refused(.tooLarge))
     }
 
     // MARK: Retained

@@ -31,11 +31,11 @@ extension EventRow {
     static let channels: [EventRow] = [
         EventRow(
             "[event authError] the authenticator could not judge",
-            .channel(.authError(reason: "busy")), clientID: "",
+            .channel(.authError(reason: "busy")),
             change: refusing(.serverBusy("busy")), play: tries()),
         EventRow(
             "[event authError] the authenticator names a user with 65,536 bytes",
-            .channel(.authError(reason: "the user's name is too long")), clientID: "",
+            .channel(.authError(reason: "the user's name is too long")),
             change: {
                 $0.authenticator = ClosureAuthenticator { _ in
                     .accepted(
@@ -46,7 +46,7 @@ extension EventRow {
             play: tries()),
         EventRow(
             "[event enhancedAuthAbortByClient] the client leaves in mid-exchange",
-            .channel(.enhancedAuthAbortByClient), clientID: "",
+            .channel(.enhancedAuthAbortByClient),
             change: {
                 $0.authenticator = ClosureAuthenticator { _ in
                     .challenge(data: [1], EndlessExchange())
@@ -60,7 +60,7 @@ extension EventRow {
             }),
         EventRow(
             "[event unauthenticatedClient] a wrong password", .channel(.unauthenticatedClient),
-            clientID: "", change: refusing(.badUserOrPassword("no")), play: tries()),
+            change: refusing(.badUserOrPassword("no")), play: tries()),
         EventRow(
             "[event notAuthorizedClient] rules that forbid to connect",
             .channel(.notAuthorizedClient), rules: "deny connect user=x\ndefault allow\n",

@@ -45,8 +45,9 @@ extension EventRow {
             play: { $0.client("client").sendRaw([0xC0, 0]) }),
         EventRow(
             "[event subAcked] SUBACK",
-            .packet(.subAcked(packetID: 1, filters: ["a", "b/#/c"], granted: ["2", "143"])),
-            play: { stage in _ = stage.subscribe(stage.client("client"), "a", "b/#/c") }),
+            .packet(.subAcked(packetID: 1, filters: ["a", "b/c/d"], granted: ["2", "143"])),
+            settings: ["MaxTopicLevels": "2"],
+            play: { stage in _ = stage.subscribe(stage.client("client"), "a", "b/c/d") }),
         EventRow(
             "[event unsubAcked] UNSUBACK",
             .packet(.unsubAcked(packetID: 1, filters: ["a", "b"])),

@@ -243,7 +243,7 @@ struct DropTests {
         for version in [ProtocolVersion.v5, .v311] {
             let bridge = try node.open("bridge", version) {
                 $0.will = WillMessage(
-                    topic: Array("$SYS/broker/connection/bridge/state".utf8), payload: [0x30],
+                    topic: Array("$SYS/broker/connection/another/state".utf8), payload: [0x30],
                     qos: .atLeastOnce, retain: true)
             }
             node.rig.cut(bridge.link)

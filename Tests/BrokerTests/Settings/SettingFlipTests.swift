@@ -97,7 +97,7 @@ struct SettingFlipTests {
         ) { rig, _ in connack(rig) { $0.receiveMaximum } },
         Flip(
             "[setting MaxUserPayloadBytes] packets as large as CONNACK says",
-            "MaxUserPayloadBytes", "1000", "262144", "1000"
+            "MaxUserPayloadBytes", "1000", "8388608", "1000"
         ) { rig, _ in connack(rig) { $0.maximumPacketSize } },
         Flip(
             "[setting MaxUserPayloadBytes] [refusal C07] a CONNECT above the limit",

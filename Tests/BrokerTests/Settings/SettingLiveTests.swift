@@ -69,7 +69,7 @@ struct SettingLiveTests {
                     topic: Array("w".utf8), payload: [0x78], qos: .atLeastOnce, retain: false)
             }
         }
-        if !isSilent { try rig.set(["NoLWTWhenServerShuttingDown": "false"]) }
+        try rig.set(["NoLWTWhenServerShuttingDown": "\(isSilent)"])
         rig.rig.places[0].worker.drain()
         rig.pass(200)
         #expect(reader.payloads == (isSilent ? [] : ["x", "x", "x"]))

@@ -133,12 +133,13 @@ struct AttackTests {
                     "$share/g", "$share//x", "$share/g/", "$share/+/x", "$share/a#b/x", "$share/",
                     "$share/g/#/x",
                 ].flatMap { Greeting.text($0) + [0] }),
-            .suback([0x8F, 0x8F, 0x8F, 0x8F, 0x8F, 0x8F, 0x8F])),
+            .disconnect(0x81), .closed),
         .init(
             "[attack 14] names that are the server's, QoS 1", .v5,
-            ["$SYS/a", "$queue/a", "$delayed/5/a", "$x", "$"].flatMap {
-                Greeting.publish($0, qos: .atLeastOnce)
-            }, .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90)),
+            ["$SYS/a", "$SYS", "$share/g/a", "$oshare/g/a", "$SYS/broker/connection/x/state"]
+                .flatMap {
+                    Greeting.publish($0, qos: .atLeastOnce)
+                }, .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90)),
         .init(
             "[attack 14] a name that is the server's, QoS 0", .v5,
             Greeting.publish("$SYS/a") + [0xC0, 0], .pingresp),

@@ -274,19 +274,25 @@ struct RefusalTests {
 
     static let subscribes: [Row] = [
         row(
-            "[refusal S01] a wildcard misplaced; the other filter is served", .v5,
+            "[refusal S01] a wildcard misplaced, 5.0", .v5,
             Greeting.packet(
                 0x82, [0, 1, 0] + Greeting.text("a/b#") + [0] + Greeting.text("a/b") + [1]),
-            .suback([0x8F, 1])),
+            .disconnect(0x81), .closed),
+        row(
+            "[refusal S01] a share name without a filter, 5.0", .v5, Greeting.subscribe("$share/p"),
+            .disconnect(0x81), .closed),
+        row(
+            "[refusal S01] a share name without a filter, 3.1.1", .v311,
+            Greeting.subscribe("$share/p", version: .v311), .suback([0x80])),
         row(
             "[refusal S01] a wildcard misplaced, 3.1.1", .v311,
-            Greeting.subscribe("a/b#", version: .v311), .suback([0x80])),
+            Greeting.subscribe("a/b#", version: .v311), .closed),
         row(
             "[refusal S17] an empty filter, 5.0", .v5, Greeting.subscribe(""), .disconnect(0x82),
             .closed),
         row(
             "[refusal S17] an empty filter, 3.1.1", .v311, Greeting.subscribe("", version: .v311),
-            .suback([0x80])),
+            .closed),
         row(
             "[refusal S02] too many levels, 5.0", ["MaxTopicLevels": "2"], .v5,
             Greeting.subscribe("a/b/c"), .suback([0x8F])),
@@ -331,10 +337,10 @@ struct RefusalTests {
             ["MaxTopicFiltersPerInbox": "2"], .v311, filters(3, .v311), .suback([0, 0, 0x80])),
         row(
             "[refusal U03] an invalid filter, 5.0", .v5, unsubscribe(["a/#/b"], .v5),
-            .unsuback([0x8F])),
+            .disconnect(0x81), .closed),
         row(
             "[refusal U03] an invalid filter, 3.1.1", .v311, unsubscribe(["a/#/b"], .v311),
-            .unsuback([])),
+            .closed),
         row(
             "[refusal U04] too many filters in one packet, 5.0", ["MaxTopicFiltersPerSub": "3"],
             .v5, unsubscribe(["a", "b", "c", "d"], .v5), .disconnect(0x97), .closed),
@@ -348,6 +354,9 @@ struct RefusalTests {
         row("[refusal A01] PUBREL of the unknown, 5.0", .v5, ack(0x62, 9), .pubcomp(0x92)),
         row("[refusal A01] PUBREL of the unknown, 3.1.1", .v311, ack(0x62, 9), .pubcomp(0)),
         row("[refusal A02] PUBREC of the unknown, 5.0", .v5, ack(0x50, 9), .pubrel(0x92)),
+        row(
+            "[refusal A02] a failing PUBREC of the unknown gets no PUBREL", .v5,
+            [0x50, 3, 0, 1, 0x80]),
         row("[refusal A02] PUBREC of the unknown, 3.1.1", .v311, ack(0x50, 9), .pubrel(0)),
         row(
             "[refusal S16] SUBSCRIBE with an identifier in use", .v5,

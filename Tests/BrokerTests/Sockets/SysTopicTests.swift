@@ -67,7 +67,7 @@ struct SysTopicTests {
                 $0["clients/connected"] == 3 && $0["clients/maximum"] == 3
                     && ($0["publish/messages/received"] ?? 0) >= 1
                     && ($0["bytes/received"] ?? 0) > 50 && ($0["messages/sent"] ?? 0) > 5
-                    && ($0["retained messages/count"] ?? 0) > 10
+                    && $0["retained messages/count"] == 0
             }, "\(known)")
         other.close()
         #expect(wait(watcher, &known) { $0["clients/connected"] == 2 })

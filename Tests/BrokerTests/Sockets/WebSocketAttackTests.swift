@@ -141,9 +141,9 @@ struct WebSocketAttackTests {
             answers += frame.payload
         }
         let (publisher, _) = node.open(.v5, "publisher")
-        // Far more than the kernel takes: the next one is dropped.
+        // Far more than the kernel takes: the last one is dropped.
         let packet = Greeting.publish("a", [UInt8](repeating: 7, count: 16_000_000))
-        for _ in 0..<2 { publisher.send(packet) }
+        for _ in 0..<5 { publisher.send(packet) }
         #expect(Patience.waits { !notes.drops(for: .slowConsumer).isEmpty })
         publisher.send([0xC0, 0])
         publisher.mustHear(.pingresp)

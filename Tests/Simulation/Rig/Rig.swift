@@ -557,7 +557,7 @@ package final class Rig {
         connections.removeAll(keepingCapacity: true)
         place.door?.deliver(to: place.worker.host, at: steps)
         if place.worker.endTurn() { isMoving = true } else { place.wakesAt = place.deadline }
-        if options.keepsEvents { events += place.worker.events.flush() }
+        if options.keepsEvents { events += place.worker.takeEvents() }
         carry(place.worker.outbox, from: place.worker.place, index)
     }
 

@@ -209,6 +209,8 @@ package final class RigPort: WorkerPort {
             peer: "127.0.0.1:\(connection.rawValue)", listener: "rig", isWebSocket: false)
     }
 
+    package func listenerName(_ listener: UInt16) -> String { "rig" }
+
     package func answerDoor(_ ticket: UInt64, _ answer: [UInt8]) {
         doorAnswers.append((ticket, answer))
     }

@@ -36,6 +36,7 @@ extension Worker {
     /// A parked publish has been routed, or refused.
     func endWait(of parked: ParkedPublish) {
         parked.record.release()
+        packetOrder.unpark(parked.publisherHash)
         guard let publisher = parked.publisher else { return }
         waitingPublishers[publisher]?.messages -= 1
         guard let waiting = waitingPublishers[publisher], waiting.messages == 0 else { return }

@@ -110,7 +110,10 @@ package struct SessionMachine: ~Copyable {
     }
 
     package mutating func receivePubrec(packetID: UInt16, reasonCode: ReasonCode) -> AckVerdict {
-        guard let sequence = outbound.sequence(of: packetID) else { return .releaseUnknown }
+        guard let sequence = outbound.sequence(of: packetID) else {
+            // A PUBREC that reports a failure ends the exchange: no PUBREL follows [MQTT-4.3.3-4].
+            return reasonCode.isFailure ? .ignore : .releaseUnknown
+        }
         switch outbound.phase(of: sequence) {
         case .awaitsPubrec:
             if reasonCode.isFailure {

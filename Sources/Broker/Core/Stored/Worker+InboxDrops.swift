@@ -22,24 +22,48 @@ extension Worker {
             case .groupEnded: .groupUnavailable
             case .mailboxFull: .mailboxFull
             }
-        if dropped.count > 0 { events.metrics.count(reason, tenant, by: Int(dropped.count)) }
         let sessionID =
             String(decoding: dropped.principal, as: UTF8.self) + "/"
             + String(decoding: dropped.session.clientID, as: UTF8.self)
-        func tell(_ kind: EventKind, _ event: SessionEvent) {
-            events.report(kind, tenant) {
-                record(tenant, dropped.session.clientID) { .session(event) }
+        let stop = SessionEvent.sessionStop(sessionID: sessionID, isStored: true)
+        switch dropped.reason {
+        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull:
+            report(.storedDropped(reason: reason), dropped, tenant, dropping: reason)
+        case .queueFull:
+            let event = SessionEvent.overflowed(isOldest: true, dropCount: Int(dropped.count))
+            report(event, dropped, tenant, dropping: reason)
+        case .sessionExpired:
+            report(.expired(sessionID: sessionID), dropped, tenant, dropping: reason)
+            report(stop, dropped, tenant, dropping: nil)
+        case .sessionEnded:
+            if dropped.count > 0 {
+                report(
+                    .storedDropped(reason: reason), dropped, tenant, dropping: reason,
+                    because: EventCause(
+                        "the session was ended by a clean start, an expiry interval of 0 or the API"
+                    ))
+            }
+            report(stop, dropped, tenant, dropping: nil)
+        }
+    }
+
+    /// Reports an event of the session, and with `reason` its dropped messages if there are any.
+    private func report(
+        _ sessionEvent: SessionEvent, _ dropped: InboxDroppedMessage, _ tenant: TenantSlot,
+        dropping reason: DropReason?, because cause: EventCause? = nil
+    ) {
+        let event = Event.session(sessionEvent)
+        let name = dropped.session.clientID
+        func build() -> EventRecord {
+            record(tenant, name, user: dropped.principal, because: cause ?? event.standardCause) {
+                event
             }
         }
-        switch dropped.reason {
-        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull: break
-        case .queueFull:
-            tell(.overflowed, .overflowed(isOldest: true, dropCount: Int(dropped.count)))
-        case .sessionExpired:
-            tell(.sessionExpired, .expired(sessionID: sessionID))
-            tell(.mqttSessionStop, .sessionStop(sessionID: sessionID, isStored: true))
-        case .sessionEnded:
-            tell(.mqttSessionStop, .sessionStop(sessionID: sessionID, isStored: true))
+        guard let reason, dropped.count > 0 else {
+            return events.report(event.kind, tenant, build)
         }
+        events.drop(
+            reason, kind: event.kind, tenant, count: Int(dropped.count),
+            client: BucketHash.hash(name), build)
     }
 }

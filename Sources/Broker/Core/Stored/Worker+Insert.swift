@@ -130,7 +130,7 @@ extension Worker {
             case .noSession:
                 // A group without an inbox has no members.
                 if isGroup(task, index) {
-                    countStored(.groupUnavailable, task, 1)
+                    countStored(.groupUnavailable, task, 1, receiver: index)
                 } else {
                     // The session's own intents remove its routes: this one is only late.
                     metrics.staleRoutes &+= 1
@@ -140,11 +140,10 @@ extension Worker {
                     isFull = true
                     continue
                 }
-                countStored(fullReason(task, index), task, 1)
                 reportOverflow(task, index, isOldest: false, 1)
             case .rejected: isRejected = true
             case .qos0NotQueued: break
-            case .expired: countStored(.expired, task, 1)
+            case .expired: countStored(.expired, task, 1, receiver: index)
             }
         }
         if storedCount > 0 { noteDelivered(task.tenant, storedCount) }
@@ -155,7 +154,6 @@ extension Worker {
     private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {
         for dropped in result.droppedOldest {
             let receiver = Int(dropped.receiver)
-            countStored(fullReason(task, receiver), task, Int(dropped.count))
             reportOverflow(task, receiver, isOldest: true, Int(dropped.count))
         }
     }
@@ -181,18 +179,27 @@ extension Worker {
         isGroup(task, receiver) ? .groupUnavailable : .overflow
     }
 
-    func countStored(_ reason: DropReason, _ task: InsertTask, _ count: Int) {
-        events.metrics.count(reason, task.tenant, by: count)
+    /// Counts and logs messages that a receiver of `task` did not get.
+    func countStored(_ reason: DropReason, _ task: InsertTask, _ count: Int, receiver: Int = 0) {
+        dropStored(reason, task, receiver, count, .storedDropped, .storedDropped(reason: reason))
     }
 
+    /// Counts and logs messages that the full queue of a receiver of `task` has dropped.
     func reportOverflow(
         _ task: InsertTask, _ receiver: Int, isOldest: Bool, _ count: Int
     ) {
-        guard receiver < task.receivers.count else { return }
-        events.report(.overflowed, task.tenant) {
-            record(task.tenant, Array(task.receivers[receiver])) {
-                .session(.overflowed(isOldest: isOldest, dropCount: count))
-            }
+        dropStored(
+            fullReason(task, receiver), task, receiver, count, .overflowed,
+            .overflowed(isOldest: isOldest, dropCount: count))
+    }
+
+    private func dropStored(
+        _ reason: DropReason, _ task: InsertTask, _ receiver: Int, _ count: Int, _ kind: EventKind,
+        _ event: SessionEvent
+    ) {
+        let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
+        events.drop(reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name)) {
+            record(task.tenant, name) { .session(event) }
         }
     }
 

@@ -35,6 +35,8 @@ final class SubscribeTask {
     var door: UInt64?
     /// Of what the tenant has no more, if that is why filters could only be replaced.
     var exhausted: ResourceType?
+    /// The quota or rate of the tenant for which filters were refused, for the log.
+    var refusedFor: ResourceType?
     /// Of a stored session, whose routes are changed also if its connection has gone meanwhile.
     var name: SessionName?
     /// The SUBSCRIBE of which it takes back what was refused: that one is answered after it.

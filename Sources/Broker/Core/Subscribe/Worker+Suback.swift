@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import Policy
 
 /// The end of a SUBSCRIBE or UNSUBSCRIBE: SUBACK or UNSUBACK once every answer is in.
 extension Worker {
@@ -72,6 +73,7 @@ extension Worker {
             return
         }
         reportAnswer(task, session)
+        reportRefusedFilters(task, session)
         if task.isSubscribe { grantJoined(task, session) }
         // The retained messages follow their SUBACK before anything else is read, as far as the
         // client takes them at once.
@@ -87,6 +89,44 @@ extension Worker {
             for entry in latest.reversed() { startReplay(entry, task, session, index) }
         }
         replaySettled(task, session)
+    }
+
+    /// `reportDisallowed` has logged what the access rules refuse.
+    private func reportRefusedFilters(
+        _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
+    ) {
+        for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
+            let exhausted = task.refusedFor ?? task.exhausted
+            let cause = Self.filterRefusalCause(entry.code, exhausted: exhausted)
+            report(.subscribeRefused, session, because: cause) {
+                .packet(
+                    .subscribeRefused(
+                        packetType: task.isSubscribe ? "SUBSCRIBE" : "UNSUBSCRIBE",
+                        filter: String(decoding: entry.filter, as: UTF8.self),
+                        code: entry.code.logText))
+            }
+        }
+    }
+
+    static func filterRefusalCause(_ code: ReasonCode, exhausted: ResourceType?) -> EventCause {
+        if let exhausted, code == .quotaExceeded || code == .implementationSpecificError {
+            return exhausted.cause
+        }
+        let causes: [ReasonCode: EventCause] = [
+            .quotaExceeded: EventCause(
+                "the session has too many subscriptions, or the shared group too many members",
+                "MaxTopicFiltersPerInbox", "MaxSharedGroupMembers"),
+            .topicFilterInvalid: .topicLimits("the filter is an invalid shared subscription, or"),
+            .wildcardSubscriptionsNotSupported: EventCause(
+                "wildcards are turned off", "WildcardSubscriptionEnabled"),
+            .sharedSubscriptionsNotSupported: EventCause(
+                "shared subscriptions are turned off", "SharedSubscriptionEnabled",
+                "MQTT3SharedSubscriptionEnabled"),
+            .subscriptionIdentifiersNotSupported: EventCause(
+                "subscription identifiers are turned off", "SubscriptionIdentifierEnabled"),
+            .packetIdentifierInUse: EventCause("the packet identifier is in use"),
+        ]
+        return causes[code] ?? EventCause("storage or the permission check did not answer")
     }
 
     private func reportAnswer(

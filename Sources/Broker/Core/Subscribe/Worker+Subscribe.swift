@@ -34,22 +34,16 @@ extension Worker {
             subscriptionID: packet.subscriptionID)
         var position = 0
         while let entry = packet.next(bytes, &position) {
-            if entry.filter.isEmpty, session.pointee.machine.version == .v5 {
-                // Not a filter that is refused, but none [MQTT-4.7.3-1].
-                let statement = "empty topic filter [MQTT-4.7.3-1]"
-                disconnect(
-                    session, index, .protocolError,
-                    .disconnect(.protocolViolation(statement: statement)))
-                return
-            }
             let code = judge(entry, packet, bytes, settings, session, index)
+            if code.isFailure, endsForMalformed(entry.filter, bytes, session, index) { return }
             if contradictsConnack(code, session) {
                 refuseContradiction(code, bytes.array(entry.filter), session, index)
                 return
             }
             task.entries.append(
                 SubscribeTask.Entry(
-                    filter: bytes.array(entry.filter), options: entry.options, code: code))
+                    filter: bytes.array(entry.filter), options: options(of: entry, bytes, session),
+                    code: code))
         }
         guard askFilters(task, session, index) else { return }
         reportDisallowed(task, session)
@@ -59,6 +53,38 @@ extension Worker {
             subscribeStored(task, session, index)
         } else {
             subscribeTransient(task, session, index)
+        }
+    }
+
+    /// A bridge must not get its own messages back, and must see which ones are retained.
+    private func options(
+        of entry: SubscribeEntry, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>
+    ) -> SubscriptionOptions {
+        guard session.pointee.agreed.isBridge else { return entry.options }
+        return SubscriptionOptions(
+            maximumQoS: entry.options.maximumQoS,
+            noLocal: SharedPrefix.find(bytes, entry.filter) == nil, retainAsPublished: true,
+            retainHandling: .send)
+    }
+
+    /// Ends the connection if a topic filter breaks the syntax of the protocol [MQTT-4.8.0-1].
+    func endsForMalformed(
+        _ filter: ByteRange, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
+        _ index: Int32
+    ) -> Bool {
+        do throws(TopicFault) {
+            _ = try TopicFilter.parse(bytes, filter, .protocolLimits)
+            return false
+        } catch {
+            guard error.isMalformed(in: session.pointee.machine.version) else { return false }
+            metrics.badPackets &+= 1
+            let text = "malformed topic filter: \(error.what)"
+            let name = String(decoding: bytes.array(filter), as: UTF8.self)
+            disconnect(
+                session, index, error == .empty ? .protocolError : .malformedPacket,
+                .disconnect(.malformedTopicFilter(filter: name)), reason: text,
+                because: EventCause(text))
+            return true
         }
     }
 
@@ -91,7 +117,8 @@ extension Worker {
             entry.options.maximumQoS, QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce)
         let code = ReasonCode.granted(qos)
         let inner = bytes.extracting(filter.filter.range)
-        return permitsSubscribe(inner, qos, session, index) ? code : .notAuthorized
+        return permitsSubscribe(inner, qos, isShared: filter.share != .none, session, index)
+            ? code : .notAuthorized
     }
 
     /// A packet identifier that a PUBLISH of the client still uses. 3.x has no word for it. What an
@@ -123,7 +150,9 @@ extension Worker {
             code == .subscriptionIdentifiersNotSupported
             ? .protocolViolation(statement: "subscription: \(code)")
             : .invalidTopicFilter(filter: String(decoding: filter, as: UTF8.self))
-        disconnect(session, index, code, .disconnect(event))
+        disconnect(
+            session, index, code, .disconnect(event),
+            because: Self.filterRefusalCause(code, exhausted: nil))
     }
 
     /// Reports the filters that the rules refuse.

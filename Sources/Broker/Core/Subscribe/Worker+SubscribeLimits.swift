@@ -34,7 +34,9 @@ extension Worker {
             }
             task.entries[position].code = .quotaExceeded
         }
-        if let exhausted { reportExhausted(exhausted, session) }
+        guard let exhausted else { return }
+        task.refusedFor = exhausted
+        reportExhausted(exhausted, session)
     }
 
     private func wantsRetained(
@@ -52,6 +54,7 @@ extension Worker {
             session.pointee.machine.isStored
             ? .totalPersistentUnsubscribePerSecond : .totalTransientUnsubscribePerSecond
         if take(rate, task.entries.count, session.pointee.tenant) { return true }
+        task.refusedFor = rate
         reportExhausted(rate, session)
         guard session.pointee.machine.version == .v5 else {
             end(session, index, .disconnect(.resourceThrottled(reason: rate.name)))

@@ -17,6 +17,7 @@ extension Worker {
             let isTaken = !isFull && exhausted == nil
             guard isTaken || isSubscribed(filter, session, index) else {
                 if let exhausted { reportExhausted(exhausted, session) }
+                task.refusedFor = exhausted ?? task.refusedFor
                 task.entries[position].code = .quotaExceeded
                 continue
             }

@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import Policy
 
 /// UNSUBSCRIBE, and how a session that ends leaves its filters.
 extension Worker {
@@ -20,6 +21,7 @@ extension Worker {
         let isInUse = isInUse(packet.packetID, session)
         var position = 0
         while let filter = packet.next(bytes, &position) {
+            if endsForMalformed(filter, bytes, session, index) { return }
             let code: ReasonCode =
                 isInUse
                 ? .packetIdentifierInUse : isFilter(bytes, filter) ? .success : .topicFilterInvalid
@@ -53,7 +55,9 @@ extension Worker {
             $0.code == .notAuthorized || $0.code == .implementationSpecificError
         }
         guard isRefused, session.pointee.machine.version != .v5 else { return false }
-        end(session, index, .disconnect(.byServer))
+        end(
+            session, index, .disconnect(.byServer),
+            because: EventCause("UNSUBSCRIBE is not permitted", "authorisation.file"))
         return true
     }
 

@@ -61,6 +61,12 @@ package struct SysTopicMachine {
         return changed
     }
 
+    /// A value could not be published: it is published again next time, changed or not.
+    package mutating func forget(_ value: Value) {
+        guard value.topic.hasPrefix(root) else { return }
+        published[String(value.topic.dropFirst(root.count))] = ""
+    }
+
     /// Empty messages for the topics of a node alone, or of an older release: what it left there
     /// would stay for ever.
     private static func cleared(_ topics: [String]) -> [Value] {

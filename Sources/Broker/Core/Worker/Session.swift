@@ -87,7 +87,8 @@ struct Session: ~Copyable {
         /// The inbox range was asked for a session record (stored, or transient with a will): it is
         /// to be told when the connection ends.
         static let attached = Flags(rawValue: 1 << 5)
-        static let webSocket = Flags(rawValue: 1 << 6)
+        /// It has an entry in `Worker.writeWatch`.
+        static let writeWatched = Flags(rawValue: 1 << 6)
         /// A control packet is being carried out: later packets wait, so that order holds.
         static let busy = Flags(rawValue: 1 << 7)
         static let owned = Flags(rawValue: 1 << 8)
@@ -168,6 +169,8 @@ struct AgreedLimits: BitwiseCopyable {
     var clientReceiveMaximum: UInt16 = .max
     /// CONNECT had a session expiry interval above 0, whatever CONNACK made of it.
     var asksForExpiry = false
+    /// A mosquitto bridge: its subscriptions are No Local and Retain As Published.
+    var isBridge = false
 }
 
 /// What few sessions need: allocated with its first use.
@@ -179,6 +182,16 @@ final class RareState {
     /// The CONNECT under way, until CONNACK, and its bytes.
     var connect: ConnectPacket?
     var connectSize = 0
+    /// Part of a first packet has come: this is more than a health check.
+    var hasSentBytes = false
+    /// How often the claim was repeated because another user still held the client id.
+    var claimRetries: UInt8 = 0
+    /// The client sent no client id, and gets another one with each connection.
+    var hasAssignedID = false
+    /// The node is ending the connection because it shuts down or is drained.
+    var isSentAway = false
+    /// Bytes by which a large message raises the limits of the output until that has drained.
+    var outputAllowance: UInt32 = 0
     /// It is to go, by the leader's word, which overtook the one that makes it the owner.
     var eviction: (epoch: OwnerEpoch, reason: OwnerEvictMessage.Reason)?
     var peer: PeerName?
@@ -223,7 +236,7 @@ final class RareState {
             || exchange != nil || peer?.isRelayed == true
         let hasWork =
             stored != nil || share != nil || judgement != nil || overflow.count != 0
-            || !openPublishes.isEmpty
+            || !openPublishes.isEmpty || outputAllowance != 0
         let isCounted =
             !publishBucket.isUntouched || !bandwidth.isUntouched || exhausted != nil
             || hasReservedSession

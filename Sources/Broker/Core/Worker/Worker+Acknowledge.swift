@@ -96,7 +96,9 @@ extension Worker {
                 session, index, .serverBusy,
                 .disconnect(.serverBusy(reason: "the outcome of a publish is not known")))
         } else if outcome.reasonCode.isFailure, session.pointee.machine.version != .v5 {
-            end(session, index, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")))
+            end(
+                session, index, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
+                because: publishFailureCause(outcome.reasonCode))
         } else {
             completePublish(serial, count: count, outcome.reasonCode, session, index)
         }
@@ -116,7 +118,8 @@ extension Worker {
                 // 3.x has no word for a refusal, and PUBACK would promise what was not done.
                 end(
                     session, index,
-                    .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")))
+                    .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
+                    because: publishFailureCause(entry.reasonCode))
                 return
             }
             sendAcknowledgement(

@@ -191,7 +191,9 @@ extension Worker {
             return false
         }
         reportExhausted(.totalTransientFanOutBytesPerSeconds, session)
-        drop(.resourceExhausted, message, session)
+        drop(
+            .resourceExhausted, message, session,
+            because: ResourceType.totalTransientFanOutBytesPerSeconds.cause)
         return true
     }
 }

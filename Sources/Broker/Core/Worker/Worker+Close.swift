@@ -9,17 +9,22 @@ package enum ConnectionEnd: Sendable {
     case failed(String)
     case byUs
     case inputLimit
+    /// The WebSocket layer has refused what the client sent.
+    case refused(EventCause)
 }
 
 /// The end of connections: DISCONNECT, a socket that broke, and what a session leaves behind.
 extension Worker {
     /// Ends a connection from our side, once what was written to it has been sent.
     func end(
-        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ event: @autoclosure () -> Event
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ event: @autoclosure () -> Event,
+        because cause: EventCause? = nil
     ) {
         guard session.pointee.phase != .closing else { return }
         let event = event()
-        report(event.kind, session) { event }
+        report(event.kind, session, because: cause, isRoutine: isHealthCheck(session, event)) {
+            event
+        }
         leave(session, index)
         settle(session)
         port.close(session.pointee.connection, afterFlush: true)
@@ -39,8 +44,7 @@ extension Worker {
             // A tenant may let every session end with its connection: this one does.
             if let rare = session.pointee.rare, rare.expirySeconds > 0 {
                 let settings = tenants[session.pointee.tenant].pointee.settings
-                rare.expiryOverride = min(
-                    seconds, UInt32(clamping: settings.sessionExpirySecondsMax))
+                rare.expiryOverride = min(seconds, settings.mqtt5SessionSecondsMax)
             }
         }
         disconnectByClient(packet, session, index)
@@ -90,8 +94,26 @@ extension Worker {
                 isLive
                     ? .disconnect(.badPacket(cause: "input limit"))
                     : .channel(.protocolError(statement: "input limit"))
+            case .refused(let cause):
+                isLive
+                    ? .disconnect(.badPacket(cause: cause.text))
+                    : .channel(.channelError(cause: cause.text))
             }
-        report(event.kind, session) { event }
+        switch reason {
+        case .refused(let cause): report(event.kind, session, because: cause) { event }
+        case .inputLimit:
+            let cause = EventCause("the packet is too large", packetSizeOption(session))
+            report(event.kind, session, because: cause) { event }
+        case .peerClosed, .failed, .byUs:
+            report(event.kind, session, isRoutine: isHealthCheck(session, event)) { event }
+        }
+    }
+
+    /// A connection that was opened and then closed, reset or abandoned without an MQTT byte.
+    private func isHealthCheck(_ session: UnsafeMutablePointer<Session>, _ event: Event) -> Bool {
+        guard session.pointee.phase == .awaitsConnect, session.pointee.rare?.hasSentBytes != true
+        else { return false }
+        return [.channelError, .connectTimeout, .byServer].contains(event.kind)
     }
 
     /// Takes the session off this worker: routes, stored session, ownership, quotas.
@@ -103,6 +125,8 @@ extension Worker {
         }
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
+        endWriteWatch(session)
+        if !largePackets.isEmpty { largePackets.remove(ref(session, index)) }
         leaveGroups(session, index)
         dropReplays(session)
         for slot in session.pointee.filters.array { dropFilter(slot, session, index) }
@@ -114,7 +138,9 @@ extension Worker {
         }
         let unsent = session.pointee.machine.queue.count
         if unsent > 0 {
-            events.metrics.count(.sessionClosed, session.pointee.tenant, by: unsent)
+            events.drop(
+                .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent
+            ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
         giveBackQuotas(session)
         if session.pointee.flags.contains(.seated) { nodeLoad.giveBackSeat() }
@@ -138,10 +164,13 @@ extension Worker {
                 InboxCommand.acknowledge(command).encode(into: &$0)
             }
         }
-        let command = DetachCommand(
+        var command = DetachCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             reason: detachReason(session), expirySeconds: session.pointee.rare?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
+        if command.reason == .connectionLost {
+            command.postponeWillSeconds = willPostponement(session)
+        }
         let task = DepartureTask(owner: owner(session, index), command: command)
         departing[task.owner.connectionToken] = task.owner
         if waitingPublishers[session.pointee.publisherHash] == nil { return depart(task) }
@@ -178,32 +207,50 @@ extension Worker {
             return .discardWill
         }
         if let will = session.pointee.rare?.will, !permitsWill(will, session) {
-            dropWill(will, session)
+            refuseWill(will, session)
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
-        if isDraining || isOutOfService, settings.noWillWhenServerShuttingDown {
-            if session.pointee.rare?.will != nil {
-                events.metrics.count(.willSuppressed, session.pointee.tenant)
-            }
+        if isDraining || isOutOfService, settings.noWillWhenServerShuttingDown == true {
+            if let will = session.pointee.rare?.will { dropWill(will, .willSuppressed, session) }
             return .discardWill
         }
         return .connectionLost
     }
 
+    /// Seconds for which the will waits because this node sends its client away; 0 if it does not.
+    private func willPostponement(_ session: UnsafeMutablePointer<Session>) -> UInt16 {
+        guard let rare = session.pointee.rare, rare.isSentAway, rare.will != nil,
+            tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
+        else { return 0 }
+        // Such a client cannot be recognised when it returns, and a late will would then be wrong.
+        if rare.hasAssignedID, !session.pointee.machine.isStored { return 0 }
+        let bounds = WorkerLimits.postponedWillSeconds
+        guard session.pointee.keepAlive > 0 else { return bounds.upperBound }
+        let seconds = UInt16(clamping: Int(session.pointee.keepAlive) * 3 / 2)
+        return min(max(seconds, bounds.lowerBound), bounds.upperBound)
+    }
+
     /// A will that its owner may no longer publish.
-    private func dropWill(_ will: WillMessage, _ session: UnsafeMutablePointer<Session>) {
+    private func refuseWill(_ will: WillMessage, _ session: UnsafeMutablePointer<Session>) {
         let topic = String(decoding: will.topic, as: UTF8.self)
         let qos = Int(will.qos.rawValue)
         report(.pubActionDisallow, session) {
             .access(
                 .pubActionDisallow(topic: topic, qos: qos, isWill: true, isRetain: will.retain))
         }
-        events.drop(.noPubPermission, kind: .willDistError, session.pointee.tenant) {
+        dropWill(will, .noPubPermission, session)
+    }
+
+    func dropWill(
+        _ will: WillMessage, _ reason: DropReason, _ session: UnsafeMutablePointer<Session>
+    ) {
+        events.drop(reason, kind: .willDistError, session.pointee.tenant) {
             record(session) {
                 .publish(
                     .willDistError(
-                        topic: topic, qos: qos, reason: DropReason.noPubPermission.name))
+                        topic: String(decoding: will.topic, as: UTF8.self),
+                        qos: Int(will.qos.rawValue), reason: reason.name))
             }
         }
     }
@@ -215,7 +262,8 @@ extension Worker {
             withSession(ref) { session, index in
                 disconnect(
                     session, index, .quotaExceeded,
-                    .disconnect(.resourceThrottled(reason: "queue of a slow consumer")))
+                    .disconnect(.resourceThrottled(reason: "queue of a slow consumer")),
+                    because: DropReason.overflow.cause)
             }
         }
         slowConsumers.removeAll(keepingCapacity: true)

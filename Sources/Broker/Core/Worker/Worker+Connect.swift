@@ -27,7 +27,8 @@ extension Worker {
         guard mayEnter(session, index) else { return }
         guard hasUsableClientID(packet) else {
             refuseConnect(
-                session, index, .clientIdentifierNotValid, .channel(.identifierRejected))
+                session, index, .clientIdentifierNotValid, .channel(.identifierRejected),
+                because: EventCause("an empty client id needs a clean session and MQTT 3.1.1 or 5"))
             return
         }
         session.pointee.phase = .authenticating
@@ -47,10 +48,10 @@ extension Worker {
     /// Ends a CONNECT with a CONNACK that says why.
     func refuseConnect(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
-        _ event: Event, reason: String? = nil
+        _ event: Event, reason: String? = nil, because cause: EventCause? = nil
     ) {
         writeConnack(session, session.pointee.machine.version, reasonCode, reason: reason)
-        end(session, index, event)
+        end(session, index, event, because: cause ?? reason.map { EventCause($0) })
     }
 
     /// The identity is known: checks everything that the tenant's settings say of a CONNECT.
@@ -59,7 +60,11 @@ extension Worker {
     ) {
         guard let packet = session.pointee.rare?.connect else { return }
         guard tenantStore.admits(principal.tenant) else {
-            refuseConnect(session, index, .notAuthorized, .channel(.notAuthorizedClient))
+            var cause = EventCause(
+                "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
+            if isTenantDerived(principal, packet) { cause.options += ["tenancy.fromUsername=true"] }
+            refuseConnect(
+                session, index, .notAuthorized, .channel(.notAuthorizedClient), because: cause)
             return
         }
         guard
@@ -85,14 +90,17 @@ extension Worker {
         session.pointee.names = names
         session.pointee.publisherHash = MessageRecord.publisherHash(
             tenant: tenantBytes(tenant), clientID: clientID)
+        reportDerivedTenant(principal, packet, session)
         let settings = tenants[tenant].pointee.settings
         if let refusal = refusal(of: packet, settings, session) {
             if refusal.isUnsayable, packet.version != .v5 {
                 // No return code of 3.x says anything about a will, or a size [MQTT-3.2.2-6].
-                end(session, index, refusal.event)
+                end(session, index, refusal.event, because: refusal.cause)
                 return
             }
-            refuseConnect(session, index, refusal.code, refusal.event, reason: refusal.reason)
+            refuseConnect(
+                session, index, refusal.code, refusal.event, reason: refusal.cause.text,
+                because: refusal.cause)
             return
         }
         guard loadPermissions(identity(principal, session), session) else {
@@ -103,6 +111,27 @@ extension Worker {
             askConnect(session, index)
         } else {
             admitted(session, index)
+        }
+    }
+
+    private func isTenantDerived(_ principal: Principal, _ packet: ConnectPacket) -> Bool {
+        guard let username = packet.username, username.contains(UInt8(ascii: "/")) else {
+            return false
+        }
+        return username.elementsEqual("\(principal.tenant.text)/\(principal.user)".utf8)
+    }
+
+    /// Says once per tenant and worker that a `/` in a user name has isolated a client.
+    private func reportDerivedTenant(
+        _ principal: Principal, _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>
+    ) {
+        guard principal.tenant != .standard, isTenantDerived(principal, packet),
+            events.metrics.value(.tenantDerived, session.pointee.tenant) == 0,
+            !tenantStore.isKnown(principal.tenant)
+        else { return }
+        report(.tenantDerived, session) {
+            .session(
+                .tenantDerived(username: String(decoding: packet.username ?? [], as: UTF8.self)))
         }
     }
 
@@ -132,7 +161,7 @@ extension Worker {
     private struct ConnectRefusal {
         var code: ReasonCode
         var event: Event
-        var reason: String
+        var cause: EventCause
         /// 3.x has no word for it.
         var isUnsayable = false
     }
@@ -142,25 +171,27 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) -> ConnectRefusal? {
         if !isEnabled(packet.version, settings) {
+            let option = "MQTT\(packet.version.rawValue)Enabled"
             return ConnectRefusal(
                 code: .unsupportedProtocolVersion, event: .channel(.unacceptedProtocolVer),
-                reason: "this version of MQTT is turned off")
+                cause: EventCause("this version of MQTT is turned off", option))
         }
         if (session.pointee.rare?.connectSize ?? 0) > settings.packetBytesMax {
             return ConnectRefusal(
                 code: .packetTooLarge, event: .channel(.protocolError(statement: "CONNECT size")),
-                reason: "the packet is too large", isUnsayable: true)
+                cause: EventCause("the packet is too large", "MaxUserPayloadBytes"),
+                isUnsayable: true)
         }
         if packet.clientID.count > settings.clientIDBytesMax {
             return ConnectRefusal(
                 code: .clientIdentifierNotValid, event: .channel(.identifierRejected),
-                reason: "the client identifier is too long")
+                cause: EventCause("the client identifier is too long", "MaxClientIdBytes"))
         }
         // They would reach logs, terminals and labels.
         if packet.clientID.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
             return ConnectRefusal(
                 code: .clientIdentifierNotValid, event: .channel(.identifierRejected),
-                reason: "the client identifier has control characters")
+                cause: EventCause("the client identifier has control characters"))
         }
         guard let will = packet.will else { return nil }
         return refusal(of: will, settings, session)
@@ -170,19 +201,24 @@ extension Worker {
         of will: WillMessage, _ settings: TenantSettings,
         _ session: UnsafeMutablePointer<Session>
     ) -> ConnectRefusal? {
-        func refuse(_ code: ReasonCode, _ reason: String) -> ConnectRefusal {
+        func refuse(_ code: ReasonCode, _ reason: String, _ option: String) -> ConnectRefusal {
             ConnectRefusal(
-                code: code, event: .channel(.protocolError(statement: reason)), reason: reason,
+                code: code, event: .channel(.protocolError(statement: reason)),
+                cause: EventCause(reason, option),
                 isUnsayable: true)
         }
         if Int(will.qos.rawValue) > settings.maximumQoS {
-            return refuse(.qosNotSupported, "the will's QoS is above the maximum [MQTT-3.2.2-12]")
+            return refuse(
+                .qosNotSupported, "the will's QoS is above the maximum [MQTT-3.2.2-12]",
+                "MaximumQoS")
         }
         if will.retain, !settings.retainEnabled {
-            return refuse(.retainNotSupported, "retained wills are turned off [MQTT-3.2.2-13]")
+            return refuse(
+                .retainNotSupported, "retained wills are turned off [MQTT-3.2.2-13]",
+                "RetainEnabled")
         }
         if will.payload.count > settings.willBytesMax {
-            return refuse(.quotaExceeded, "the will is too large")
+            return refuse(.quotaExceeded, "the will is too large", "MaxLastWillBytes")
         }
         let isNameFine = will.topic.withRawSpan { bytes -> Bool in
             let limits = settings.topicLimits
@@ -192,12 +228,14 @@ extension Worker {
         if !isNameFine {
             return ConnectRefusal(
                 code: .topicNameInvalid, event: .channel(.malformedWillTopic),
-                reason: "the will's topic is not allowed", isUnsayable: true)
+                cause: .topicLimits("the will's topic"), isUnsayable: true)
         }
         if will.payloadFormat == 1, settings.payloadFormatValidationEnabled,
             !isText(will.payload)
         {
-            return refuse(.payloadFormatInvalid, "the will's payload is not text")
+            return refuse(
+                .payloadFormatInvalid, "the will's payload is not text",
+                "PayloadFormatValidationEnabled")
         }
         return nil
     }
@@ -212,8 +250,9 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) {
         guard let rare = session.pointee.rare else { return }
-        let floor = UInt16(clamping: settings.keepAliveSecondsMin)
-        session.pointee.keepAlive = packet.keepAlive == 0 ? 0 : max(packet.keepAlive, floor)
+        session.pointee.keepAlive = settings.keepAlive(requested: packet.keepAlive)
+        session.pointee.agreed.isBridge = packet.isBridge
+        rare.hasAssignedID = packet.clientID.isEmpty
         rare.expirySeconds = expirySeconds(of: packet, settings)
         rare.will = keptWill(packet.will, session)
         rare.authenticationMethod = packet.properties.authenticationMethod
@@ -232,31 +271,23 @@ extension Worker {
         }
     }
 
-    /// Names that begin with $ are ours. Bridges have wills there by default, so such a will costs
-    /// nobody the connection.
+    /// A will to a reserved topic is dropped; the client is let in without it.
     private func keptWill(
         _ will: WillMessage?, _ session: UnsafeMutablePointer<Session>
     ) -> WillMessage? {
-        guard let will, will.topic.first == 0x24 else { return will }
-        let topic = String(decoding: will.topic, as: UTF8.self)
-        let qos = Int(will.qos.rawValue)
-        events.drop(.invalidTopic, kind: .willDistError, session.pointee.tenant) {
-            record(session) {
-                .publish(
-                    .willDistError(topic: topic, qos: qos, reason: DropReason.invalidTopic.name))
-            }
-        }
+        guard let will, ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
+        else { return will }
+        dropWill(will, .invalidTopic, session)
         return nil
     }
 
-    /// 3.x: a session without clean start lives as long as the tenant allows.
     private func expirySeconds(of packet: ConnectPacket, _ settings: TenantSettings) -> UInt32 {
         if settings.forceTransient { return 0 }
-        let most = UInt32(clamping: settings.sessionExpirySecondsMax)
-        if packet.version != .v5 { return packet.cleanStart ? 0 : most }
+        if packet.version != .v5 { return packet.cleanStart ? 0 : settings.mqtt3SessionSeconds }
         let wanted = packet.properties.sessionExpiryInterval
         if wanted == 0 { return 0 }
-        return min(max(wanted, UInt32(clamping: settings.sessionExpirySecondsMin)), most)
+        let least = UInt32(clamping: settings.sessionExpirySecondsMin)
+        return min(max(wanted, least), settings.mqtt5SessionSecondsMax)
     }
 
     // MARK: Ownership and stored session
@@ -287,13 +318,7 @@ extension Worker {
     ) {
         switch answer.status {
         case .ok: break
-        case .notAuthorised:
-            refuseConnect(
-                session, index,
-                .clientIdentifierNotValid,
-                .channel(.identifierRejected),
-                reason: "the client identifier belongs to another user")
-            return
+        case .notAuthorised: return claimRefused(session, index)
         case .repeated:
             // An earlier sending of the same question: it waits for the present owner to leave, and
             // its answer came here instead of the later one's.
@@ -315,6 +340,24 @@ extension Worker {
         } else {
             finishConnect(session, index, sessionPresent: false)
         }
+    }
+
+    /// Another user holds the client id. Its connection may have just ended without the inbox
+    /// knowing yet, so the claim is repeated for a moment before the client is refused.
+    private func claimRefused(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        let rare = rareState(session)
+        if rare.claimRetries < WorkerLimits.claimRetriesMax {
+            rare.claimRetries += 1
+            _ = timers.schedule(
+                at: now + WorkerLimits.claimRetryAfter, token: connectionToken(session, index),
+                kind: TimerKind.claim.rawValue)
+            return
+        }
+        let text = "the client identifier belongs to another user"
+        refuseConnect(
+            session, index, .clientIdentifierNotValid, .channel(.identifierRejected), reason: text,
+            because: EventCause(
+                text + "; end its session to free it", "ClientIdBoundToPrincipal"))
     }
 
     // MARK: CONNACK

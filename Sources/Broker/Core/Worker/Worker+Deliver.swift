@@ -63,7 +63,7 @@ extension Worker {
     ) -> Bool {
         guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull),
             session.pointee.flags.contains(.deaf)
-                || isOutputAbove(WorkerLimits.outputQoS0Max, session)
+                || isOutputAbove(WorkerLimits.outputQoS0Max + outputAllowance(session), session)
         else { return false }
         noteSlow(session)
         drop(.slowConsumer, message, session)
@@ -349,7 +349,8 @@ extension Worker {
     /// with an event for those who listen.
     func drop(
         _ reason: DropReason, _ message: borrowing Message,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: UnsafeMutablePointer<Session>,
+        because cause: @autoclosure () -> EventCause? = nil
     ) {
         let name = message.topicName
         let size = message.payload.count
@@ -357,10 +358,15 @@ extension Worker {
         let kind: EventKind =
             qos == .atMostOnce
             ? .qos0Dropped : qos == .atLeastOnce ? .qos1Dropped : .qos2Dropped
-        events.drop(reason, kind: kind, session.pointee.tenant) {
+        // A mosquitto ACL grants wide subscriptions and filters them here: that is no loss.
+        let isRoutine = reason == .noSubPermission && dropsDeniedPublish(session)
+        events.drop(
+            reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash,
+            isRoutine: isRoutine
+        ) {
             let topic = String(decoding: name, as: UTF8.self)
             let filter = matchedFilter(name, session)
-            return record(session) {
+            return record(session, because: cause()) {
                 switch qos {
                 case .atMostOnce:
                     .push(.qos0Dropped(topic: topic, filter: filter, size: size, reason: reason))
@@ -380,6 +386,10 @@ extension Worker {
         report(.oversizePacketDropped, session) {
             .packet(.oversizePacketDropped(packetType: "PUBLISH", size: size))
         }
-        drop(.oversize, message, session)
+        drop(
+            .oversize, message, session,
+            because: EventCause(
+                "the message is too large for the subscriber, whose Maximum Packet Size is "
+                    + "\(session.pointee.packetSizeMax)"))
     }
 }

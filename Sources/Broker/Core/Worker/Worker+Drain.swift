@@ -1,4 +1,5 @@
 import Base
+import Policy
 
 /// The slow end of a node that stops: every connection in good order, at the node's rate, and
 /// clients that understand it on their way to another node.
@@ -45,7 +46,7 @@ extension Worker {
         // Not by its index: refused clients use the same one, one after the other.
         let turn = Int(metrics.connectsShed & 0xFFFF)
         guard let reference = serverReference(for: session, turn: turn) else {
-            return refuseEntry(.serverUnavailable, reason, session, index)
+            return refuseEntry(.serverUnavailable, EventCause(reason), session, index)
         }
         metrics.connectsShed &+= 1
         writeConnack(
@@ -79,6 +80,7 @@ extension Worker {
 
     /// A client is told where else it is served, if nodes say where that is [MQTT5 4.11].
     private func sendAway(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        session.pointee.rare?.isSentAway = true
         guard session.pointee.phase == .live,
             let reference = serverReference(for: session, turn: Int(index))
         else {

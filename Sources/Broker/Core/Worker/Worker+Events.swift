@@ -91,6 +91,7 @@ extension Worker {
     /// A message has its receivers.
     @inline(__always)
     func noteDisted(_ message: borrowing Message, _ plan: RoutePlan) {
+        if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
         events.metrics.count(.disted, message.tenant)
         if isDebugging { describeDist(message, plan) }
     }
@@ -118,6 +119,33 @@ extension Worker {
         }
     }
 
+    /// Why a publish failed with `code` after it had passed the checks of its connection.
+    func publishFailureCause(_ code: ReasonCode) -> EventCause {
+        guard code == .quotaExceeded else {
+            return pressure == .over ? .shortOfMemory : DropReason.storeError.cause
+        }
+        guard !nodeLoad.isDiskFull else { return DropReason.diskFull.cause }
+        return EventCause(
+            "a queue, the QoS 2 outbox or a quota for retained messages is full",
+            "SessionInboxSize", "SessionQueueBytes", "TotalRetainTopics",
+            "TotalRetainMessageSpaceBytes")
+    }
+
+    /// A negative PUBACK or PUBREC has left.
+    @inline(never)
+    private func noteRefused(_ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>)
+    {
+        let code = entry.reasonCode
+        // `refusePublish` has logged these, with their topic.
+        let isLogged = [.notAuthorized, .topicNameInvalid, .payloadFormatInvalid].contains(code)
+        let cause =
+            code == .packetIdentifierInUse
+            ? EventCause("the packet identifier is in use") : publishFailureCause(code)
+        report(.publishRefused, session, because: cause, isRoutine: isLogged) {
+            .publish(.publishRefused(packetID: Int(entry.packetID), code: code.logText))
+        }
+    }
+
     /// Remembers what a publish was about until its acknowledgement leaves; only for tenants that
     /// are debugged, at most the receive maximum.
     func noteOpened(
@@ -138,6 +166,7 @@ extension Worker {
     ) {
         events.metrics.count(
             entry.qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant)
+        if entry.reasonCode.isFailure { noteRefused(entry, session) }
         if isDebugging { describeAcknowledged(entry, session) }
     }
 
@@ -280,7 +309,8 @@ extension Worker {
                 guard let rare = session.pointee.rare else { return }
                 let (count, isOldest) = rare.overflow
                 rare.overflow = (0, false)
-                report(.overflowed, session) {
+                // `drop` has logged each of these messages.
+                report(.overflowed, session, isRoutine: true) {
                     .session(.overflowed(isOldest: isOldest, dropCount: count))
                 }
             }
@@ -292,10 +322,19 @@ extension Worker {
     func noteStalled(_ session: UnsafeMutablePointer<Session>) {
         session.pointee.flags.insert(.outputFull)
         let bytes = outputCount(session)
+        let excess = bytes - WorkerLimits.outputHighWatermark
+        if excess > LargePacketGate.smallBytesMax {
+            rareState(session).outputAllowance = UInt32(clamping: 2 * excess)
+        }
         let unconfirmed = session.pointee.machine.outbound.inFlight
         report(.subStalled, session) {
             .packet(.subStalled(queuedBytes: bytes, unconfirmedCount: unconfirmed))
         }
+    }
+
+    /// Room above the usual output limits: one large message does not make a client a slow one.
+    func outputAllowance(_ session: UnsafeMutablePointer<Session>) -> Int {
+        Int(session.pointee.rare?.outputAllowance ?? 0)
     }
 
     // MARK: Routes

@@ -11,7 +11,7 @@ extension Worker {
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
         noteDisted(message, plan)
         guard !plan.isEmpty else {
-            metrics.unmatched &+= 1
+            if !ReservedTopics.isBrokerStatistic(message.topicName) { metrics.unmatched &+= 1 }
             finish(origin, .noMatchingSubscribers)
             if case .outbox(let task) = origin { outboxFannedOut(task) }
             return
@@ -260,13 +260,14 @@ extension Worker {
     func dropBeforeReceivers(
         _ reason: DropReason, _ message: borrowing Message, _ count: Int
     ) {
-        let topic = message.topicText
+        let name = message.topicName
         let qos = Int(message.qos.rawValue)
-        let publisher = [UInt8](message.publisher)
+        let publisher = message.publisher
         let tenant = message.tenant
-        events.metrics.count(reason, tenant, by: count)
-        events.report(.messageDropped, tenant) {
-            record(tenant, publisher) {
+        let client = message.publisherHash
+        events.drop(reason, kind: .messageDropped, tenant, count: count, client: client) {
+            let topic = String(decoding: name, as: UTF8.self)
+            return record(tenant, [UInt8](publisher)) {
                 .session(.messageDropped(topic: topic, qos: qos, reason: reason))
             }
         }

@@ -13,18 +13,19 @@ extension Worker {
         let most = settings.pointee.settings.persistentFanoutMax
         let topic = message.topicName
         if receivers.count > most {
-            dropBeyond(receivers.count - most, message)
-            receivers.removeLast(receivers.count - most)
-            report(.persistentFanoutThrottled, message) {
+            let excess = receivers.count - most
+            receivers.removeLast(excess)
+            dropBeyond("MaxPersistentFanout", excess, .persistentFanoutThrottled, message) {
                 .persistentFanoutThrottled(topic: String(decoding: topic, as: UTF8.self), max: most)
             }
         }
         let bytesMost = settings.pointee.settings.persistentFanoutBytesMax
         let size = max(1, message.topic.count + message.forwarded.count + message.payload.count)
         if receivers.count > bytesMost / size {
-            dropBeyond(receivers.count - bytesMost / size, message)
-            receivers.removeLast(receivers.count - bytesMost / size)
-            report(.persistentFanoutBytesThrottled, message) {
+            let excess = receivers.count - bytesMost / size
+            receivers.removeLast(excess)
+            dropBeyond("MaxPersistentFanoutBytes", excess, .persistentFanoutBytesThrottled, message)
+            {
                 .persistentFanoutBytesThrottled(
                     topic: String(decoding: topic, as: UTF8.self), maxBytes: bytesMost)
             }
@@ -36,8 +37,7 @@ extension Worker {
         let most = tenants[message.tenant].pointee.settings.groupFanoutMax
         guard count > most else { return count }
         let topic = message.topicName
-        dropBeyond(count - most, message)
-        report(.groupFanoutThrottled, message) {
+        dropBeyond("MaxGroupFanout", count - most, .groupFanoutThrottled, message) {
             .groupFanoutThrottled(topic: String(decoding: topic, as: UTF8.self), max: most)
         }
         return most
@@ -47,26 +47,28 @@ extension Worker {
     func exceedsStoredFanOut(_ size: Int, _ message: borrowing Message) -> Bool {
         if take(.totalPersistentFanOutBytesPerSeconds, size, message.tenant) { return false }
         let tenant = message.tenant
-        events.metrics.count(.resourceExhausted, tenant)
-        events.report(.outOfTenantResource, tenant) {
-            record(tenant, []) {
-                .session(.outOfTenantResource(resource: .totalPersistentFanOutBytesPerSeconds))
+        let publisher = message.publisher
+        let resource = ResourceType.totalPersistentFanOutBytesPerSeconds
+        events.drop(
+            .resourceExhausted, kind: .outOfTenantResource, tenant, client: message.publisherHash
+        ) {
+            record(tenant, [UInt8](publisher), because: resource.cause) {
+                .session(.outOfTenantResource(resource: resource))
             }
         }
         return true
     }
 
-    private func dropBeyond(_ count: Int, _ message: borrowing Message) {
-        events.metrics.count(.fanoutLimit, message.tenant, by: count)
-    }
-
-    private func report(
-        _ kind: EventKind, _ message: borrowing Message, _ event: () -> DistEvent
+    /// Drops the copies for `count` receivers beyond the limit that `setting` sets.
+    private func dropBeyond(
+        _ setting: String, _ count: Int, _ kind: EventKind, _ message: borrowing Message,
+        _ event: () -> DistEvent
     ) {
         let tenant = message.tenant
         let publisher = message.publisher
-        events.report(kind, tenant, debugMode: isDebugged(tenant)) {
-            record(tenant, [UInt8](publisher)) { .dist(event()) }
+        events.drop(.fanoutLimit, kind: kind, tenant, count: count, client: message.publisherHash) {
+            let cause = EventCause(DropReason.fanoutLimit.cause.text, setting)
+            return record(tenant, [UInt8](publisher), because: cause) { .dist(event()) }
         }
     }
 }

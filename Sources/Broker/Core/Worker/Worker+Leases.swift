@@ -186,7 +186,6 @@ extension Worker {
             // Its next connection is leased again what it has taken.
             guard let stored else { return }
             guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
-            countStored(.overflow, task, 1)
             reportOverflow(task, 0, isOldest: false, 1)
             acknowledge(lease.membership, lease.sequence, .acknowledged)
         case .expired:

@@ -76,6 +76,9 @@ extension Worker {
         let cursor = cursors[pointer: index]
         cursor.pointee.session = nil
         let written = cursor.pointee.written
+        if session.pointee.flags.contains(.writeWatched) {
+            writeWatch.wrote(written &+ sharedCount, session.pointee.generation)
+        }
         withPort {
             $0.commitOutput(
                 session.pointee.connection, cursor.pointee.place - written, written,
@@ -164,7 +167,8 @@ extension Worker {
     /// sent; in 3.x just close. Before CONNACK, a CONNACK that says why.
     func disconnect(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
-        _ event: @autoclosure () -> Event, reason: String? = nil, serverReference: [UInt8]? = nil
+        _ event: @autoclosure () -> Event, reason: String? = nil, serverReference: [UInt8]? = nil,
+        because cause: EventCause? = nil
     ) {
         if session.pointee.phase != .live {
             refuseUnfinished(session, reasonCode, reason: reason)
@@ -177,7 +181,7 @@ extension Worker {
             let limit = Int(session.pointee.packetSizeMax)
             send(session) { packet.encode(.v5, limit: limit, into: &$0) }
         }
-        end(session, index, event())
+        end(session, index, event(), because: cause)
     }
 
     /// The CONNACK of a CONNECT that is under way and comes to nothing. Some codes of DISCONNECT

@@ -105,18 +105,25 @@ extension Worker {
     /// Whether a CONNECT may go on; refuses it if not. Asked before anything costs.
     func mayEnter(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         if isDraining {
-            refuseEntry(.serverUnavailable, "the node stops", session, index)
+            refuseEntry(.serverUnavailable, EventCause("the node stops"), session, index)
         } else if isOutOfService {
             turnAway(session, index)
         } else if session.pointee.flags.contains(.tooFast) {
             refuseEntry(
-                .connectionRateExceeded, "the address connects too often", session, index)
+                .connectionRateExceeded,
+                EventCause(
+                    "the address connects too often", "listeners.NAME.connectRatePerAddress"),
+                session, index)
         } else if nodeLoad.pressure != .none, !mayResume(session) {
             refuseForMemory(session, index)
         } else if now < lateUntil {
-            refuseEntry(.serverBusy, "the loop is late", session, index)
+            refuseEntry(
+                .serverBusy, EventCause("the loop is late", "limits.loopLag"), session, index)
         } else if !nodeLoad.takeSeat(limits) {
-            refuseEntry(.serverBusy, "the node has as many clients as it may", session, index)
+            refuseEntry(
+                .serverBusy,
+                EventCause("the node has reached its connection limit", "limits.connections"),
+                session, index)
         } else {
             session.pointee.flags.insert(.seated)
             return true
@@ -140,16 +147,17 @@ extension Worker {
     }
 
     private func refuseForMemory(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        refuseEntry(.serverBusy, "the node is short of memory", session, index)
+        refuseEntry(.serverBusy, .shortOfMemory, session, index)
     }
 
     func refuseEntry(
-        _ code: ReasonCode, _ reason: String, _ session: UnsafeMutablePointer<Session>,
+        _ code: ReasonCode, _ cause: EventCause, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
         metrics.connectsShed &+= 1
         refuseConnect(
-            session, index, code, .disconnect(.serverBusy(reason: reason)), reason: reason)
+            session, index, code, .disconnect(.serverBusy(reason: cause.text)), reason: cause.text,
+            because: cause)
     }
 
     // MARK: Publishes
@@ -186,7 +194,9 @@ extension Worker {
         dropIncoming(.memoryPressure, packet, Self.name(topic), session)
         if packet.qos == .atMostOnce { return }
         guard session.pointee.machine.version == .v5 else {
-            end(session, index, .disconnect(.serverBusy(reason: "the node is short of memory")))
+            end(
+                session, index, .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
+                because: .shortOfMemory)
             return
         }
         guard let serial = openPublish(packet, session, index) else { return }
@@ -239,7 +249,8 @@ extension Worker {
             metrics.clientsShed &+= 1
             disconnect(
                 session, Int32(index), .serverBusy,
-                .disconnect(.serverBusy(reason: "the node is short of memory")))
+                .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
+                because: .shortOfMemory)
         }
     }
 }

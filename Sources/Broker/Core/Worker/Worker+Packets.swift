@@ -23,7 +23,8 @@ extension Worker {
     /// bounds answers.
     private func holdIfDeaf(_ session: UnsafeMutablePointer<Session>) {
         guard isOutputAbove(WorkerLimits.outputHeldMax, session),
-            session.pointee.phase == .live, !session.pointee.isHeld
+            session.pointee.phase == .live, !session.pointee.isHeld,
+            isOutputAbove(WorkerLimits.outputHeldMax + outputAllowance(session), session)
         else { return }
         setBusy(session)
         session.pointee.flags.formUnion([.outputFull, .deaf])
@@ -42,6 +43,7 @@ extension Worker {
             let limit = packetSizeLimit(session)
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: limit) {
             case .frame(let header):
+                if mustWait(header, session, index) { return offset }
                 last = offset
                 let passed =
                     passBurst(
@@ -61,11 +63,12 @@ extension Worker {
                     meterInput(header.totalSize, session, index)
                 }
                 if metrics.deliveriesCaused > yieldsAt { yieldInput(session, index) }
-            case .needMore:
+            case .needMore(let size):
+                noteIncomplete(size: size, received: bytes.count &- offset, session, index)
                 return offset
             case .fault(let fault):
                 noteVersion(span, offset, session)
-                refuse(fault, session, index)
+                refuse(fault, session, index, size: Self.announcedSize(span, offset))
                 return bytes.count
             }
         }
@@ -76,6 +79,48 @@ extension Worker {
         }
         // What follows the end of a session is not read: a closing connection consumes it all.
         return session.pointee.phase == .closing ? bytes.count : offset
+    }
+
+    /// Whether a complete packet stays in the input for now; the connection is paused then.
+    @inline(__always)
+    private func mustWait(
+        _ header: FixedHeader, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        if header.type == .subscribe || header.type == .unsubscribe,
+            waitsForPublishes(session, index)
+        {
+            return true
+        }
+        let size = header.totalSize
+        return size > LargePacketGate.smallBytesMax
+            && !admitLargePacket(size: size, received: size, session, index)
+    }
+
+    @inline(__always)
+    private func noteIncomplete(
+        size: Int, received: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        if session.pointee.phase == .awaitsConnect {
+            session.pointee.rare?.hasSentBytes = true
+        } else if size > LargePacketGate.smallBytesMax {
+            _ = admitLargePacket(size: size, received: received, session, index)
+        }
+    }
+
+    /// The size that the fixed header at `offset` announces; 0 if it is malformed.
+    private static func announcedSize(_ bytes: RawSpan, _ offset: Int) -> Int {
+        switch FixedHeader.decode(bytes, offset: offset, maximumPacketSize: .max) {
+        case .frame(let header): header.totalSize
+        case .needMore(let size): size
+        case .fault: 0
+        }
+    }
+
+    /// The option behind `packetSizeLimit`.
+    func packetSizeOption(_ session: UnsafeMutablePointer<Session>) -> String {
+        session.pointee.phase == .live
+            ? "MaxUserPayloadBytes=\(session.pointee.agreed.packetBytesMax)"
+            : "limits.bytesBeforeConnect"
     }
 
     /// Whether input waits because of something that the worker has under way.
@@ -188,9 +233,10 @@ extension Worker {
     /// the connection: CONNACK before, DISCONNECT (5.0) after it, or nothing.
     func refuse(
         _ fault: DecodeFault, _ session: UnsafeMutablePointer<Session>, _ index: Int32,
-        _ text: (kind: FaultyText.Kind, value: String)? = nil
+        _ text: (kind: FaultyText.Kind, value: String)? = nil, size: Int = 0
     ) {
         metrics.badPackets &+= 1
+        let cause = cause(of: fault, size: size, session)
         let statement = "\(fault.what) \(fault.statement(in: session.pointee.machine.version))"
         switch session.pointee.phase {
         case .awaitsConnect:
@@ -208,17 +254,29 @@ extension Worker {
                 if session.pointee.machine.version == .v5, fault != .truncated {
                     writeConnack(session, .v5, fault.reasonCode)
                 }
-                end(session, index, .channel(channelEvent(text?.kind, statement)))
+                end(session, index, .channel(channelEvent(text?.kind, statement)), because: cause)
             }
         case .authenticating, .claiming, .attaching:
             disconnect(
-                session, index, fault.reasonCode, .channel(.protocolError(statement: statement)))
+                session, index, fault.reasonCode, .channel(.protocolError(statement: statement)),
+                because: cause)
         case .live:
             disconnect(
                 session, index, fault.reasonCode,
-                .disconnect(disconnectEvent(fault, text, statement)))
+                .disconnect(disconnectEvent(fault, text, statement)), because: cause)
         case .closing: break
         }
+    }
+
+    /// Names the limit behind a fault; nil where the event says everything.
+    private func cause(
+        of fault: DecodeFault, size: Int, _ session: UnsafeMutablePointer<Session>
+    ) -> EventCause? {
+        if fault == .userPropertiesTooMany {
+            return EventCause("the packet has too many user properties", "MaxUserProperties")
+        }
+        guard fault == .packetTooLarge else { return nil }
+        return EventCause("the packet is too large: \(size) bytes", packetSizeOption(session))
     }
 
     private func text(

@@ -169,7 +169,8 @@ extension Worker {
             // An alias that may be used but was never set is a protocol error [MQTT-3.3.2-7].
             disconnect(
                 session, index, alias <= maximum ? .protocolError : .topicAliasInvalid,
-                .disconnect(.protocolViolation(statement: "topic alias [MQTT-3.3.2-9]")))
+                .disconnect(.protocolViolation(statement: "topic alias [MQTT-3.3.2-9]")),
+                because: EventCause("the topic alias is unknown or too high", "MaxTopicAlias"))
             return nil
         }
         if !packet.topic.isEmpty {
@@ -204,6 +205,20 @@ extension Worker {
         /// No refusal: the packet waits for the authoriser.
         case asked
 
+        var cause: EventCause {
+            switch self {
+            case .topicInvalid: .topicLimits("the topic")
+            case .topicReserved: DropReason.invalidTopic.cause
+            case .notAuthorized: DropReason.noPubPermission.cause
+            case .qosNotSupported: EventCause("the QoS is above the maximum", "MaximumQoS")
+            case .retainNotSupported: EventCause("retained messages are off", "RetainEnabled")
+            case .payloadFormatInvalid:
+                EventCause("the payload is not UTF-8", "PayloadFormatValidationEnabled")
+            case .accessFailed, .asked:
+                EventCause("the permission check failed", "ByPassPermCheckError")
+            }
+        }
+
         var reasonCode: ReasonCode {
             switch self {
             case .topicInvalid, .topicReserved: .topicNameInvalid
@@ -230,8 +245,11 @@ extension Worker {
         {
             return .payloadFormatInvalid
         }
-        // Names that begin with $ are ours: clients do not publish to them.
-        if topic.count > 2, topic[2] == 0x24 { return .topicReserved }
+        if topic.count > 2, topic[2] == 0x24,
+            ReservedTopics.forbids(topic[2...], clientID: session.pointee.names.clientID)
+        {
+            return .topicReserved
+        }
         if !isWithinLimits(topic, settings) { return .topicInvalid }
         return accessRefusal(topic, packet, session, index)
     }
@@ -270,12 +288,15 @@ extension Worker {
             }
         }
         let isAccess = refusal == .notAuthorized || refusal == .accessFailed
-        dropIncoming(isAccess ? .noPubPermission : .invalidTopic, packet, name, session)
-        let isReserved = refusal == .topicReserved
-        if isReserved, packet.qos == .atMostOnce { return }
+        dropIncoming(
+            isAccess ? .noPubPermission : .invalidTopic, packet, name, session,
+            because: refusal.cause)
+        let staysConnected =
+            refusal == .topicReserved || refusal == .notAuthorized && dropsDeniedPublish(session)
+        if staysConnected, packet.qos == .atMostOnce { return }
         let announced = refusal == .qosNotSupported || refusal == .retainNotSupported
         let is5 = session.pointee.machine.version == .v5
-        if packet.qos != .atMostOnce, is5 && !announced || isReserved {
+        if packet.qos != .atMostOnce, is5 && !announced || staysConnected {
             guard let serial = openPublish(packet, session, index) else { return }
             if isDebugging { noteOpened(packet, topic, session) }
             completePublish(serial, is5 ? refusal.reasonCode : .success, session, index)
@@ -289,21 +310,24 @@ extension Worker {
             case .qosNotSupported, .retainNotSupported, .payloadFormatInvalid, .asked:
                 .protocolViolation(statement: "\(refusal)")
             }
-        disconnect(session, index, refusal.reasonCode, .disconnect(event))
+        disconnect(session, index, refusal.reasonCode, .disconnect(event), because: refusal.cause)
     }
 
     /// A message of a client that goes nowhere: counted by tenant and reason.
     func dropIncoming(
         _ reason: DropReason, _ packet: PublishPacket, _ topic: @autoclosure () -> String,
-        _ session: UnsafeMutablePointer<Session>
+        _ session: UnsafeMutablePointer<Session>,
+        because cause: @autoclosure () -> EventCause? = nil
     ) {
         let size = Int(packet.payload.count)
         let kind: EventKind =
             packet.qos == .atMostOnce
             ? .qos0DistError : packet.qos == .atLeastOnce ? .qos1DistError : .qos2DistError
         let qos = packet.qos
-        events.drop(reason, kind: kind, session.pointee.tenant) {
-            record(session) {
+        events.drop(
+            reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash
+        ) {
+            record(session, because: cause()) {
                 switch qos {
                 case .atMostOnce:
                     .publish(.qos0DistError(topic: topic(), size: size, reason: reason.name))

@@ -383,13 +383,14 @@ extension Worker {
         settle(task, session)
         if task.isFailing { return }
         task.isFailing = true
-        report(.matchRetainError, session) {
-            .retain(
-                .matchRetainError(
-                    filter: String(decoding: task.filter, as: UTF8.self),
-                    reason: DropReason.storeError.name))
+        events.drop(.storeError, kind: .matchRetainError, session.pointee.tenant) {
+            record(session) {
+                .retain(
+                    .matchRetainError(
+                        filter: String(decoding: task.filter, as: UTF8.self),
+                        reason: DropReason.storeError.name))
+            }
         }
-        events.metrics.count(.storeError, session.pointee.tenant)
     }
 
     func replayAgain(_ task: ReplayTask) {

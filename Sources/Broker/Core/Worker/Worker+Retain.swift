@@ -71,12 +71,15 @@ extension Worker {
                 retainRefused(task, .diskFull)
                 return
             }
-            if let resource = exceedsRetainRate(record.count, message.tenant) {
-                reportExhausted(resource, task)
-                retainRefused(task, .retainRefused)
-                return
+            if !ReservedTopics.isBrokerStatistic(topic) {
+                if let resource = exceedsRetainRate(record.count, message.tenant) {
+                    task.exhausted = resource
+                    reportExhausted(resource, task)
+                    retainRefused(task, .retainRefused)
+                    return
+                }
+                reserveRetained(task, settings)
             }
-            reserveRetained(task, settings)
             command.set(
                 tenant: tenant, topic: topic, record: RawSpan(_unsafeBytes: record.bytes),
                 expirySeconds: expiry ?? RetainCommandEncoder.never,
@@ -156,10 +159,7 @@ extension Worker {
             let first = RetainResultDecoder.results(result)?.first
             let code = first?.code ?? .malformed
             if code.isDone {
-                if code != .overtaken {
-                    metrics.retainedSet &+= 1
-                    reportRetained(task, code)
-                }
+                if code != .overtaken { reportRetained(task, code) }
                 MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
                 routeRecord(task.record, task.tenant, task.origin)
                 advanceRetained(task)
@@ -177,8 +177,10 @@ extension Worker {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         let topic = message.topicText
         let isRefused = reason != .storeError
-        events.drop(reason, kind: isRefused ? .retainedDropped : .msgRetainedError, task.tenant) {
-            record(task.tenant, [UInt8](message.publisher)) {
+        let kind: EventKind = isRefused ? .retainedDropped : .msgRetainedError
+        let cause = reason == .retainRefused ? task.exhausted?.cause : nil
+        events.drop(reason, kind: kind, task.tenant, client: message.publisherHash) {
+            record(task.tenant, [UInt8](message.publisher), because: cause) {
                 isRefused
                     ? .session(.retainedDropped(topic: topic, reason: reason))
                     : .retain(
@@ -212,6 +214,8 @@ extension Worker {
 
     private func reportRetained(_ task: RetainTask, _ code: RetainCode) {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        guard !ReservedTopics.isBrokerStatistic(message.topicName) else { return }
+        metrics.retainedSet &+= 1
         let topic = message.topicText
         let qos = Int(message.qos.rawValue)
         let size = message.payload.count

@@ -13,6 +13,8 @@ struct ParkedPublish {
     var tenant: TenantSlot
     /// Where it is counted in `waitingPublishers`, if it is.
     var publisher: UInt64?
+    /// Where it is counted in `packetOrder`, once it is parked.
+    var publisherHash: UInt64 = 0
 }
 
 /// From a message to the plan of its topic: a look-up, a call of the machines where all ranges of
@@ -27,6 +29,9 @@ extension Worker {
     private func route(
         _ message: inout Message, _ origin: PublishOrigin, by known: RouteLookup
     ) {
+        if message.payload.count > LargePacketGate.smallBytesMax {
+            largePackets.noteRouted(size: message.payload.count, now: now)
+        }
         switch known {
         case .hit(let plan): fanOut(&message, plan, origin)
         case .pending(let id): park(&message, origin, behind: id)
@@ -79,6 +84,8 @@ extension Worker {
         parkedBytes += record.count
         metrics.parked &+= 1
         var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
+        parked.publisherHash = message.publisherHash
+        packetOrder.park(message.publisherHash)
         if client.asksLeadersForRoutes {
             parked.publisher = message.publisherHash
             waitingPublishers[message.publisherHash, default: WaitingPublisher()].messages += 1
@@ -99,8 +106,11 @@ extension Worker {
     ) {
         let tenant = message.tenant
         let topic = message.topicText
-        events.drop(reason, kind: .distError, tenant) {
-            record(tenant, []) { .dist(.distError(topic: topic, messages: 1, code: reason.name)) }
+        let publisher = message.publisher
+        events.drop(reason, kind: .distError, tenant, client: message.publisherHash) {
+            record(tenant, [UInt8](publisher)) {
+                .dist(.distError(topic: topic, messages: 1, code: reason.name))
+            }
         }
         finish(origin, .refused(.implementationSpecificError))
     }

@@ -25,7 +25,8 @@ extension Worker {
         if beginYield(session) { yieldedToRoutes.append(ref(session, index)) }
     }
 
-    private func beginYield(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    /// Stops reading a live connection until `endYield`. False if it is not live or has yielded.
+    func beginYield(_ session: UnsafeMutablePointer<Session>) -> Bool {
         guard session.pointee.phase == .live, !session.pointee.flags.contains(.yielded) else {
             return false
         }
@@ -34,6 +35,12 @@ extension Worker {
             port.pauseInput(session.pointee.connection)
         }
         return true
+    }
+
+    func endYield(_ session: UnsafeMutablePointer<Session>) {
+        session.pointee.flags.remove(.yielded)
+        guard session.pointee.flags.isDisjoint(with: [.busy, .inputHeld]) else { return }
+        port.resumeInput(session.pointee.connection)
     }
 
     /// Whether those that wait for routes may go on.
@@ -59,13 +66,7 @@ extension Worker {
         metrics.inputsYielded &+= UInt64(yielded.count)
         let waiting = yielded
         yielded.removeAll(keepingCapacity: true)
-        for publisher in waiting {
-            withSession(publisher) { session, _ in
-                session.pointee.flags.remove(.yielded)
-                guard session.pointee.flags.isDisjoint(with: [.busy, .inputHeld]) else { return }
-                port.resumeInput(session.pointee.connection)
-            }
-        }
+        for publisher in waiting { withSession(publisher) { session, _ in endYield(session) } }
     }
 
     /// Stops reading a connection until one of its own unfinished publishes has ended.
@@ -97,7 +98,7 @@ extension Worker {
     /// Whether so much is on its way to a place that QoS 0 towards it is dropped.
     func isCrowded(_ other: Place) -> Bool {
         port.backlog(to: other) &+ outbox.block(to: other).bytes.count
-            > WorkerLimits.crowdedBytes
+            > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)
     }
 
     // MARK: Tenants
@@ -118,54 +119,4 @@ extension Worker {
     }
 
     func tenantBytes(_ slot: TenantSlot) -> [UInt8] { tenantNames[Int(slot.index)] }
-
-    // MARK: Events
-
-    /// Events and drops of this worker so far, by tenant.
-    package var eventTotals: EventTotals { events.metrics.snapshot(tenants) }
-
-    /// Counts an event of a session and builds it if somebody listens.
-    @inline(__always)
-    func report(
-        _ kind: EventKind, _ session: UnsafeMutablePointer<Session>, _ event: () -> Event
-    ) {
-        let tenant = session.pointee.tenant
-        guard tenant.index >= 0 else { return }
-        let debug = isDebugged(tenant)
-        events.report(kind, tenant, debugMode: debug) { record(session, event) }
-    }
-
-    func isDebugged(_ tenant: TenantSlot) -> Bool {
-        Int(tenant.index) < tenants.count
-            && tenants[tenant].pointee.settings.debugModeEnabled
-    }
-
-    func record(
-        _ session: UnsafeMutablePointer<Session>, _ event: () -> Event
-    ) -> EventRecord {
-        let tenant = session.pointee.tenant
-        let name =
-            Int(tenant.index) < tenants.count ? tenants[tenant].pointee.name.text : ""
-        return EventRecord(
-            milliseconds: wallTime.milliseconds, tenant: name,
-            subject: EventSubject(
-                user: String(decoding: session.pointee.principal, as: UTF8.self),
-                clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
-                peer: PeerName.text(session.pointee.peerAddress, session.pointee.peerPort)),
-            event: event())
-    }
-
-    /// A session's name in events.
-    func sessionID(_ session: UnsafeMutablePointer<Session>) -> String {
-        String(decoding: session.pointee.principal, as: UTF8.self) + "/"
-            + String(decoding: session.pointee.clientID, as: UTF8.self)
-    }
-
-    func record(_ tenant: TenantSlot, _ clientID: [UInt8], _ event: () -> Event) -> EventRecord {
-        EventRecord(
-            milliseconds: wallTime.milliseconds, tenant: tenants[tenant].pointee.name.text,
-            subject: EventSubject(
-                user: "", clientID: String(decoding: clientID, as: UTF8.self), peer: ""),
-            event: event())
-    }
 }

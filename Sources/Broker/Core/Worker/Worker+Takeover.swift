@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import Policy
 
 /// One client id, one connection: the inbox's leader asks the old owner to go, and the old owner
 /// says when it has gone. Who owns a client id is decided in `OwnerTable`.
@@ -81,7 +82,8 @@ extension Worker {
             }
             disconnect(
                 session, index, .sessionTakenOver,
-                .disconnect(.kicked(kicker: "another connection")))
+                .disconnect(.kicked(kicker: "another connection")),
+                because: EventCause("taken over: another connection uses the same client id"))
         case .terminated:
             // It is detached all the same: its attach may have been carried out behind that end.
             disconnect(

@@ -1,4 +1,5 @@
 import Base
+import Policy
 
 /// Timers: the time of CONNECT, keep alive, and what else a worker looks at again later.
 extension Worker {
@@ -21,6 +22,8 @@ extension Worker {
         /// The bandwidth of a connection may have tokens again, in or out.
         case input = 10
         case output = 11
+        /// A client id that another user held is claimed again.
+        case claim = 20
     }
 
     func armConnectTimer(
@@ -83,6 +86,8 @@ extension Worker {
             withSession(sessionRef(ofToken: due.token)) { inputTimerFired($0, $1) }
         case .output:
             withSession(sessionRef(ofToken: due.token)) { outputTimerFired($0, $1) }
+        case .claim:
+            withSession(sessionRef(ofToken: due.token)) { claim($0, $1) }
         case .connect, .keepAlive, nil: return false
         }
         return true
@@ -123,9 +128,13 @@ extension Worker {
                 at: silenceCountsFrom, token: connectionToken(session, index),
                 kind: TimerKind.keepAlive.rawValue)
         } else {
-            disconnect(
-                session, index, .keepAliveTimeout,
-                .disconnect(.idle(keepAlive: Int(session.pointee.keepAlive))))
+            let seconds = Int(session.pointee.keepAlive)
+            let event = Event.disconnect(.idle(keepAlive: seconds))
+            var cause = event.standardCause
+            if seconds == tenants[session.pointee.tenant].pointee.settings.keepAliveSecondsMax {
+                cause?.options = ["MaxKeepAliveSeconds"]
+            }
+            disconnect(session, index, .keepAliveTimeout, event, because: cause)
         }
     }
 }

@@ -50,6 +50,9 @@ package final class Worker<Port: WorkerPort> {
     var nameBytes = 0
     var rareCount = 0
     var timers: TimerWheel
+    var largePackets: LargePacketGate
+    var packetOrder = PacketOrder()
+    var writeWatch = WriteWatch()
     /// Until then nobody is ended for having been silent; see `WorkerLimits.heldUpGrace`.
     var silenceCountsFrom = Instant.zero
     let hash: TableHash
@@ -263,6 +266,7 @@ package final class Worker<Port: WorkerPort> {
         accessEpoch = port.authoriserEpoch
         limitStore = options.limits
         nodeLoad = options.load
+        largePackets = LargePacketGate(options.load)
         limitsEpoch = options.limits.epoch
         limits = options.limits.current
         turnLengthMax = limits.loopLag.nanoseconds.magnitude
@@ -330,6 +334,7 @@ package final class Worker<Port: WorkerPort> {
         client.tick(now: now, completions: completions)
         drainCompletions()
         failRefusedInserts()
+        reviewInputGates()
         let isReplaying = advanceNearReplays()
         flushAcknowledgements()
         flushGroupAcknowledgements()
@@ -353,6 +358,7 @@ package final class Worker<Port: WorkerPort> {
     package var nextDeadline: Instant {
         min(
             timers.nextDeadline, client.nextDeadline, drainsAt, nextEviction,
+            largePackets.nextReview,
             host.nextDeadline(now: now, wallTime: wallTime))
     }
 
@@ -385,16 +391,30 @@ package final class Worker<Port: WorkerPort> {
         return index
     }
 
-    /// A connection ended before it was handed over: its PROXY header or TLS handshake failed.
-    package func turnedAway(_ peer: PeerName, cause: String) {
-        let event = ChannelEvent.channelError(cause: cause)
-        events.report(.channelError, TenantSlot(0)) {
-            EventRecord(
-                milliseconds: wallTime.milliseconds,
-                tenant: (peer.tenant ?? .standard).text,
-                subject: EventSubject(user: "", clientID: "", peer: peer.text),
-                event: .channel(event))
+    /// A connection ended before it was handed over: a limit, its PROXY header or its TLS
+    /// handshake refused it. `isRoutine`: it may have been a health check.
+    package func turnedAway(_ peer: PeerName, because cause: EventCause, isRoutine: Bool = false) {
+        events.report(.channelError, TenantSlot(0), isRoutine: isRoutine) {
+            var subject = EventSubject(user: "", clientID: "", peer: peer.text)
+            subject.listener = peer.listener
+            var record = EventRecord(
+                milliseconds: wallTime.milliseconds, tenant: (peer.tenant ?? .standard).text,
+                subject: subject, event: .channel(.channelError(cause: cause.text)))
+            record.cause = cause
+            return record
         }
+    }
+
+    /// Where a connection comes from; known at least until its CONNECT has been answered.
+    package func peer(of index: Int32) -> PeerName? { sessions[pointer: index].pointee.rare?.peer }
+
+    /// A WebSocket upgrade has shown where the connection really comes from.
+    package func upgraded(_ index: Int32, from peer: PeerName, isTooFast: Bool) {
+        let session = sessions[pointer: index]
+        rareState(session).peer = peer
+        session.pointee.peerAddress = peer.address
+        session.pointee.peerPort = peer.port
+        if isTooFast { session.pointee.flags.insert(.tooFast) }
     }
 
     /// Output of a connection fell to the low watermark.
@@ -402,6 +422,7 @@ package final class Worker<Port: WorkerPort> {
         let session = sessions[pointer: index]
         guard session.pointee.flags.contains(.outputFull) else { return }
         session.pointee.flags.remove(.outputFull)
+        session.pointee.rare?.outputAllowance = 0
         guard session.pointee.phase == .live else { return }
         if session.pointee.flags.contains(.deaf) {
             session.pointee.flags.remove(.deaf)
@@ -538,8 +559,10 @@ package struct PeerName: Equatable, Sendable {
     /// Name of the listener.
     package var listener: String
     package var tenant: TenantName?
-    /// Told by a PROXY header: the socket knows another one.
+    /// Told by a PROXY header or by X-Forwarded-For: the socket knows another one.
     package var isRelayed = false
+    /// If set, why the client is not a local one even if its address is loopback.
+    package var notLocalReason: String?
     /// What the client has proved to own in the TLS handshake.
     package var certificate: PeerCertificate?
 

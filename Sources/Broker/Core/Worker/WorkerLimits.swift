@@ -5,6 +5,12 @@ package enum WorkerLimits {
     package static let connectionsMax = 1 << 21
     /// Seconds from accept to CONNACK, handshakes included.
     package static let connectTimeoutSeconds = 20
+    /// A client id that another user holds may be about to be released: the claim is repeated so
+    /// often, at this interval, before the client is refused.
+    package static let claimRetriesMax: UInt8 = 10
+    package static let claimRetryAfter = Duration.milliseconds(50)
+    /// Seconds that a will waits for its client after a shutdown: 1.5 keep alives, within these.
+    package static let postponedWillSeconds: ClosedRange<UInt16> = 5...90
     /// A worker that finds its timers so late was held up: its process or machine stood still.
     package static let heldUpMin = Duration.milliseconds(500)
     /// So long after it was held up, nobody's silence is judged.

@@ -56,6 +56,7 @@ package protocol WorkerPort: AnyObject {
     ) -> AccessVerdict?
     /// What is known of a connection outside of Core.
     func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView
+    func listenerName(_ listener: UInt16) -> String
     /// The answer to a request of the query door.
     func answerDoor(_ ticket: UInt64, _ answer: [UInt8])
     /// Adds what the loop counts to a worker's figures.

@@ -111,6 +111,8 @@ package struct DetachCommand: Equatable, Sendable {
     package var expirySeconds: UInt32?
     /// Highest sequence that was sent to the client: up to here a resume sends with DUP.
     package var sentThrough: UInt64
+    /// If not 0, the node is shutting down: the will waits this long for the client to reconnect.
+    package var postponeWillSeconds: UInt16 = 0
 
     package init(
         session: SessionName, ownerEpoch: OwnerEpoch, reason: DetachReason,
@@ -130,6 +132,7 @@ package struct DetachCommand: Equatable, Sendable {
         writer.append(expirySeconds == nil ? 0 : 1)
         writer.append(bigEndian: expirySeconds ?? 0)
         writer.append(bigEndian: sentThrough)
+        if postponeWillSeconds != 0 { writer.append(bigEndian: postponeWillSeconds) }
     }
 
     init(_ fields: inout FieldReader) {
@@ -141,6 +144,7 @@ package struct DetachCommand: Equatable, Sendable {
         let seconds = fields.u32()
         expirySeconds = hasExpiry ? seconds : nil
         sentThrough = fields.u64()
+        if fields.remaining > 0 { postponeWillSeconds = fields.u16() }
     }
 }
 

@@ -19,7 +19,7 @@ extension InboxMachine {
         var result = AttachResult()
         result.isSessionPresent = isStored && !command.cleanStart
         if index >= 0 {
-            settleWillAtTakeover(index, command.cleanStart, position, output)
+            settleWillAtTakeover(index, command, position, output)
             if isStored, command.cleanStart {
                 result.discardedSubscriptions = sessions[index].pointee.subscriptionCount
                 endSession(index, position, output)
@@ -133,6 +133,9 @@ extension InboxMachine {
         if session.pointee.kind == .stored, let seconds = command.expirySeconds {
             session.pointee.expirySeconds = seconds
         }
+        if command.postponeWillSeconds != 0 {
+            postponeWill(index, seconds: command.postponeWillSeconds)
+        }
         let (hasEnded, will) = disconnect(
             index, command.reason, sentThrough: command.sentThrough, position, output)
         output.result.append(status: .ok)
@@ -177,12 +180,14 @@ extension InboxMachine {
     /// Ends a stored session: subscriptions become intents to remove their routes, the queue goes.
     ///
     /// The record stays, as a residue, for the caller to store or remove: outbox, intents and
-    /// idempotency keys outlive the session. A will that is still there is published.
+    /// idempotency keys outlive the session. A will is published unless it is postponed.
     func endSession(
         _ index: Int32, _ position: ApplyPosition, _ output: MachineOutput,
         _ reason: InboxDropReason = .sessionEnded
     ) {
-        if sessions[index].pointee.extras?.will != nil { publishWill(index, position, output) }
+        if sessions[index].pointee.extras?.will?.isPostponed == false {
+            publishWill(index, position, output)
+        }
         removeAllSubscriptions(index, output)
         let dropped = removeQueue(index, output)
         reportDropped(index, reason, dropped, output)

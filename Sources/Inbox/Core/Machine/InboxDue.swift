@@ -69,7 +69,7 @@ extension InboxMachine {
         removeExpiredKeys(index, output)
         var changesMeta = false
         if let at = session.pointee.extras?.will?.dueAt, at != 0, at <= now {
-            publishWill(index, position, output)
+            settleDueWill(index, position, output)
             changesMeta = true
         }
         if session.pointee.expiresAt != 0, session.pointee.expiresAt <= now {

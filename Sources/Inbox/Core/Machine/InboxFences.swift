@@ -92,7 +92,9 @@ extension InboxMachine {
             if isThere { dispatchGroup(index, output) }
             return !lost.isEmpty
         }
-        guard session.pointee.connection >= 0 else { return hadIntents }
+        guard session.pointee.connection >= 0 else {
+            return renewPostponedWill(index, output) || hadIntents
+        }
         let connection = connections[pointer: session.pointee.connection].pointee
         guard connection.place.node == fence.node, connection.epoch <= fence.epoch else {
             return hadIntents

@@ -107,7 +107,7 @@ extension InboxMachine {
         if flags & 2 != 0 {
             extras(index).will = SessionExtras.Will(
                 number: row.u64(), delaySeconds: row.u32(), dueAt: row.u64(),
-                byteCount: row.u32())
+                byteCount: row.u32(), isPostponed: flags & 4 != 0, wasMissed: flags & 8 != 0)
         }
     }
 

@@ -50,7 +50,7 @@ extension InboxMachine {
         beginValue()
         let will = session.pointee.extras?.will
         value.append(session.pointee.kind.rawValue)
-        value.append((session.pointee.connection >= 0 ? 1 : 0) | (will == nil ? 0 : 2))
+        value.append((session.pointee.connection >= 0 ? 1 : 0) | (will?.flags ?? 0))
         value.append(bigEndian: session.pointee.incarnation)
         value.append(bigEndian: session.pointee.ownerEpoch)
         value.append(bytes16: session.pointee.bytes.principal)

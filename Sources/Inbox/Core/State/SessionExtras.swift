@@ -12,6 +12,13 @@ final class SessionExtras {
         /// Range time in milliseconds; 0 while its connection lives.
         var dueAt: UInt64
         var byteCount: UInt32
+        /// Its node shut down. The client has `delaySeconds` to reconnect, whatever its session.
+        var isPostponed = false
+        /// The range was not running when the postponed will fell due, and the wait began again.
+        var wasMissed = false
+
+        /// Its bits in the flags of the meta row.
+        var flags: UInt8 { 2 | (isPostponed ? 4 : 0) | (wasMissed ? 8 : 0) }
     }
 
     /// A message to be fanned out; its record lies in its row, or in that of a will.

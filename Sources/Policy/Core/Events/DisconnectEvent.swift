@@ -21,6 +21,7 @@ public enum DisconnectEvent: Equatable, Sendable {
     case exceedPubRate(limit: Int)
     case tooLargeSubscription(max: Int, actual: Int)
     case tooLargeUnsubscription(max: Int, actual: Int)
+    case writeTimeout(unsentBytes: Int)
 
     var described: EventDescription {
         switch self {
@@ -71,6 +72,8 @@ public enum DisconnectEvent: Equatable, Sendable {
             (.tooLargeSubscription, [("max", .number(max)), ("actual", .number(actual))])
         case .tooLargeUnsubscription(let max, let actual):
             (.tooLargeUnsubscription, [("max", .number(max)), ("actual", .number(actual))])
+        case .writeTimeout(let unsentBytes):
+            (.writeTimeout, [("unsentBytes", .number(unsentBytes))])
         }
     }
 }

@@ -58,11 +58,10 @@ public enum EventValue: Equatable, Sendable {
     /// As it stands in a log line, with nothing that could forge one.
     public var logText: String {
         switch self {
-        case .text(let text): "'" + text.escapedForLog + "'"
+        case .text(let text): text.quotedForLog
         case .number(let number): String(number)
         case .flag(let flag): flag ? "yes" : "no"
-        case .list(let items):
-            "[" + items.map { "'" + $0.escapedForLog + "'" }.joined(separator: " ") + "]"
+        case .list(let items): "[" + items.map(\.quotedForLog).joined(separator: " ") + "]"
         }
     }
 }
@@ -73,6 +72,8 @@ public struct EventSubject: Equatable, Sendable {
     public var clientID: String
     /// Address and port, or empty.
     public var peer: String
+    /// The name of the listener that accepted the connection, or empty.
+    public var listener = ""
 
     public init(user: String, clientID: String, peer: String) {
         self.user = user
@@ -81,48 +82,18 @@ public struct EventSubject: Equatable, Sendable {
     }
 }
 
-/// An event with its circumstances, as sinks get it.
-public struct EventRecord: Equatable, Sendable {
-    /// Wall-clock time in milliseconds since 1970.
-    public var milliseconds: UInt64
-    /// Empty if it concerns the whole node.
-    public var tenant: String
-    /// Nil if it concerns no single client.
-    public var subject: EventSubject?
-    public var event: Event
+extension String {
+    /// Unicode scalars of one value that a log line shows; a client id may have 65,535.
+    private static let loggedScalarsMax = 1_024
 
-    public init(
-        milliseconds: UInt64, tenant: String, subject: EventSubject?, event: Event
-    ) {
-        self.milliseconds = milliseconds
-        self.tenant = tenant
-        self.subject = subject
-        self.event = event
-    }
-
-    /// One line without line breaks or control characters.
-    public var logLine: String {
-        var line = event.kind.name
-        if !tenant.isEmpty { line += " tenant=" + tenant.escapedForLog }
-        if let subject {
-            line += " client='" + subject.clientID.escapedForLog + "'"
-            if !subject.user.isEmpty { line += " user='" + subject.user.escapedForLog + "'" }
-            if !subject.peer.isEmpty { line += " peer=" + subject.peer.escapedForLog }
+    /// The text in single quotes, escaped so that it cannot end the quotes or the line.
+    var quotedForLog: String {
+        let shown = unicodeScalars.prefix(Self.loggedScalarsMax)
+        var quoted = "'"
+        for scalar in String(shown).escapedForLog.unicodeScalars {
+            if scalar == "'" { quoted += "\\" }
+            quoted.unicodeScalars.append(scalar)
         }
-        for field in event.fields { line += " " + field.name + "=" + field.value.logText }
-        return line
-    }
-
-    /// One JSON object.
-    public var json: String {
-        var text = "{\"time\":\(milliseconds),\"type\":\"\(event.kind.name)\""
-        text += ",\"tenant\":" + tenant.quotedForJSON
-        if let subject {
-            text += ",\"client\":" + subject.clientID.quotedForJSON
-            text += ",\"user\":" + subject.user.quotedForJSON
-            text += ",\"peer\":" + subject.peer.quotedForJSON
-        }
-        for field in event.fields { text += ",\"\(field.name)\":" + field.value.json }
-        return text + "}"
+        return quoted + (shown.endIndex == unicodeScalars.endIndex ? "'" : "...'")
     }
 }

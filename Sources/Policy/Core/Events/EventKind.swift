@@ -112,4 +112,10 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case overloadStarted
     case overloadEnded
     case rangeRecovered
+    // Added later. Nodes exchange counters by number, so new kinds go at the end.
+    case writeTimeout
+    case publishRefused
+    case subscribeRefused
+    case storedDropped
+    case tenantDerived
 }

@@ -5,11 +5,22 @@ public enum PacketEvent: Equatable, Sendable {
     case subAcked(packetID: Int, filters: [String], granted: [String])
     case unsubAcked(packetID: Int, filters: [String])
     case subStalled(queuedBytes: Int, unconfirmedCount: Int)
+    /// One filter of a SUBSCRIBE or UNSUBSCRIBE was refused, and not by the access rules.
+    case subscribeRefused(packetType: String, filter: String, code: String)
 
     var described: EventDescription {
         switch self {
         case .oversizePacketDropped(let packetType, let size):
             (.oversizePacketDropped, [("packetType", .text(packetType)), ("size", .number(size))])
+        case .subscribeRefused(let packetType, let filter, let code):
+            (
+                .subscribeRefused,
+                [
+                    ("packetType", .text(packetType)),
+                    ("filter", .text(filter)),
+                    ("code", .text(code)),
+                ]
+            )
         case .pingReq(let answered):
             (.pingReq, [("answered", .flag(answered))])
         case .subAcked(let packetID, let filters, let granted):

@@ -10,6 +10,8 @@ public enum PublishEvent: Equatable, Sendable {
     case pubAckDropped(packetID: Int, topic: String)
     case pubReced(packetID: Int, topic: String, size: Int)
     case pubRecDropped(packetID: Int, topic: String)
+    /// An MQTT 5 publish got a negative acknowledgement.
+    case publishRefused(packetID: Int, code: String)
 
     var described: EventDescription {
         switch self {
@@ -57,6 +59,8 @@ public enum PublishEvent: Equatable, Sendable {
             )
         case .pubRecDropped(let packetID, let topic):
             (.pubRecDropped, [("packetID", .number(packetID)), ("topic", .text(topic))])
+        case .publishRefused(let packetID, let code):
+            (.publishRefused, [("packetID", .number(packetID)), ("code", .text(code))])
         }
     }
 }

@@ -9,6 +9,10 @@ public enum SessionEvent: Equatable, Sendable {
     case slowConsumer(queuedMessages: Int, queuedBytes: Int)
     case messageDropped(topic: String, qos: Int, reason: DropReason)
     case retainedDropped(topic: String, reason: DropReason)
+    /// Messages for a persistent session or a shared group were dropped.
+    case storedDropped(reason: DropReason)
+    /// A user name of the form `tenant/user` named a tenant that is not configured.
+    case tenantDerived(username: String)
 
     var described: EventDescription {
         switch self {
@@ -37,6 +41,8 @@ public enum SessionEvent: Equatable, Sendable {
                 .messageDropped,
                 [("topic", .text(topic)), ("qos", .number(qos)), ("reason", .text(reason.name))]
             )
+        case .storedDropped(let reason): (.storedDropped, [("reason", .text(reason.name))])
+        case .tenantDerived(let username): (.tenantDerived, [("username", .text(username))])
         case .retainedDropped(let topic, let reason):
             (.retainedDropped, [("topic", .text(topic)), ("reason", .text(reason.name))])
         }

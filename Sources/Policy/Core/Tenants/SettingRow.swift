@@ -44,9 +44,15 @@ package struct SettingRow: Sendable {
         /// `unlimited` is the number that the word `unlimited` stands for.
         case number(
             WritableKeyPath<TenantSettings, Int> & Sendable, ClosedRange<Int>, unlimited: Int?)
+        /// The next two are nil for the word `auto`, whose behaviour no other value gives.
+        case optionalFlag(WritableKeyPath<TenantSettings, Bool?> & Sendable)
+        case optionalNumber(WritableKeyPath<TenantSettings, Int?> & Sendable, ClosedRange<Int>)
         case policy(WritableKeyPath<TenantSettings, SlowConsumerPolicy> & Sendable)
         case groups(WritableKeyPath<TenantSettings, GroupNames> & Sendable)
     }
+
+    /// How `auto` is stored.
+    private static let auto = -1
 
     /// The number under which the value is stored; never reused.
     package let number: UInt16
@@ -72,6 +78,9 @@ package struct SettingRow: Sendable {
         switch field {
         case .flag(let path): .number(settings[keyPath: path] ? 1 : 0)
         case .number(let path, _, _): .number(settings[keyPath: path])
+        case .optionalFlag(let path):
+            .number(settings[keyPath: path].map { $0 ? 1 : 0 } ?? Self.auto)
+        case .optionalNumber(let path, _): .number(settings[keyPath: path] ?? Self.auto)
         case .policy(let path): .number(Int(settings[keyPath: path].rawValue))
         case .groups(let path): .text(settings[keyPath: path].text)
         }
@@ -83,6 +92,10 @@ package struct SettingRow: Sendable {
         switch (field, value) {
         case (.flag(let path), .number(let value)): settings[keyPath: path] = value == 1
         case (.number(let path, _, _), .number(let value)): settings[keyPath: path] = value
+        case (.optionalFlag(let path), .number(let value)):
+            settings[keyPath: path] = value == Self.auto ? nil : value == 1
+        case (.optionalNumber(let path, _), .number(let value)):
+            settings[keyPath: path] = value == Self.auto ? nil : value
         case (.policy(let path), .number(let value)):
             settings[keyPath: path] = SlowConsumerPolicy(rawValue: UInt8(value)) ?? .dropNewest
         case (.groups(let path), .text(let text)):
@@ -96,6 +109,9 @@ package struct SettingRow: Sendable {
         case (.flag, .number(let value)): value == 0 || value == 1
         case (.number(_, let range, let unlimited), .number(let value)):
             range.contains(value) || value == unlimited
+        case (.optionalFlag, .number(let value)): value == 0 || value == 1 || value == Self.auto
+        case (.optionalNumber(_, let range), .number(let value)):
+            range.contains(value) || value == Self.auto
         case (.policy, .number(let value)): (0..<SlowConsumerPolicy.allCases.count).contains(value)
         case (.groups, .text(let text)): GroupNames(text)?.text == text
         case (.groups, .number), (_, .text): false
@@ -107,8 +123,9 @@ package struct SettingRow: Sendable {
     /// The value in the words of the configuration.
     package func text(_ value: SettingValue) -> String {
         switch (field, value) {
-        case (.flag, .number(0)): "false"
-        case (.flag, .number(1)): "true"
+        case (.flag, .number(0)), (.optionalFlag, .number(0)): "false"
+        case (.flag, .number(1)), (.optionalFlag, .number(1)): "true"
+        case (.optionalFlag, .number(Self.auto)), (.optionalNumber, .number(Self.auto)): "auto"
         case (.number(_, _, let unlimited), .number(let value)) where value == unlimited:
             "unlimited"
         case (.policy, .number(let value)):
@@ -122,6 +139,9 @@ package struct SettingRow: Sendable {
     package var validText: String {
         switch field {
         case .flag: return "true or false"
+        case .optionalFlag: return "true, false or auto"
+        case .optionalNumber(_, let range):
+            return "\(range.lowerBound) to \(range.upperBound), or auto"
         case .number(_, let range, let unlimited):
             let upper = range.upperBound == .max ? "" : String(range.upperBound)
             let span =
@@ -147,6 +167,10 @@ package struct SettingRow: Sendable {
         case .flag: Units.flag(text).map { .number($0 ? 1 : 0) }
         case .number(_, _, let unlimited):
             (text == "unlimited" ? unlimited : number(in: text)).map { .number($0) }
+        case .optionalFlag:
+            text == "auto" ? .number(Self.auto) : Units.flag(text).map { .number($0 ? 1 : 0) }
+        case .optionalNumber:
+            text == "auto" ? .number(Self.auto) : number(in: text).map { .number(max($0, 0)) }
         case .policy:
             SlowConsumerPolicy.allCases.first { $0.name == text }.map { .number(Int($0.rawValue)) }
         case .groups: GroupNames(text).map { .text($0.text) }

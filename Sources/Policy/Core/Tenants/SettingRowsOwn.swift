@@ -145,4 +145,13 @@ let ownSettingRows: [SettingRow] = [
         .none, .nextPacket,
         "$share groups whose members on all nodes take equal turns. Other groups prefer members "
             + "on the publisher's node."),
+    SettingRow(
+        140, "MaxKeepAliveSeconds", .number(\.keepAliveSecondsMax, 1...65_535, unlimited: 0),
+        .seconds, .nextConnect,
+        "The longest keep alive; it also replaces a keep alive of 0. MQTT 5 clients are told. "
+            + "3.x clients cannot be told, and are disconnected if they stay silent for longer."),
+    SettingRow(
+        141, "WriteTimeoutSeconds", .number(\.writeTimeoutSeconds, 1...86_400, unlimited: 0),
+        .seconds, .nextPacket,
+        "How long a client may leave its output unread before it is disconnected."),
 ]

@@ -13,9 +13,10 @@ let referenceSettingRows: [SettingRow] = [
         .none, .nextPacket,
         "Accept MQTT 5.0; turned off, its clients are sent away (reason code 0x98)."),
     SettingRow(
-        4, "NoLWTWhenServerShuttingDown", .flag(\.noWillWhenServerShuttingDown),
+        4, "NoLWTWhenServerShuttingDown", .optionalFlag(\.noWillWhenServerShuttingDown),
         .none, .nextPacket,
-        "Suppress wills when the server stops in good order."),
+        "Wills at an orderly shutdown: true discards them, false publishes them, auto publishes "
+            + "those of clients that do not reconnect."),
     SettingRow(
         5, "DebugModeEnabled", .flag(\.debugModeEnabled),
         .none, .nextPacket,
@@ -141,9 +142,10 @@ let referenceSettingRows: [SettingRow] = [
         "Bytes of one message over all stored sessions that receive it."),
     SettingRow(
         33, "MaxSessionExpirySeconds",
-        .number(\.sessionExpirySecondsMax, 1...0xFFFF_FFFF, unlimited: nil),
+        .optionalNumber(\.sessionExpirySecondsMax, 1...0xFFFF_FFFF),
         .seconds, .nextConnect,
-        "The longest session expiry; that of every stored 3.x session."),
+        "The longest session expiry, and that of every persistent 3.x session. With auto, a 3.x "
+            + "session lasts 30 days and an MQTT 5 session as long as it asks."),
     SettingRow(
         34, "MinSessionExpirySeconds",
         .number(\.sessionExpirySecondsMin, 1...0xFFFF_FFFF, unlimited: nil),

@@ -21,6 +21,9 @@ package enum SettingTable {
         return rows[index]
     }
 
+    /// The row with exactly this name.
+    package static func row(spelled name: String) -> SettingRow? { rows.first { $0.name == name } }
+
     package static func row(number: UInt16) -> SettingRow? {
         indexByNumber[number].map { rows[$0] }
     }

@@ -39,14 +39,18 @@ package struct TenantSettings: Equatable, Sendable {
     package var maximumQoS = 2
 
     // How sessions behave.
-    package var noWillWhenServerShuttingDown = true
+    /// Nil: wills are postponed.
+    package var noWillWhenServerShuttingDown: Bool?
     package var debugModeEnabled = false
     package var forceTransient = false
     package var bypassPermissionCheckError = false
     package var clientIDBoundToPrincipal = true
-    package var sessionExpirySecondsMax = 86_400
+    /// Nil: `mqtt3SessionSeconds` for MQTT 3.x, no limit for MQTT 5.
+    package var sessionExpirySecondsMax: Int?
     package var sessionExpirySecondsMin = 1
     package var keepAliveSecondsMin = 1
+    package var keepAliveSecondsMax = 0
+    package var writeTimeoutSeconds = 120
 
     // Sizes of what a client sends.
     @usableFromInline package var topicLevelLengthMax = 1_024
@@ -55,7 +59,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var clientIDBytesMax = 1_024
     package var userPropertiesMax = 64
     package var willBytesMax = 262_144_000
-    package var packetBytesMax = 262_144
+    package var packetBytesMax = 8 * 1_024 * 1_024
     package var topicFiltersPerSubscribeMax = 1_000
     package var topicFiltersPerSessionMax = 10_000
     package var topicAliasMax = 10
@@ -118,10 +122,15 @@ package struct TenantSettings: Equatable, Sendable {
     /// Relations between settings that one row alone cannot check.
     package var contradictions: [String] {
         var found: [String] = []
-        if sessionExpirySecondsMin > sessionExpirySecondsMax {
+        if let sessionExpirySecondsMax, sessionExpirySecondsMin > sessionExpirySecondsMax {
             found.append(
                 "MinSessionExpirySeconds (\(sessionExpirySecondsMin)) is above "
                     + "MaxSessionExpirySeconds (\(sessionExpirySecondsMax))")
+        }
+        if keepAliveSecondsMax != 0, keepAliveSecondsMin > keepAliveSecondsMax {
+            found.append(
+                "MinKeepAliveSeconds (\(keepAliveSecondsMin)) is above "
+                    + "MaxKeepAliveSeconds (\(keepAliveSecondsMax))")
         }
         if sendWindowMin > sendWindowMax {
             found.append(
@@ -132,6 +141,22 @@ package struct TenantSettings: Equatable, Sendable {
 }
 
 extension TenantSettings {
+    /// The longest session expiry that an MQTT 5 client gets; `UInt32.max` never expires.
+    package var mqtt5SessionSecondsMax: UInt32 { UInt32(clamping: sessionExpirySecondsMax ?? .max) }
+
+    /// The expiry of a persistent MQTT 3.x session, which cannot ask for one: 30 days by default.
+    package var mqtt3SessionSeconds: UInt32 {
+        UInt32(clamping: sessionExpirySecondsMax ?? max(30 * 86_400, sessionExpirySecondsMin))
+    }
+
+    /// The keep alive in force for a client that asks for `seconds`; 0 is none.
+    package func keepAlive(requested seconds: UInt16) -> UInt16 {
+        let most = UInt16(clamping: keepAliveSecondsMax)
+        if seconds == 0 { return most }
+        let raised = max(seconds, UInt16(clamping: keepAliveSecondsMin))
+        return most == 0 ? raised : min(raised, most)
+    }
+
     /// The limits of topic names and filters.
     @inlinable @inline(__always)
     package var topicLimits: TopicLimits {

@@ -1,0 +1,71 @@
+import Base
+import MQTT
+import Policy
+
+/// Packets that wait before they are handled: see `LargePacketGate` and `PacketOrder`.
+extension Worker {
+    /// Whether a large packet may be read on, or handled once it is complete. If not, the
+    /// connection is paused.
+    @inline(never)
+    func admitLargePacket(
+        size: Int, received: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        guard session.pointee.phase == .live else { return true }
+        let isAdmitted = largePackets.admit(
+            ref(session, index), size: size, received: received,
+            budget: LargePacketGate.budget(limits, pressure), now: now)
+        return isAdmitted || !beginYield(session)
+    }
+
+    /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection. If
+    /// so, the connection is paused.
+    @inline(never)
+    func waitsForPublishes(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+        guard hasUnroutedPublishes(session), beginYield(session) else { return false }
+        packetOrder.wait(ref(session, index))
+        return true
+    }
+
+    /// Resumes the connections whose wait is over; called at the end of each turn.
+    func reviewInputGates() {
+        if packetOrder.hasWaiting { resumeOrderedInput() }
+        if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }
+    }
+
+    private func hasUnroutedPublishes(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        let publisher = session.pointee.publisherHash
+        return packetOrder.hasParked(publisher)
+            || !retainLanes.isEmpty
+                && retainLanes[RetainLaneKey(publisherHash: publisher, isOutbox: false)] != nil
+    }
+
+    private func resumeOrderedInput() {
+        for waiting in packetOrder.takeWaiting() {
+            guard let session = find(waiting) else { continue }
+            if hasUnroutedPublishes(session) {
+                packetOrder.wait(waiting)
+            } else {
+                endYield(session)
+            }
+        }
+    }
+
+    private func reviewLargePackets() {
+        let (resumed, stalled) = largePackets.review(
+            budget: LargePacketGate.budget(limits, pressure), now: now,
+            isBusy: { publisher in
+                guard let session = find(publisher) else { return false }
+                return session.pointee.machine.inbound.waitingCount > 0
+                    || hasUnroutedPublishes(session)
+            }, isPaused: { find($0)?.pointee.isHeld ?? false })
+        for waiting in resumed { withSession(waiting) { session, _ in endYield(session) } }
+        for sender in stalled {
+            withSession(sender) { session, index in
+                let text = "a large packet arrives too slowly while others wait for its memory"
+                disconnect(
+                    session, index, .serverBusy, .disconnect(.serverBusy(reason: text)),
+                    because: EventCause(text, "limits.memory"))
+            }
+        }
+    }
+}

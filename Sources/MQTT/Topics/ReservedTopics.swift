@@ -1,0 +1,25 @@
+/// The topic names that belong to the broker. Other names that begin with `$` are ordinary topics.
+package enum ReservedTopics {
+    /// Where mosquitto bridges report whether they are connected: `<prefix><client id>/state`.
+    private static let bridgePrefix = Array("$SYS/broker/connection/".utf8)
+    private static let roots = ["$SYS", "$share", "$oshare"].map { Array($0.utf8) }
+
+    /// Whether the first level of a topic name is `$SYS`, `$share` or `$oshare`.
+    package static func contains(_ topic: some Collection<UInt8>) -> Bool {
+        guard topic.first == UInt8(ascii: "$") else { return false }
+        let root = topic.prefix { $0 != UInt8(ascii: "/") }
+        return roots.contains { $0.elementsEqual(root) }
+    }
+
+    /// Whether a client is forbidden to publish to a topic, whatever its access rules say.
+    package static func forbids(
+        _ topic: some Collection<UInt8>, clientID: some Collection<UInt8>
+    ) -> Bool {
+        contains(topic) && !topic.elementsEqual(bridgePrefix + clientID + "/state".utf8)
+    }
+
+    /// Whether only the broker publishes to a topic. Such topics count against no quota.
+    package static func isBrokerStatistic(_ topic: some Collection<UInt8>) -> Bool {
+        topic.starts(with: "$SYS/".utf8) && !topic.starts(with: bridgePrefix)
+    }
+}

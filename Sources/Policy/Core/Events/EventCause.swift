@@ -1,0 +1,81 @@
+/// Why an event happened, in words for an operator, and the options that govern it.
+public struct EventCause: Equatable, Sendable {
+    public var text: String
+    /// Names of tenant settings or node options. The worker appends `=value` where it knows one.
+    public var options: [String]
+
+    public init(_ text: String, _ options: String...) {
+        self.text = text
+        self.options = options
+    }
+
+    /// A topic or topic filter exceeds one of the tenant's topic limits.
+    package static func topicLimits(_ subject: String) -> EventCause {
+        EventCause(
+            "\(subject) is too long or has too many levels", "MaxTopicLength",
+            "MaxTopicLevelLength", "MaxTopicLevels")
+    }
+
+    package static let shortOfMemory = EventCause(
+        "the node is short of memory", "limits.memory", "limits.memoryHighPercent")
+}
+
+extension DropReason {
+    /// The explanation of a drop whose origin gives no more precise one.
+    package var cause: EventCause {
+        switch self {
+        case .sessionClosed: EventCause("the session ended before the message was delivered")
+        case .overflow:
+            EventCause(
+                "the queue of the subscriber is full", "SessionInboxSize", "SessionQueueBytes",
+                "SlowConsumerPolicy")
+        case .noSubPermission:
+            EventCause("the access rules deny reading this topic", "authorisation.file")
+        case .noPubPermission:
+            EventCause("the access rules deny publishing to this topic", "authorisation.file")
+        case .noLocal: EventCause("the subscriber asked not to receive its own messages")
+        case .channelError: EventCause("the connection failed during delivery")
+        case .expired: EventCause("the message expiry interval set by the publisher ran out")
+        case .resourceExhausted:
+            EventCause("too many publishes are waiting for a lookup of their subscribers")
+        case .oversize:
+            EventCause("the message is larger than the subscriber accepts")
+        case .offlineQoS0:
+            EventCause(
+                "QoS 0 is not queued for a persistent session that is offline or behind",
+                "QueueQoS0Offline")
+        case .slowConsumer:
+            EventCause("the subscriber reads too slowly and its QoS 0 output buffer is full")
+        case .mailboxFull:
+            EventCause("the QoS 0 buffer towards another event loop or node is full")
+        case .publishRate: EventCause("the client exceeded its publish rate", "MsgPubPerSec")
+        case .fanoutLimit:
+            EventCause(
+                "the message has more receivers than allowed", "MaxPersistentFanout",
+                "MaxPersistentFanoutBytes", "MaxGroupFanout")
+        case .groupUnavailable:
+            EventCause(
+                "the shared group has no members left, or its queue is full", "SessionInboxSize",
+                "SessionQueueBytes")
+        case .willSuppressed:
+            EventCause("wills are discarded at shutdown", "NoLWTWhenServerShuttingDown")
+        case .invalidTopic: EventCause("the topic is reserved: $SYS, $share or $oshare")
+        case .retainRefused:
+            EventCause(
+                "the message was not retained: a quota for retained messages is used up",
+                "TotalRetainTopics", "TotalRetainMessageSpaceBytes")
+        case .storeError:
+            EventCause("storage did not answer: it is overloaded or has lost its quorum")
+        case .memoryPressure: .shortOfMemory
+        case .loopLate: EventCause("the event loop is overloaded and sheds QoS 0", "limits.loopLag")
+        case .receiverRefused: EventCause("the subscriber rejected the message in PUBACK or PUBREC")
+        case .diskFull: EventCause("free disk space is below the reserve", "limits.diskReserve")
+        }
+    }
+}
+
+extension ResourceType {
+    package var cause: EventCause {
+        EventCause("the tenant has used up a \(isRate ? "rate limit" : "quota")", name)
+    }
+}

@@ -1,0 +1,95 @@
+/// An event with its circumstances, as sinks get it.
+public struct EventRecord: Equatable, Sendable {
+    /// Messages that were dropped with an event.
+    public struct Drop: Equatable, Sendable {
+        public var reason: DropReason
+        public var count: Int
+
+        public init(reason: DropReason, count: Int) {
+            self.reason = reason
+            self.count = count
+        }
+    }
+
+    /// Wall-clock time in milliseconds since 1970.
+    public var milliseconds: UInt64
+    /// Empty if it concerns the whole node.
+    public var tenant: String
+    /// Nil if it concerns no single client.
+    public var subject: EventSubject?
+    public var event: Event
+    public var cause: EventCause?
+    /// Each dropped message is counted in exactly one record.
+    public var drop: Drop?
+    /// How many events this record stands for; above 1 after folding.
+    package var count = 1
+    /// The folded events concern other clients besides `subject`.
+    package var isOfSeveralClients = false
+    /// Part of normal operation, or reported by another event too: logged at level info.
+    package var isRoutine = false
+
+    public init(
+        milliseconds: UInt64, tenant: String, subject: EventSubject?, event: Event
+    ) {
+        self.milliseconds = milliseconds
+        self.tenant = tenant
+        self.subject = subject
+        self.event = event
+    }
+
+    package var level: EventLevel { isRoutine ? .info : event.kind.row.level }
+
+    /// Adds `events` more events, which dropped `dropped` messages together.
+    mutating func fold(events: Int, dropped: Int) {
+        count += events
+        drop?.count += dropped
+    }
+
+    /// The fields of the event, then those of the drop and of the cause.
+    private var fields: [(name: String, value: EventValue)] {
+        var fields = event.fields
+        if let drop {
+            fields.removeAll { $0.name == "dropCount" }
+            if !fields.contains(where: { $0.name == "reason" }) {
+                fields.append(("reason", .text(drop.reason.name)))
+            }
+            fields.append(("dropCount", .number(drop.count)))
+        }
+        guard let cause else { return fields }
+        if !fields.contains(where: { $0.value == .text(cause.text) }) {
+            fields.append(("detail", .text(cause.text)))
+        }
+        if !cause.options.isEmpty {
+            fields.append(("option", .text(cause.options.joined(separator: " "))))
+        }
+        return fields
+    }
+
+    /// One line without line breaks or control characters.
+    public var logLine: String {
+        var line = event.kind.name
+        if !tenant.isEmpty { line += " tenant=" + tenant.escapedForLog }
+        if let subject {
+            line += " client=" + subject.clientID.quotedForLog
+            if !subject.user.isEmpty { line += " user=" + subject.user.quotedForLog }
+            if !subject.peer.isEmpty { line += " peer=" + subject.peer.escapedForLog }
+            if !subject.listener.isEmpty { line += " listener=" + subject.listener.escapedForLog }
+        }
+        for field in fields { line += " " + field.name + "=" + field.value.logText }
+        return line
+    }
+
+    /// One JSON object.
+    public var json: String {
+        var text = "{\"time\":\(milliseconds),\"type\":\"\(event.kind.name)\""
+        text += ",\"tenant\":" + tenant.quotedForJSON
+        if let subject {
+            text += ",\"client\":" + subject.clientID.quotedForJSON
+            text += ",\"user\":" + subject.user.quotedForJSON
+            text += ",\"peer\":" + subject.peer.quotedForJSON
+            text += ",\"listener\":" + subject.listener.quotedForJSON
+        }
+        for field in fields { text += ",\"\(field.name)\":" + field.value.json }
+        return text + "}"
+    }
+}

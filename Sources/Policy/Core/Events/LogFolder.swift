@@ -1,0 +1,156 @@
+import Base
+
+/// Decides which events get a log line now, and sums up the rest for later lines.
+///
+/// ```
+///  record -> first `linesInFull` of this client and cause -> a line now
+///         -> further ones -> the client's sum ------------> a line after 1, 2, 4, 8, 8 ... s
+///         -> no line left this second -> the tenant's sum -> the same, for several clients
+/// ```
+/// Invariant: every event, and every dropped message, is accounted for in exactly one line once
+/// `takeDue` or `takeAll` has run. Holds at most `2 * floodsMax` sums, plus one per kind and drop
+/// reason. Not thread-safe: `LogEventSink` guards it.
+package struct LogFolder: Sendable {
+    /// Lines per second that name a client, for each kind and drop reason.
+    package static let linesPerSecond = 20
+    /// Repeats of one client and cause that get a line each.
+    package static let linesInFull = 3
+    static let floodsMax = 4_096
+    static let intervalMax = Duration.seconds(8)
+    /// A flood that has been quiet for this long is over.
+    static let quietTime = Duration.seconds(10)
+
+    /// One line of the log.
+    package struct Line: Equatable, Sendable {
+        package var level: EventLevel
+        package var text: String
+    }
+
+    private struct Category: Hashable {
+        var kind: EventKind
+        var reason: DropReason?
+    }
+
+    private struct Key: Hashable {
+        var category: Category
+        var tenant: String
+        /// Client id and cause; nil for the sum of several clients.
+        var source: String?
+    }
+
+    private struct Flood {
+        /// The latest record, with the counts of all that no line has reported yet.
+        var pending: EventRecord?
+        var linesWritten = 0
+        var lastSeen: Instant
+        var dueAt = Instant.zero
+        var interval = Duration.seconds(1)
+
+        mutating func add(_ record: EventRecord, now: Instant) {
+            var sum = record
+            if let pending {
+                sum.fold(events: pending.count, dropped: pending.drop?.count ?? 0)
+            } else {
+                dueAt = now + interval
+            }
+            pending = sum
+            lastSeen = now
+        }
+    }
+
+    private var floods: [Key: Flood] = [:]
+    private var buckets: [Category: TokenBucket] = [:]
+
+    package init() {}
+
+    /// The line to write for a record now; nil if the record was added to a sum.
+    package mutating func receive(_ record: EventRecord, now: Instant) -> Line? {
+        // There is at most one per range, and it is the only trace of what was given up.
+        if record.event.kind == .rangeRecovered { return Self.line(record) }
+        let key = Self.key(of: record)
+        if record.isOfSeveralClients { return addToTenant(record, key, now) }
+        if let flood = floods[key], flood.linesWritten >= Self.linesInFull {
+            floods[key]?.add(record, now: now)
+            return nil
+        }
+        guard takeLine(key.category, now) else { return addToTenant(record, key, now) }
+        // The state of the node changes rarely, and the order of its lines matters.
+        if record.event.kind.row.group != .node, floods.count < Self.floodsMax {
+            floods[key, default: Flood(lastSeen: now)].linesWritten += 1
+            floods[key]?.lastSeen = now
+        }
+        return Self.line(record)
+    }
+
+    /// The sums whose time has come. To be called about once a second.
+    package mutating func takeDue(now: Instant) -> [Line] {
+        var lines: [Line] = []
+        for (key, flood) in floods {
+            guard flood.pending != nil else {
+                if now - flood.lastSeen >= Self.quietTime { floods[key] = nil }
+                continue
+            }
+            if now >= flood.dueAt, let line = takeSum(key, now) { lines.append(line) }
+        }
+        return lines.sorted { $0.text < $1.text }
+    }
+
+    /// All sums, at shutdown.
+    package mutating func takeAll() -> [Line] {
+        defer { floods = [:] }
+        return floods.values.compactMap(\.pending).map(Self.line).sorted { $0.text < $1.text }
+    }
+
+    private mutating func takeSum(_ key: Key, _ now: Instant) -> Line? {
+        guard var flood = floods[key], let sum = flood.pending else { return nil }
+        flood.pending = nil
+        flood.interval = min(flood.interval * 2, Self.intervalMax)
+        floods[key] = flood
+        guard key.source == nil || takeLine(key.category, now) else {
+            return addToTenant(sum, key, now)
+        }
+        return Self.line(sum)
+    }
+
+    private mutating func takeLine(_ category: Category, _ now: Instant) -> Bool {
+        buckets[category, default: TokenBucket()]
+            .take(1, TokenRate(perSecond: Self.linesPerSecond), now: now)
+    }
+
+    /// Adds a record to the sum of its tenant, or of all tenants if the table is full.
+    private mutating func addToTenant(_ record: EventRecord, _ own: Key, _ now: Instant) -> Line? {
+        var key = Key(category: own.category, tenant: own.tenant, source: nil)
+        var record = record
+        if floods[key] == nil, floods.count >= 2 * Self.floodsMax {
+            key.tenant = ""
+            record.tenant = ""
+        }
+        record.isOfSeveralClients = true
+        floods[key, default: Flood(lastSeen: now)].add(record, now: now)
+        return nil
+    }
+
+    private static func key(of record: EventRecord) -> Key {
+        var client = record.subject?.clientID ?? ""
+        // Without a client id the address identifies the source; its port changes every time.
+        if client.isEmpty, let peer = record.subject?.peer {
+            client = String(peer[..<(peer.lastIndex(of: ":") ?? peer.endIndex)])
+        }
+        return Key(
+            category: Category(kind: record.event.kind, reason: record.drop?.reason),
+            tenant: record.tenant, source: client + "\0" + (record.cause?.text ?? ""))
+    }
+
+    private static func line(_ record: EventRecord) -> Line {
+        var shown = record
+        var note = ""
+        if record.count > 1, record.drop == nil {
+            let origin = record.isOfSeveralClients ? ", from several clients" : ""
+            note = " (and \(record.count - 1) more like it before\(origin))"
+        } else if record.count > 1, record.isOfSeveralClients {
+            shown.subject = nil
+            note = " (sum over several clients)"
+        }
+        return Line(level: record.level, text: shown.logLine + note)
+    }
+}
