@@ -223,7 +223,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
             switch Self.end(of: reason) {
             case .peerClosed: "closed by the client in the handshake"
             case .failed(let text): text
-            case .byUs, .inputLimit, .refused: "closed in the handshake"
+            case .refused(let cause): cause.text
+            case .byUs, .inputLimit: "closed in the handshake"
             }
         let mayBeHealthCheck =
             switch reason {
@@ -280,7 +281,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         case .reset(let code): .failed("connection error \(code)")
         case .closedByUs: .byUs
         case .inputLimit: .inputLimit
-        case .handshakeFailed(let text): .failed(text)
+        case .handshakeFailed(let text): .refused(EventCause(text))
         case .timeout: .failed("timeout")
         }
     }

@@ -45,6 +45,27 @@ struct DefaultLogTests {
             "MaxUserPayloadBytes=1000")
     }
 
+    @Test("a connection that TLS ends is logged, one that the client resets is not")
+    func transportFailure() throws {
+        let node = try RefusalRig()
+        node.rig.fail(try node.open("reset").link, "connection reset")
+        #expect(lines(node).isEmpty)
+        let revoked = try node.open("revoked").link
+        node.rig.cut(revoked)
+        node.rig.places[0].port[revoked.key]?.loss = .refused(EventCause("certificate revoked"))
+        expectLine(node, "CLIENT_CHANNEL_ERROR", "client='revoked'", "certificate revoked")
+    }
+
+    @Test("a message in flight is logged when a clean session breaks")
+    func unconfirmed() throws {
+        let node = try RefusalRig()
+        let subscriber = try node.subscriber()
+        try node.open("publisher").send(Greeting.publish("a", [1], qos: .atLeastOnce))
+        #expect(subscriber.delivery() != nil)
+        node.rig.cut(subscriber.link)
+        expectLine(node, "QOS1_PUSH_ERROR", "client='subscriber'")
+    }
+
     @Test("a takeover names the client id")
     func takeover() throws {
         let node = try RefusalRig()

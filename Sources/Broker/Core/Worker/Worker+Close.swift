@@ -9,7 +9,7 @@ package enum ConnectionEnd: Sendable {
     case failed(String)
     case byUs
     case inputLimit
-    /// The WebSocket layer has refused what the client sent.
+    /// The TLS or WebSocket layer has refused the client, or what it sent.
     case refused(EventCause)
 }
 
@@ -96,7 +96,7 @@ extension Worker {
                     : .channel(.protocolError(statement: "input limit"))
             case .refused(let cause):
                 isLive
-                    ? .disconnect(.badPacket(cause: cause.text))
+                    ? .disconnect(.clientChannelError(cause: cause.text))
                     : .channel(.channelError(cause: cause.text))
             }
         switch reason {
@@ -105,7 +105,9 @@ extension Worker {
             let cause = EventCause("the packet is too large", packetSizeOption(session))
             report(event.kind, session, because: cause) { event }
         case .peerClosed, .failed, .byUs:
-            report(event.kind, session, isRoutine: isHealthCheck(session, event)) { event }
+            // A socket that the client resets is no refusal.
+            let isRoutine = event.kind == .clientChannelError || isHealthCheck(session, event)
+            report(event.kind, session, isRoutine: isRoutine) { event }
         }
     }
 

@@ -259,18 +259,20 @@ extension Worker {
     /// arrived.
     private func reportUnconfirmed(_ session: UnsafeMutablePointer<Session>) {
         let open = session.pointee.machine.outbound.base..<session.pointee.machine.outbound.next
+        // A client that has sent a normal DISCONNECT has decided to go without them.
+        let isRoutine = session.pointee.flags.contains(.willDiscarded)
         for sequence in open {
             let packetID = Int(OutboundWindow.packetID(of: sequence))
             switch session.pointee.machine.outbound.phase(of: sequence) {
             case .finished, .awaitsPubcomp, .awaitsCommit: continue
             case .awaitsPuback:
-                report(.qos1PushError, session) {
+                report(.qos1PushError, session, isRoutine: isRoutine) {
                     .push(
                         .qos1PushError(
                             packetID: packetID, reason: "the connection ended before PUBACK"))
                 }
             case .awaitsPubrec:
-                report(.qos2PushError, session) {
+                report(.qos2PushError, session, isRoutine: isRoutine) {
                     .push(
                         .qos2PushError(
                             packetID: packetID, reason: "the connection ended before PUBREC"))
