@@ -40,6 +40,7 @@ struct SharedGroupTests {
         let publisher = publisher(rig)
         for number in 0..<20 { publisher.publish("jobs/a", "\(number)", qos: qos) }
         #expect(rig.settle([busy, publisher]) { publisher.sending.isEmpty })
+        _ = rig.settle([busy], 20) { false }
         #expect(busy.received.count == 2)
         let free = RigClient(rig, "free")
         subscribe(rig, free, to: 2)
@@ -389,7 +390,8 @@ struct SharedGroupTests {
         let busy = RigClient(rig, "busy")
         busy.acknowledges = false
         subscribe(rig, busy, to: 1) { $0.properties.receiveMaximum = 2 }
-        let publisher = publisher(rig)
+        // On the member's worker, so that the first two messages reach it directly.
+        let publisher = publisher(rig, 1)
         for number in 0..<20 { publisher.publish("jobs/a", "\(number)", qos: .atLeastOnce) }
         #expect(rig.settle([busy, publisher]) { publisher.sending.isEmpty })
         let free = RigClient(rig, "free")

@@ -20,6 +20,18 @@ struct SimulationTests {
         #expect(report.failures == [], "\(report.text)")
     }
 
+    @Test(
+        "acknowledged messages arrive although consumers trickle and stall",
+        arguments: Seed.series(2))
+    func slowConsumers(seed: Seed) {
+        var options = SimulationOptions.calm
+        options.steps = 900
+        options.queueLength = 48
+        options.hasSlowConsumers = true
+        let report = SimulationRun(seed: seed.value, options).run()
+        #expect(report.failures == [], "\(report.text)")
+    }
+
     @Test("the same seed does the same again")
     func repeats() {
         var options = SimulationOptions()

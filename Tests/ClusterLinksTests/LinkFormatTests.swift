@@ -19,14 +19,14 @@ struct LinkFormatTests {
         let common =
             "000000000000000a000000000000000b" + "0000000000000102" + "0000000000000003" + "fffe"
         #expect(
-            hex(writer.array) == "415055534c494e4b" + "0003" + "0003" + "002c" + common
+            hex(writer.array) == "415055534c494e4b" + "0004" + "0004" + "002c" + common
                 + "0000000000000009" + "0000")
         #expect(
             LinkFormat.hello(writer.bytes)
                 == .whole(LinkHello(identity, to: NodeID(9)), size: writer.count))
         writer.removeAll()
         LinkFormat.encode(LinkWelcome(identity, .unknownNode), into: &writer)
-        #expect(hex(writer.array) == "415055534c494e4b" + "0003" + "0003" + "0023" + common + "04")
+        #expect(hex(writer.array) == "415055534c494e4b" + "0004" + "0004" + "0023" + common + "04")
         #expect(
             LinkFormat.welcome(writer.bytes)
                 == .whole(LinkWelcome(identity, .unknownNode), size: writer.count))
@@ -36,7 +36,7 @@ struct LinkFormatTests {
     func growth() {
         var writer = ByteWriter()
         var hello = LinkHello(identity, to: NodeID(9))
-        hello.version = 4
+        hello.version = 5
         LinkFormat.encode(hello, into: &writer)
         writer.append([1, 2, 3])
         writer.patch(bigEndian: UInt16(0x2C + 3), at: 12)

@@ -119,7 +119,9 @@ struct QueueTests {
             host.insert("old", to: [clients[0].receiver()])
         }
         host.holdsReads = true
-        for client in clients { client.credit(host) }
+        for client in clients {
+            client.credit(host, messages: UInt64(InboxLimits.pushPageEntries) + 1)
+        }
         #expect(host.reads.count == most)
         // One of those that wait ends, and another session takes the place of its record.
         clients.remove(at: most).disconnect(host, expiry: 0)

@@ -59,12 +59,22 @@ struct DataDirectoryTests {
         withExtendedLifetime(first) {}
     }
 
+    @Test("a directory in format 1 opens and is raised to format 2")
+    func olderFormat() throws {
+        let directory = try TemporaryDirectory()
+        let path = directory.file("data")
+        _ = try Self.open(path)
+        try directory.write("apus data 1\n", to: "data/format")
+        #expect(try Self.open(path).identity.node == NodeID(5))
+        #expect(try String(contentsOfFile: path + "/format", encoding: .utf8) == "apus data 2\n")
+    }
+
     @Test("data of a later release, damaged data and somebody else's files are refused")
     func refused() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
         _ = try Self.open(path)
-        try directory.write("apus data 2\n", to: "data/format")
+        try directory.write("apus data 3\n", to: "data/format")
         #expect(Self.refusal(path)?.kind == .newerFormat)
         try directory.write("apus data 1\n", to: "data/format")
         let identity = try String(contentsOfFile: path + "/identity", encoding: .utf8)

@@ -500,7 +500,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     private func measureDisk(_ store: NodeStore) {
         store.limitLog()
-        guard let free = store.freeBytes else { return }
+        guard let space = try? store.directory.space() else { return }
+        let free = space.available
+        options.load.noteDiskSpace(space)
         worker.noteDisk(free: free)
         guard options.load.isOwnDiskFull, loop.now >= nextRoom else { return }
         // Each checkpoint is one more for the store to merge, which takes room itself.

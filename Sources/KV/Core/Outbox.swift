@@ -108,6 +108,12 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 
     /// Inbox leader to a worker: a new entry that the queues of several of its sessions share.
     case inboxPushShared = 55
+    /// Inbox leader to its home worker: a command to propose.
+    case inboxCommand = 56
+    /// Worker of a shared group's member to a publisher's worker: the member is busy, or has room.
+    case memberRoom = 57
+    /// Inbox leader to the publisher's worker: how the fan-out of an entry ended.
+    case outboxOutcome = 58
 
     /// Range leader to the first worker of other nodes: see `RangeReport`.
     case rangeReport = 64

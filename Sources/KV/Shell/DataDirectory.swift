@@ -4,7 +4,7 @@ import Base
 ///
 /// ```
 ///  lock       the process that holds it
-///  format     "apus data 1": which release may open it
+///  format     "apus data 2": which release may open it
 ///  identity   cluster, node, and the liveness epoch, which rises with every start
 ///  nodes      the nodes of the cluster and where they were last reached; none on a node alone
 ///  log/       the entry log        state/      applied state
@@ -25,7 +25,7 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    package static let formatVersion = 1
+    package static let formatVersion = 2
 
     package let path: String
     package var logPath: String { path + "/log" }
@@ -45,7 +45,8 @@ package final class DataDirectory: Sendable {
             throw StoreError(error)
         }
         lock = try Self.takeLock(path, process: process)
-        let isNew = try Self.checkFormat(path)
+        let format = try Self.checkFormat(path)
+        let isNew = format == nil
         // Before anything is written: it may hold all the room that there is.
         try RocksStateStore.clearIncoming(path + "/state")
         var identity =
@@ -57,7 +58,8 @@ package final class DataDirectory: Sendable {
         shared = Guarded(identity)
         do throws(FileError) {
             // Before there is any data: data without a format is not taken for a new directory.
-            if isNew {
+            // An older format is raised before anything is written that its release cannot read.
+            if format != Self.formatVersion {
                 let text = "apus data \(Self.formatVersion)\n"
                 try FileBytes.replace(path + "/format", with: Array(text.utf8))
             }
@@ -171,8 +173,8 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// Whether the directory is new. Anything else in it must be ours.
-    private static func checkFormat(_ path: String) throws(StoreError) -> Bool {
+    /// The directory's format, or nil if it is new. Anything else in it must be ours.
+    private static func checkFormat(_ path: String) throws(StoreError) -> Int? {
         let names: [String]
         let text: String
         do throws(FileError) {
@@ -184,7 +186,7 @@ package final class DataDirectory: Sendable {
                     throw FileError(
                         path: path, problem: "holds \(other) and no format: choose an empty one")
                 }
-                return true
+                return nil
             }
             text = String(
                 decoding: try FileBytes.read(path + "/format", limit: 4_096), as: UTF8.self)
@@ -200,7 +202,7 @@ package final class DataDirectory: Sendable {
                 .newerFormat, path,
                 "has format \(version) of a later release; this one reads up to \(formatVersion)")
         }
-        return false
+        return version
     }
 
     private static func readIdentity(_ path: String) throws(StoreError) -> Identity {

@@ -130,7 +130,8 @@ extension EventRow {
         EventRow(
             "[event overflowed] a full queue, its newest dropped",
             .session(.overflowed(isOldest: false, dropCount: 4)),
-            settings: ["SessionInboxSize": "1"], play: { $0.overflow() }),
+            settings: ["SessionInboxSize": "1", "SlowConsumerPolicy": "dropNewest"],
+            play: { $0.overflow() }),
         EventRow(
             "[event overflowed] a full queue, its oldest dropped", .overflowed,
             settings: ["SessionInboxSize": "1", "SlowConsumerPolicy": "dropOldest"],
@@ -184,7 +185,7 @@ extension EventRow {
             }),
         EventRow(
             "[event slowConsumer] a queue is full for the first time",
-            .slowConsumer, settings: ["SessionInboxSize": "1"],
+            .slowConsumer, settings: ["SessionInboxSize": "1", "SlowConsumerPolicy": "dropNewest"],
             expects: { event in
                 guard case .session(.slowConsumer(1, 20...)) = event else { return false }
                 return true

@@ -98,9 +98,11 @@ struct QueueSettingTests {
         let busy = rig.connect("busy")
         #expect(rig.subscribe(busy, "$share/g/q") == "0x2")
         busy.acknowledges = false
-        let publisher = rig.connect("publisher")
         let padding = String(repeating: "x", count: payloadSize)
-        for number in 1...20 { _ = rig.publish(publisher, "q", "\(number) \(padding)") }
+        // A publisher with a message in the group's inbox would send its later ones there too.
+        for number in 1...20 {
+            _ = rig.publish(rig.connect("publisher-\(number)"), "q", "\(number) \(padding)")
+        }
         rig.pass()
         #expect(busy.received.count > 6)
         return (away, busy)
@@ -108,7 +110,7 @@ struct QueueSettingTests {
 
     @Test("a node that drains waits until a full group has what its members left unacknowledged")
     func drainWithFullGroup() throws {
-        let rig = try SettingRig(["SessionInboxSize": "2"])
+        let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig)
         let worker = rig.rig.places[0].worker
         worker.drain()
@@ -121,7 +123,7 @@ struct QueueSettingTests {
 
     @Test("[refusal Q10] what waits for room in groups' inboxes has its bound")
     func returnedBytes() throws {
-        let rig = try SettingRig(["SessionInboxSize": "2"])
+        let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig, payloadSize: 1_000)
         rig.rig.places[0].worker.groupReturnBytesMax = 3_500
         let before = rig.drops(.groupUnavailable)
@@ -344,7 +346,7 @@ struct QueueSettingTests {
         "[setting SessionQueueBytes] [refusal Q01] as many bytes wait as the tenant allows",
         arguments: [0, 100] as [UInt32])
     func queueBytes(expiry: UInt32) throws {
-        let rig = try SettingRig()
+        let rig = try SettingRig(["SlowConsumerPolicy": "dropNewest"])
         let reader = slowReader(rig, expiry: expiry)
         let publisher = rig.connect("publisher")
         publish(rig, 1...2, publisher)
@@ -362,7 +364,9 @@ struct QueueSettingTests {
         "[setting SlowConsumerPolicy] [refusal Q01] a full queue drops the newest or the oldest",
         arguments: [0, 100] as [UInt32])
     func dropPolicy(expiry: UInt32) throws {
-        let rig = try SettingRig(["SessionInboxSize": expiry > 0 ? "3" : "2"])
+        let rig = try SettingRig([
+            "SessionInboxSize": expiry > 0 ? "3" : "2", "SlowConsumerPolicy": "dropNewest",
+        ])
         let reader = slowReader(rig, expiry: expiry)
         let publisher = rig.connect("publisher")
         publish(rig, 1...4, publisher)
@@ -392,10 +396,12 @@ struct QueueSettingTests {
         #expect(drain(rig, reader, expiry: 0) == ["1", large[1], large[2]])
     }
 
-    @Test("[setting SlowConsumerPolicy] [refusal D12] or ends the connection")
-    func endPolicy() throws {
-        let rig = try SettingRig(["SessionInboxSize": "1"])
-        let reader = slowReader(rig)
+    @Test(
+        "[setting SlowConsumerPolicy] [refusal D12] or ends the connection",
+        arguments: [0, 100] as [UInt32])
+    func endPolicy(expiry: UInt32) throws {
+        let rig = try SettingRig(["SessionInboxSize": "1", "SlowConsumerPolicy": "dropNewest"])
+        let reader = slowReader(rig, expiry: expiry)
         let publisher = rig.connect("publisher")
         publish(rig, 1...3, publisher)
         #expect(rig.end(of: reader) == nil)
@@ -467,7 +473,8 @@ struct QueueSettingTests {
     @Test("[setting MinSendPerSec] a client that reads slowly gets the tenant's least")
     func leastWindow() throws {
         let rig = try SettingRig(["MinSendPerSec": "1", "MaxUserPayloadBytes": "4MiB"])
-        let reader = rig.connect("reader", to: 1)
+        // With a receive maximum of its own, only the socket limits what it is sent.
+        let reader = rig.connect("reader", to: 1) { $0.properties.receiveMaximum = 100 }
         reader.acknowledges = false
         #expect(rig.subscribe(reader, "q") == "0x2")
         let publisher = rig.connect("publisher")

@@ -93,7 +93,7 @@ struct SettingFlipTests {
         ) { rig, _ in connack(rig) { $0.topicAliasMaximum } },
         Flip(
             "[setting ReceivingMaximum] as many open publishes as CONNACK says",
-            "ReceivingMaximum", "7", "200", "7"
+            "ReceivingMaximum", "7", "65535", "7"
         ) { rig, _ in connack(rig) { $0.receiveMaximum } },
         Flip(
             "[setting MaxUserPayloadBytes] packets as large as CONNACK says",

@@ -28,6 +28,11 @@ package struct Journal: Sendable {
     private var sent: [String: Sent] = [:]
     /// The broker may refuse a publish: then nobody is owed it.
     package var allowsRefusals = false
+    /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
+    package var allowsFullQueues = false
+    /// No member of a group leaves, so no message is redelivered to another one.
+    package var judgesOrderOfMembers = false
+    package private(set) var fullQueueCount = 0
     package private(set) var failures: [String] = []
     package private(set) var acknowledgedCount = 0
     /// Deliveries that had to have happened, and were looked for.
@@ -116,6 +121,10 @@ package struct Journal: Sendable {
         for (payload, code) in actor.client.acknowledged {
             // A PUBREL that is repeated after its PUBCOMP was lost finds the exchange ended.
             let isEnded = code == .packetIdentifierNotFound
+            if code == .quotaExceeded, allowsFullQueues {
+                fullQueueCount += 1
+                continue
+            }
             if code.isFailure, !isEnded, allowsRefusals { continue }
             sent[payload]?.code = code
             acknowledgedCount += 1
@@ -145,7 +154,7 @@ package struct Journal: Sendable {
     package mutating func judgeReceived(_ actor: SimulatedActor) {
         var newest: [Lane: Int] = [:]
         var seen: [Lane: Set<Int>] = [:]
-        let isMember = !actor.isPlainSubscriber
+        let mayReorder = !actor.isPlainSubscriber && !judgesOrderOfMembers
         for (message, step) in zip(actor.client.received, actor.receivedAt) {
             guard let space = message.payload.lastIndex(of: " "),
                 let original = sent[message.payload],
@@ -166,11 +175,11 @@ package struct Journal: Sendable {
             if !isFirst, !isExcused {
                 fail("\(actor.client.clientID) received \(message.payload) twice")
             }
-            // A group's messages come in the order of its members' turns. What was sent before the
+            // A member may get what another one has left behind. What was sent before the
             // subscription may come late, by a repeat of the publisher's.
             let isLater =
                 original.step > actor.firstSubscribed[lane.connection] ?? .max
-            if isFirst, !isMember, isLater, serial < newest[lane, default: -1],
+            if isFirst, !mayReorder, isLater, serial < newest[lane, default: -1],
                 !mayHaveWaited(original, until: step)
             {
                 fail(
@@ -198,6 +207,34 @@ package struct Journal: Sendable {
                     + "\(one.code.map { "\($0)" } ?? ""), subscribed at step \(since), "
                     + "sent at \(one.step)")
         }
+    }
+
+    /// No connection of a clean session has gone on behind an acknowledged message that it missed.
+    /// `judgeDelivered` sees only the last connection of such a session.
+    package mutating func judgeGaps(_ actor: SimulatedActor) {
+        guard !actor.isStored else { return }
+        var serials: [Lane: Set<Int>] = [:]
+        for message in actor.client.received where message.qos != .atMostOnce {
+            guard let space = message.payload.lastIndex(of: " "),
+                let serial = Int(message.payload[message.payload.index(after: space)...])
+            else { continue }
+            let lane = Lane(
+                name: message.payload[..<space], connection: message.connection,
+                publisherConnection: 0)
+            serials[lane, default: []].insert(serial)
+        }
+        var missed: [String] = []
+        for (lane, received) in serials {
+            for serial in (received.min() ?? 0)...(received.max() ?? 0)
+            where !received.contains(serial) {
+                let payload = "\(lane.name) \(serial)"
+                guard let one = sent[payload], one.code != nil,
+                    one.step > actor.firstSubscribed[lane.connection] ?? .max
+                else { continue }
+                missed.append("\(payload) on connection \(lane.connection)")
+            }
+        }
+        for gap in missed.sorted() { fail("\(actor.client.clientID) went on without \(gap)") }
     }
 
     /// What was acknowledged of the topics of a filter.

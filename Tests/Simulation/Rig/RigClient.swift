@@ -36,6 +36,8 @@ package final class RigClient {
     package private(set) var link: Rig.Link?
     package private(set) var connack: ConnackPacket?
     package private(set) var disconnect: DisconnectPacket?
+    /// Connections that the server has ended with 0x97.
+    package private(set) var quotaDisconnects = 0
     package private(set) var received: [RigMessage] = []
     /// Packet ids of SUBACK and UNSUBACK with their codes.
     package private(set) var answers: [UInt16: [ReasonCode]] = [:]
@@ -61,6 +63,9 @@ package final class RigClient {
     package private(set) var complaints: [String] = []
     /// Answers QoS 1 and 2; a test may hold them back.
     package var acknowledges = true
+    /// PUBACK and PUBREC wait for `sendDeferred`, as those of a slow consumer do.
+    package var defersAcknowledgements = false
+    private var deferred: [(type: PacketType, packetID: UInt16)] = []
 
     package init(_ rig: Rig, _ clientID: String, version: ProtocolVersion = .v5) {
         self.rig = rig
@@ -81,6 +86,7 @@ package final class RigClient {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) -> Bool {
         input = []
+        deferred = []
         connack = nil
         disconnect = nil
         connectionCount += 1
@@ -237,7 +243,9 @@ package final class RigClient {
         case .acknowledgement(let type, let packet): handle(type, packet)
         case .suback(let packet), .unsuback(let packet):
             answers[packet.packetID] = packet.reasonCodes
-        case .disconnect(let packet): disconnect = packet
+        case .disconnect(let packet):
+            disconnect = packet
+            if packet.reasonCode == .quotaExceeded { quotaDisconnects += 1 }
         case .pingresp: break
         case .connect, .subscribe, .unsubscribe, .pingreq, .auth:
             complaints.append("\(clientID): \(packet)")
@@ -254,10 +262,10 @@ package final class RigClient {
         case .atMostOnce: received.append(message)
         case .atLeastOnce:
             received.append(message)
-            if acknowledges { acknowledge(.puback, packet.packetID) }
+            answer(.puback, packet.packetID)
         case .exactlyOnce:
             if unreleased.insert(packet.packetID).inserted { received.append(message) }
-            if acknowledges { acknowledge(.pubrec, packet.packetID) }
+            answer(.pubrec, packet.packetID)
         }
     }
 
@@ -287,6 +295,20 @@ package final class RigClient {
             sending[index].message.isReleased = true
             acknowledge(.pubrel, packet.packetID)
         }
+    }
+
+    private func answer(_ type: PacketType, _ packetID: UInt16) {
+        if defersAcknowledgements || !deferred.isEmpty {
+            deferred.append((type, packetID))
+        } else if acknowledges {
+            acknowledge(type, packetID)
+        }
+    }
+
+    /// Sends the oldest deferred acknowledgements.
+    package func sendDeferred(_ count: Int = .max) {
+        for one in deferred.prefix(count) { acknowledge(one.type, one.packetID) }
+        deferred.removeFirst(min(count, deferred.count))
     }
 
     private func acknowledge(_ type: PacketType, _ packetID: UInt16) {

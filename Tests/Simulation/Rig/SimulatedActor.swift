@@ -13,6 +13,8 @@ package final class SimulatedActor {
     package let isStored: Bool
     /// Nobody cuts it or sends it away.
     package let isLeftAlone: Bool
+    /// What its CONNECT announces.
+    package var receiveMaximum = UInt16.max
     private let rig: Rig
     /// A connection that the client no longer reads, until the server has closed it.
     private struct Abandoned {
@@ -77,7 +79,9 @@ package final class SimulatedActor {
         wasGreeted = false
         asked = nil
         if !isStored { subscribedSince = nil }
-        client.connect(to: worker, cleanStart: !isStored, expirySeconds: isStored ? 3_600 : 0)
+        client.connect(to: worker, cleanStart: !isStored, expirySeconds: isStored ? 3_600 : 0) {
+            $0.properties.receiveMaximum = receiveMaximum
+        }
     }
 
     /// Connects elsewhere while the old connection is still open.

@@ -19,6 +19,10 @@ package struct SimulationOptions: Sendable {
     package var wanderers = 2
     /// Clients with wills.
     package var testators = 3
+    /// `SessionInboxSize`. Short queues are paged, fill up, slow publishers and refuse messages.
+    package var queueLength = 65_000
+    /// Adds subscribers, and makes a member of each group one, that trickle and stall at times.
+    package var hasSlowConsumers = false
     package var hostFaultPercent = 10
     package var splitsMax = 2
     /// Trie nodes visited for one page of a match; 0 for what a node has.
@@ -64,6 +68,9 @@ package struct SimulationOptions: Sendable {
         var options = self
         if seed.isMultiple(of: 3) { options.hostFaultPercent = 0 }
         if seed % 3 == 1 { options.matchVisits = 3 }
+        // Independent of the number of nodes, which the seed's last digit chooses.
+        if seed / 10 % 2 == seed % 2 { options.hasSlowConsumers = true }
+        if options.hasSlowConsumers { options.queueLength = [48, 160, 600][Int(seed / 3 % 3)] }
         if nodes >= 5, seed % 4 < 2 { options.votersMax = 5 }
         if nodes >= 5, seed % 7 < 4 { options.copiesMax = 3 + Int(seed % 7) / 2 }
         guard nodes == 1 else { return options }

@@ -34,6 +34,7 @@ package final class SimulationRun {
     private var probers: [Prober] = []
     private var wanderers: [Wanderer] = []
     private var testators: [Testator] = []
+    private var slowConsumers: [SlowConsumer] = []
     private let door: RigDoor
     private let news: BriefNews
     private var fresh: FreshSubscriber?
@@ -68,7 +69,7 @@ package final class SimulationRun {
         parts.lateAnswerPercent = options.lateAnswerPercent
         if options.checkpointBytes > 0 { parts.layerBytesMax = options.checkpointBytes }
         tenants = parts.tenants
-        Self.setQueues(tenants, 65_535)
+        Self.setQueues(tenants, options.queueLength)
         if options.fanOutSlice > 0 {
             parts.fanOut.slice = options.fanOutSlice
             parts.fanOut.receiversAtOnce = options.fanOutSlice
@@ -82,17 +83,21 @@ package final class SimulationRun {
             wanderers.append(Wanderer(rig, door, "wanderer-\(number)"))
         }
         journal.allowsRefusals = options.stepsBetweenDeaths > 0
+        journal.allowsFullQueues = options.hasSlowConsumers
+        journal.judgesOrderOfMembers =
+            options.cutPerMille + options.leavePerMille + options.takeoverPerMille == 0
+            && options.stepsBetweenDeaths == 0 && !options.hasSlowConsumers
         disturber = NodeDisturber(
             rig, door, restSteps: options.stepsBetweenDeaths, seed: seed ^ 0xFA17)
         addActors()
     }
 
-    /// What a full queue drops is nobody's fault: a session may be away while a new leader is
-    /// found, and publishers repeat themselves meanwhile.
+    /// A full queue excuses no loss: the publisher must have been refused.
     private static func setQueues(_ tenants: TenantStore, _ length: Int) {
         do throws(SettingError) {
             var overrides = TenantOverrides()
             try overrides.set("SessionInboxSize", to: "\(length)")
+            try overrides.set("SlowConsumerTimeoutSeconds", to: "1")
             let wanted = overrides
             try tenants.update { table throws(SettingError) in
                 try table.store(wanted, for: .standard)
@@ -124,6 +129,15 @@ package final class SimulationRun {
                 rig, name, members: options.members, isSteadyStored: !name.contains("/b/"))
             groups.append(group)
             actors += group.members
+            if options.hasSlowConsumers { slowConsumers.append(SlowConsumer(group.members[0])) }
+        }
+        for isStored in [true, false] where options.hasSlowConsumers {
+            let actor = SimulatedActor(
+                rig, isStored ? "slow-stored" : "slow-clean", .subscriber("t/#"),
+                isStored: isStored,
+                isLeftAlone: true)
+            actors.append(actor)
+            slowConsumers.append(SlowConsumer(actor))
         }
         for (number, expiry) in [0, 2, 3_600].enumerated() where number < options.testators {
             testators.append(
@@ -224,7 +238,7 @@ package final class SimulationRun {
     private func advance(isQuiet: Bool) {
         step += 1
         // Settings change under clients that are connected: their sessions hear of it.
-        if step % 500 == 0 { Self.setQueues(tenants, 65_000 + step / 500 % 2) }
+        if step % 500 == 0 { Self.setQueues(tenants, options.queueLength + step / 500 % 2) }
         rig.step()
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
         if rig.deaths > deaths {
@@ -241,6 +255,7 @@ package final class SimulationRun {
             if actor.client.link == nil { comeBack(actor, isQuiet: isQuiet) }
             if !isQuiet, actor.canAct { act(actor) }
         }
+        for index in slowConsumers.indices { slowConsumers[index].act(isQuiet: isQuiet, &random) }
         for group in groups { group.note(step) }
         if options.wanderers > 0 {
             manager.act(step, actors, isQuiet: isQuiet, &random, &journal)
@@ -342,7 +357,10 @@ package final class SimulationRun {
         for testator in testators {
             willCount += testator.judge(received: received, &journal)
         }
-        for actor in actors where actor.isPlainSubscriber { journal.judgeDelivered(actor) }
+        for actor in actors where actor.isPlainSubscriber {
+            journal.judgeDelivered(actor)
+            journal.judgeGaps(actor)
+        }
         let repeated = Set(actors.flatMap(\.client.repeated))
         for group in groups {
             let owed = journal.acknowledged(group.innerFilter)
@@ -426,6 +444,8 @@ package final class SimulationRun {
             ("subscriptions changed", wandererChanges), ("operator answered", manager.answers),
             ("wills", willCount), ("retained", retained.writeCount),
             ("retained looked for", retained.lookedFor),
+            ("refused for a full queue", journal.fullQueueCount),
+            ("slow consumers disconnected", actors.reduce(0) { $0 + $1.client.quotaDisconnects }),
         ]
         if options.stepsBetweenDeaths > 0 {
             report.counts += NodeFault.allCases.map { ($0.rawValue, disturber.counts[$0] ?? 0) }

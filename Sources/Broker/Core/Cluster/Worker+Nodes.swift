@@ -33,6 +33,7 @@ extension Worker {
         deferred = deferred.filter { $0.key.place.node != node }
         metrics.deliveriesLost &+= UInt64(lost.count)
         answerDoors(of: node)
+        groupOrder.busyMembers = groupOrder.busyMembers.filter { $0.place.node != node }
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }
             groupDone(one.tracker)
@@ -88,6 +89,8 @@ extension Worker {
                 belongs(session, to: wanted.bounds)
             else { continue }
             announce(owner(session, Int32(index)), of: session, wanted)
+            // The last leader may have finished their fan-out without saying so.
+            askOutcome(session, Int32(index))
         }
         for owner in departing.values.sorted(by: { $0.connectionToken < $1.connectionToken }) {
             announce(owner, wanted)

@@ -17,6 +17,8 @@ final class FanOutTask {
     let tenant: TenantSlot
     let receivers: FanOutReceivers
     var end = FanOutEnd.nobody
+    /// Set once a receiver with a nearly full queue delays `end`.
+    var delayed: DelayedAcknowledgement?
     /// Bytes that count for it.
     let byteCount: Int
 

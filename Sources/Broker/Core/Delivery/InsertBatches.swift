@@ -96,6 +96,7 @@ final class InsertBatches {
     private var tenant: [UInt8] = []
     private var source: OutboxSource?
     private var expiry: UInt32?
+    private var terms: InsertTerms?
     /// Those of this message, then those kept for the next one.
     private var batches: [Batch] = []
     private var openCount = 0
@@ -103,7 +104,8 @@ final class InsertBatches {
     private var isLarge = false
 
     /// Starts with a message; what was made for the one before is forgotten.
-    func begin(tenant: [UInt8], source: OutboxSource?, expiry: UInt32?) {
+    func begin(tenant: [UInt8], source: OutboxSource?, expiry: UInt32?, terms: InsertTerms) {
+        self.terms = terms
         self.tenant = tenant
         self.source = source
         self.expiry = expiry
@@ -160,7 +162,7 @@ final class InsertBatches {
         }
         let batch = batches[openCount]
         openCount += 1
-        batch.encoder.beginMessage(expirySeconds: expiry, source: source) {
+        batch.encoder.beginMessage(expirySeconds: expiry, source: source, terms: terms) {
             message.appendRecord(into: &$0)
         }
         return batch

@@ -25,7 +25,7 @@ final class GroupMembership {
     var held: Set<UInt64> = []
     /// What it may hold, as far as the client's receive maximum allows it.
     private(set) var creditMax = WorkerLimits.groupCreditMessages
-    /// Messages that a stored member's client has finished since that was last set.
+    /// Leased messages that the client has finished since the last credit timer.
     var finishedCount = 0
     /// Takes whose outcome is not known yet.
     var openTakes = 0
@@ -65,6 +65,14 @@ final class GroupMembership {
             max(finishedCount, WorkerLimits.groupCreditMessages),
             WorkerLimits.groupCreditMessagesMax)
         finishedCount = 0
+    }
+
+    /// Doubles the credit if the member has finished that many messages. Returns whether it did.
+    func raiseCredit() -> Bool {
+        let raised = min(creditMax * 2, WorkerLimits.groupCreditMessagesMax)
+        guard raised > creditMax, finishedCount >= raised else { return false }
+        creditMax = raised
+        return true
     }
 
     /// How this member gets a message.
@@ -252,6 +260,8 @@ final class ShareState {
     /// In the session's queue, by the number that they have there.
     var waiting: [UInt32: SharedFlight] = [:]
     private var lastWaiting: UInt32 = 0
+    /// Workers that pass this member over, with the route token that they know it by.
+    var toldBusy: [RemoteMember] = []
 
     deinit {
         for run in takeRuns() { run.block.release() }

@@ -191,7 +191,7 @@ extension Worker {
         switch outcome {
         case .success: answerDoor(ticket, .published(.delivered))
         case .noMatchingSubscribers: answerDoor(ticket, .published(.noMatchingSubscribers))
-        case .refused(let code): answerDoor(ticket, .published(.refused(code)))
+        case .refused, .queueFull: answerDoor(ticket, .published(.refused(outcome.reasonCode)))
         case .unknown: answerDoor(ticket, .refused(.unknown))
         }
     }

@@ -34,6 +34,9 @@ package final class NodeLoad: Sendable {
         case memory
         case diskFull
         case othersFull
+        case diskFree
+        case diskTotal
+        case queuedBytes
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -97,6 +100,39 @@ package final class NodeLoad: Sendable {
         let isFull = free < (before ? reserve + reserve / 8 : reserve)
         cells.publish(Cell.diskFull.rawValue, isFull ? 1 : 0)
         return before
+    }
+
+    // MARK: Queued messages
+
+    /// A queue may hold this many times the room that is left.
+    private static let backlogFactor = 4
+
+    /// Takes a measurement of the data disk.
+    package func noteDiskSpace(_ space: Directory.Space) {
+        cells.publish(Cell.diskFree.rawValue, space.available)
+        cells.publish(Cell.diskTotal.rawValue, space.total)
+    }
+
+    /// The queues of persistent sessions and groups have grown, or shrunk, by so many bytes.
+    package func addQueuedBytes(_ change: Int) {
+        if change != 0 {
+            _ = cells.add(Cell.queuedBytes.rawValue, UInt64(truncatingIfNeeded: change))
+        }
+    }
+
+    /// The largest backlog that may still grow.
+    ///
+    /// It is proportional to the room left in the budget and above the disk's reserve. As room runs
+    /// out, the largest backlogs stop growing first, and their sum stays below the budget.
+    package func backlogBytesMax(_ limits: NodeLimits) -> UInt64 {
+        let disk = Int(clamping: cells.load(Cell.diskTotal.rawValue))
+        let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
+        let queued = max(Int(truncatingIfNeeded: cells.load(Cell.queuedBytes.rawValue)), 0)
+        var room = (limits.queuedBytesMax ?? automatic) - queued
+        if disk > 0 {
+            room = min(room, Int(clamping: cells.load(Cell.diskFree.rawValue)) - limits.diskReserve)
+        }
+        return UInt64(min(max(room, 0), .max / Self.backlogFactor) * Self.backlogFactor)
     }
 
     // MARK: Memory

@@ -20,9 +20,10 @@ package struct InboundWindow: ~Copyable {
         package var isDone: Bool
     }
 
-    /// Serial of the first entry; serials rise by one per PUBLISH and wrap around.
-    private var base: UInt32 = 0
     private var entries = RingQueue<Entry>()
+    /// Serial of the first entry; serials rise by one per PUBLISH and wrap around. It stands behind
+    /// the ring, whose last four bytes would be padding.
+    private var base: UInt32 = 0
     /// QoS 2 packet ids from PUBLISH to PUBREL: a repeat is not published again [MQTT-4.3.3-10].
     package private(set) var unreleased = PacketIDSet()
 
@@ -38,6 +39,12 @@ package struct InboundWindow: ~Copyable {
 
     /// One of those, by place: 0 is the oldest.
     package func waiting(at position: Int) -> Entry { entries[position] }
+
+    /// The packet id of a publish that has not been acknowledged.
+    package func packetID(of serial: UInt32) -> UInt16? {
+        let position = Int(serial &- base)
+        return position < entries.count ? entries[position].packetID : nil
+    }
 
     /// Takes a PUBLISH and returns its serial; nil for a QoS 2 repeat. `isAnswered` then
     /// tells whether PUBREC is owed at once, or will leave when the first copy is done.

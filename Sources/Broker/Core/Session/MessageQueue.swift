@@ -4,9 +4,9 @@ import MQTT
 /// Messages that wait for a slow or absent client, oldest first: counted, and bounded by whoever
 /// appends (`QueueLimits`). Holds one reference on each message's record.
 package struct MessageQueue: ~Copyable {
-    private var items = RingQueue<QueuedMessage>()
     /// Bytes of the records, each counted in full although they are shared.
     package private(set) var byteCount = 0
+    private var items = RingQueue<QueuedMessage>()
 
     package init() {}
 

@@ -14,20 +14,26 @@ package struct SessionMachine: ~Copyable {
     package let version: ProtocolVersion
     /// Whether the session outlives its connection; its queue then lives in an inbox range.
     package let isStored: Bool
+    /// The client was not told a receive maximum. It is not read while it has that many publishes
+    /// open, where a client that was told is disconnected.
+    package var pausesAtLimit: Bool
     /// QoS 1 and 2 messages that the client takes at once [MQTT-3.3.4-7], and its tenant allows.
     package var receiveMaximum: UInt16
     /// Messages in flight that a stored session holds for shared groups.
-    package var leasedCount: Int32 = 0
+    package var leasedCount: Int16 = 0
     package var inbound = InboundWindow()
     package var outbound = OutboundWindow()
     /// Messages of a transient session that wait for room in the window or in the socket.
     package var queue = MessageQueue()
+    /// Stands behind the queue, whose last four bytes would be padding.
+    package var pacer = SendPacer()
 
     package init(
         version: ProtocolVersion, isStored: Bool, receiveMaximum: UInt16
     ) {
         self.version = version
         self.isStored = isStored
+        pausesAtLimit = version != .v5
         self.receiveMaximum = receiveMaximum
     }
 
@@ -36,7 +42,7 @@ package struct SessionMachine: ~Copyable {
     /// What to do with a PUBLISH of QoS 1 or 2.
     package enum PublishVerdict: Equatable {
         /// Publish it; `complete(serial)` follows when its outcome is known. If it is the last that
-        /// the window takes, a 3.x connection, which cannot know the limit, is not read on until
+        /// the window takes, a client that cannot know the limit is not read on until
         /// an acknowledgement has left.
         case publish(serial: UInt32, isLast: Bool)
         /// A QoS 2 repeat whose PUBREC had left: send it again, publish nothing.
@@ -55,7 +61,7 @@ package struct SessionMachine: ~Copyable {
         if qos == .exactlyOnce, inbound.unreleased.contains(packetID) {
             return inbound.isAnswered(packetID) ? .answerRepeat : .ignoreRepeat
         }
-        if version == .v5, inbound.unacknowledgedCount >= limit { return .exceedsReceiveMaximum }
+        if !pausesAtLimit, inbound.unacknowledgedCount >= limit { return .exceedsReceiveMaximum }
         // A QoS 1 repeat of an open QoS 1 PUBLISH is no fault: it is published once more.
         let isInUse =
             qos == .atLeastOnce
@@ -67,14 +73,14 @@ package struct SessionMachine: ~Copyable {
         guard let serial = inbound.open(packetID: packetID, qos: qos) else { return .ignoreRepeat }
         // Only acknowledgements that are ours to give may hold a client back: its QoS 2 exchanges
         // must be able to end.
-        return .publish(serial: serial, isLast: version != .v5 && inbound.waitingCount >= limit)
+        return .publish(serial: serial, isLast: pausesAtLimit && inbound.waitingCount >= limit)
     }
 
     /// How many PUBLISH packets may follow each other; `limit` as above. Unless they wait for an
     /// outcome, each has its acknowledgement before the next is looked at.
     package func publishRoom(_ qos: QoS, limit: Int, waits: Bool) -> Int {
         let isAnswered = !waits && inbound.isEmpty
-        guard version == .v5 else { return isAnswered ? .max : limit - 1 - inbound.waitingCount }
+        guard !pausesAtLimit else { return isAnswered ? .max : limit - 1 - inbound.waitingCount }
         let room = limit - inbound.unacknowledgedCount
         return room > 0 && qos == .atLeastOnce && isAnswered ? .max : room
     }
@@ -146,13 +152,22 @@ package struct SessionMachine: ~Copyable {
 
     /// Whether a QoS 1 or 2 message may be sent now.
     package var hasSendQuota: Bool {
-        outbound.inFlight + Int(leasedCount) < Int(receiveMaximum)
-            && outbound.hasRoom(for: outbound.next)
+        openCount < Int(receiveMaximum) && outbound.hasRoom(for: outbound.next)
+            && pacer.hasRoom(open: openCount)
+    }
+
+    /// QoS 1 and 2 messages that the client has not finished.
+    @inline(__always)
+    package var openCount: Int { outbound.inFlight &+ Int(leasedCount) }
+
+    /// The client has finished `count` messages, which no longer count as open.
+    package mutating func noteFinished(_ count: Int, now: Instant) {
+        pacer.noteAcknowledged(count, open: openCount, now: now)
     }
 
     /// How many messages of QoS 1 or 2 may be sent now: none while others wait.
     package var sendRoom: Int {
-        guard queue.isEmpty else { return 0 }
+        guard queue.isEmpty, pacer.hasRoom(open: openCount) else { return 0 }
         return min(
             Int(receiveMaximum) - outbound.inFlight - Int(leasedCount), outbound.room)
     }

@@ -35,10 +35,13 @@ final class StoredState {
     /// Entries from here on came after the connection had found the queue.
     let firstLive: UInt64
     var replayed = ReplayedCopies()
-    /// Pushed and not sent, and the bytes of their records: at most the credit, and QoS 0 up to
+    /// Pushed and not sent: at most the credit, and unstored QoS 0 up to
     /// `WorkerLimits.pushWaitingMessages` and `pushWaitingBytes`.
-    private(set) var waiting: [PushMessage.Entry] = []
-    private var waitingBytes = 0
+    private(set) var waiting: ArraySlice<PushMessage.Entry> = []
+    /// The unstored QoS 0 messages among them, and the bytes of their records.
+    private var unstoredCount = 0
+    private var unstoredBytes = 0
+    var outcomes = AwaitedOutcomes()
     /// Entries of groups' inboxes that were put into its own, oldest first; each is acknowledged to
     /// its group with the next message that the client finishes. At most its credit.
     var transferred: [(membership: GroupMembership, sequence: UInt64)] = []
@@ -65,19 +68,27 @@ final class StoredState {
 
     /// So much waits that QoS 0 is not kept any more.
     var isWaitingFull: Bool {
-        waiting.count >= WorkerLimits.pushWaitingMessages
-            || waitingBytes >= WorkerLimits.pushWaitingBytes
+        unstoredCount >= WorkerLimits.pushWaitingMessages
+            || unstoredBytes >= WorkerLimits.pushWaitingBytes
     }
 
     func wait(_ entry: PushMessage.Entry) {
         waiting.append(entry)
-        waitingBytes += entry.record.count
+        countUnstored(entry, 1)
     }
 
-    /// The first of those that wait were sent.
-    func removeWaiting(_ count: Int) {
-        for entry in waiting.prefix(count) { waitingBytes -= entry.record.count }
-        waiting.removeFirst(count)
+    func removeFirstWaiting() {
+        countUnstored(waiting[waiting.startIndex], -1)
+        // A slice keeps the elements that it has dropped.
+        waiting[waiting.startIndex].record = []
+        waiting.removeFirst()
+        if waiting.isEmpty { waiting = [] }
+    }
+
+    private func countUnstored(_ entry: PushMessage.Entry, _ sign: Int) {
+        guard entry.sequence == 0 else { return }
+        unstoredCount += sign
+        unstoredBytes += sign * entry.record.count
     }
 
     /// Another leader pushes from now on, and counts from zero.

@@ -15,13 +15,12 @@ extension Worker {
         guard let rare = session.pointee.rare else { return }
         session.pointee.phase = .attaching
         let name = sessionName(session)
-        let settings = tenants[session.pointee.tenant].pointee.settings
         var command = AttachCommand(
             session: name, principal: session.pointee.principal,
             ownerEpoch: session.pointee.ownerEpoch, place: place,
             connectionToken: connectionToken(session, index),
             cleanStart: session.pointee.flags.contains(.cleanStart),
-            expirySeconds: rare.expirySeconds, limits: queueLimits(settings),
+            expirySeconds: rare.expirySeconds, limits: queueLimits(session.pointee.tenant),
             sentThrough: sentThrough, will: rare.will.map { storedWill($0, session) })
         command.isNewRefused = !reserveStoredSession(session)
         rare.queueLimits = command.limits
@@ -37,16 +36,19 @@ extension Worker {
         session.pointee.flags.insert(.attached)
     }
 
-    func queueLimits(_ settings: TenantSettings) -> QueueLimits {
+    func queueLimits(_ slot: TenantSlot) -> QueueLimits {
+        let tenant = tenants[slot]
         let policy: QueuePolicy =
-            switch settings.slowConsumerPolicy {
+            switch tenant.pointee.settings.slowConsumerPolicy {
             case .dropOldest: .dropOldest
-            case .dropNewest, .disconnect: .dropNewest
+            case .dropNewest: .dropNewest
+            case .disconnect: .disconnect
+            case .backpressure, .hold: .backpressure
             }
         return QueueLimits(
-            messagesMax: UInt32(clamping: settings.sessionQueueMessagesMax),
-            bytesMax: UInt32(clamping: settings.sessionQueueBytesMax), policy: policy,
-            dropsOldestQoS0: settings.qos0DropOldest)
+            messagesMax: UInt32(clamping: tenant.pointee.settings.sessionQueueMessagesMax),
+            bytesMax: UInt64(tenant.pointee.settings.sessionQueueBytesMax), policy: policy,
+            dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
     }
 
     private func storedWill(

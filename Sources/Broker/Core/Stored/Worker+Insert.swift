@@ -10,11 +10,13 @@ import Policy
 extension Worker {
     func store(
         _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
-        _ groups: inout GroupCount, returning returned: GroupReturn? = nil
+        _ groups: inout GroupCount, returning returned: GroupReturn? = nil,
+        round: GroupDiversion.Round? = nil
     ) {
         inserts.begin(
             tenant: tenantBytes(message.tenant), source: source,
-            expiry: message.remainingSeconds(messageTime))
+            expiry: message.remainingSeconds(messageTime),
+            terms: insertTerms(message.tenant, groups))
         // Not copied: there are many of them.
         let tenant = tenants[message.tenant]
         for receiver in receivers {
@@ -32,7 +34,7 @@ extension Worker {
         let isLogged = isLogged(message, groups)
         inserts.forEach { batch in
             if isLogged {
-                propose(batch, message.tenant, &groups, returning: returned)
+                propose(batch, message.tenant, &groups, returning: returned, round: round)
             } else {
                 pushUnlogged(batch, message)
             }
@@ -46,14 +48,19 @@ extension Worker {
 
     private func propose(
         _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ groups: inout GroupCount,
-        returning returned: GroupReturn?
+        returning returned: GroupReturn?, round: GroupDiversion.Round?
     ) {
         let task = InsertTask(
             tracker: groups.waits ? track(&groups) : nil, tenant: tenant,
             receivers: batch.receivers)
         task.returning = returned
-        // Not now: other groups of the same publish are still being counted.
-        if !propose(batch, task) { refusedInserts.append(task) }
+        guard propose(batch, task, mayExceedLimits: reading >= 0) else {
+            // Not now: other groups of the same publish are still being counted.
+            return refusedInserts.append(task)
+        }
+        task.diversionRound = round
+        round?.openInserts += 1
+        pauseIfCrowded(batch)
     }
 
     /// Messages that no range took: their publishers are told.
@@ -94,6 +101,7 @@ extension Worker {
     func insertDone(
         _ task: InsertTask, _ status: CompletionStatus, _ result: InsertResult?
     ) {
+        task.diversionRound?.openInserts -= 1
         if let copy = task.replay {
             replayInserted(copy, result.flatMap { $0.count == 1 ? $0[0] : nil })
         }
@@ -110,23 +118,27 @@ extension Worker {
             returnToGroup(returned, of: tracker)
             return groupDone(tracker)
         }
-        let reason = countOutcomes(result, task)
+        let failure = countOutcomes(result, task)
         guard let tracker = task.tracker else { return }
-        if let reason {
-            groupFailed(tracker, .refused(reason))
+        if let failure {
+            groupFailed(tracker, failure)
         } else {
             groupDone(tracker)
         }
     }
 
     /// Counts what became of the message for each receiver; returns why it is not done, if so.
-    private func countOutcomes(_ result: InsertResult, _ task: InsertTask) -> ReasonCode? {
-        var isRejected = false
-        var isFull = false
+    private func countOutcomes(_ result: InsertResult, _ task: InsertTask) -> PublishOutcome? {
+        var failure: PublishOutcome?
         var storedCount = 0
         for index in 0..<result.count {
             switch result[index] {
             case .stored, .duplicate, .storedDroppingOldest: storedCount += 1
+            case .storedCongested:
+                storedCount += 1
+                if let tracker = task.tracker {
+                    delayPublish(tracker, for: task.receivers[index], task.tenant)
+                }
             case .noSession:
                 // A group without an inbox has no members.
                 if isGroup(task, index) {
@@ -135,20 +147,27 @@ extension Worker {
                     // The session's own intents remove its routes: this one is only late.
                     metrics.staleRoutes &+= 1
                 }
-            case .droppedFullMessages, .droppedFullBytes:
+            case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget:
                 if waitsForRoom(task) {
-                    isFull = true
+                    failure = .refused(.implementationSpecificError)
                     continue
                 }
-                reportOverflow(task, index, isOldest: false, 1)
-            case .rejected: isRejected = true
+                if result[index] == .droppedOverBudget {
+                    countStored(.queueBudget, task, 1, receiver: index)
+                } else {
+                    reportOverflow(task, index, isOldest: false, 1)
+                    // An operator who chose a drop policy wants the publisher acknowledged.
+                    let policy = tenants[task.tenant].pointee.settings.slowConsumerPolicy
+                    guard policy.slowsPublishers else { continue }
+                }
+                failure = failure ?? .queueFull
+            case .rejected: failure = .refused(.quotaExceeded)
             case .qos0NotQueued: break
             case .expired: countStored(.expired, task, 1, receiver: index)
             }
         }
         if storedCount > 0 { noteDelivered(task.tenant, storedCount) }
-        if isRejected { return .quotaExceeded }
-        return isFull ? .implementationSpecificError : nil
+        return failure
     }
 
     private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {

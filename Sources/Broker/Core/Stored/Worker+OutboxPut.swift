@@ -5,9 +5,9 @@ import MQTT
 /// QoS 2 from a stored session: PUBLISH goes into its outbox, PUBREL frees its packet identifier.
 /// What an outbox sends on is in `Worker+Outbox`.
 extension Worker {
-    /// A QoS 2 publish of a stored session goes into its outbox; PUBREC follows the commit.
+    /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(
-        _ message: inout Message, packetID: UInt16, serial: UInt32,
+        _ message: inout Message, packetID: UInt16, isRedelivery: Bool, serial: UInt32,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         if nodeLoad.isDiskFull {
@@ -15,13 +15,17 @@ extension Worker {
         }
         let name = sessionName(session)
         let record = message.record()
+        var options: OutboxPutCommand.Options = isRedelivery ? .isRedelivery : []
+        if session.pointee.machine.version == .v5, awaitsOutcomes(session) {
+            options.insert(.isRefusable)
+        }
         let command = OutboxPutCommand(
             tenant: name.tenant,
             items: [
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                     packetID: packetID, record: [UInt8](record.bytes))
-            ])
+            ], options: options)
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(ref(session, index), serial: serial)
         ) { InboxCommand.outboxPut(command).encode(into: &$0) }
@@ -32,7 +36,10 @@ extension Worker {
         _ serial: UInt32, _ result: OutboxPutResult?, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
-        switch result?.items.first?.status {
+        let item = result?.items.first
+        switch item?.status {
+        case .ok where awaitsOutcomes(session), .crowded where awaitsOutcomes(session):
+            awaitOutcome(serial: serial, sequence: item?.sequence ?? 0, session, index)
         case .ok, .duplicate: completePublish(serial, .success, session, index)
         case .crowded:
             answerLater(serial, pause: WorkerLimits.crowdedPause, ref(session, index))
@@ -90,15 +97,19 @@ extension Worker {
     /// A client that comes back sends the QoS 2 messages again for which it has no PUBREC: their
     /// packet ids alone tell, since many do not set DUP [MQTT-4.3.3-10]. With QoS 1 the id is a new
     /// message's, of a client that has lost its state: nobody will release the old exchange, so it
-    /// ends here, in the inbox before anything new comes there under that id. False if the inbox
-    /// cannot be told; the connection has ended.
+    /// ends here, in the inbox before anything new comes there under that id. False if there is
+    /// nothing more to do: the message waits for its outcome, or the connection has ended.
     func settleResumed(
         _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         guard let stored = session.pointee.rare?.stored,
-            stored.resumedIDs.remove(packet.packetID) != nil,
-            packet.qos == .atLeastOnce
+            stored.resumedIDs.remove(packet.packetID) != nil
         else { return true }
+        if packet.qos == .exactlyOnce {
+            guard awaitsOutcomes(session) else { return true }
+            awaitRedelivered(packet.packetID, session, index)
+            return false
+        }
         _ = session.pointee.machine.inbound.release(packet.packetID)
         if proposeRelease(packet.packetID, .resumedRelease(ref(session, index)), session) {
             return true
@@ -110,7 +121,7 @@ extension Worker {
     /// What does not count against the receive maximum of 5.0, which begins anew with each
     /// connection: publishes of earlier ones that the client has not come back to.
     func resumedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
-        guard session.pointee.machine.version == .v5 else { return 0 }
+        guard !session.pointee.machine.pausesAtLimit else { return 0 }
         return session.pointee.rare?.stored?.resumedIDs.count ?? 0
     }
 

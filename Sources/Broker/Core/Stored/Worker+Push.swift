@@ -45,8 +45,12 @@ extension Worker {
     /// How many messages may be on their way: as many as the client takes; of one that reads
     /// slowly, the tenant's least.
     func creditMessages(_ session: UnsafeMutablePointer<Session>) -> Int {
+        let earned = min(
+            session.pointee.machine.pacer.windowBytes / WorkerLimits.pushCreditBytesPerMessage,
+            WorkerLimits.pushCreditMessagesMax)
         let most = min(
-            Int(session.pointee.machine.receiveMaximum), WorkerLimits.pushCreditMessages)
+            Int(session.pointee.machine.receiveMaximum),
+            max(earned, WorkerLimits.pushCreditMessages))
         guard session.pointee.flags.contains(.outputFull) else { return most }
         return min(most, tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
     }
@@ -54,7 +58,8 @@ extension Worker {
     /// How many bytes: not more than its bandwidth lets through in a second.
     func creditBytes(_ session: UnsafeMutablePointer<Session>) -> Int {
         guard session.pointee.flags.contains(.metersOutput) else {
-            return WorkerLimits.pushCreditBytes
+            let window = session.pointee.machine.pacer.windowBytes
+            return min(max(window, WorkerLimits.pushCreditBytes), WorkerLimits.pushCreditBytesMax)
         }
         let limit = tenants[session.pointee.tenant].pointee.settings.outboundBytesPerSecond
         return limit == 0
@@ -141,14 +146,12 @@ extension Worker {
     func sendWaiting(
         _ stored: StoredState, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        var sent = 0
-        while sent < stored.waiting.count, session.pointee.phase == .live,
-            mayPush(stored.waiting[sent], session)
+        while let entry = stored.waiting.first, session.pointee.phase == .live,
+            mayPush(entry, session)
         {
-            push(stored.waiting[sent], nil, stored, session, index)
-            sent += 1
+            stored.removeFirstWaiting()
+            push(entry, nil, stored, session, index)
         }
-        stored.removeWaiting(sent)
     }
 
     private func push(

@@ -52,7 +52,7 @@ extension Worker {
             guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
                 let tenant = tenantSlot(name)
             else { return }
-            let limits = groupLimits(tenants[tenant].pointee.settings)
+            let limits = queueLimits(tenant).forGroup
             command = .groupJoin(GroupJoinCommand(group: group, member: member, limits: limits))
         }
         task.waiting += 1

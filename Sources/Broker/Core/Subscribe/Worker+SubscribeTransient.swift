@@ -59,7 +59,10 @@ extension Worker {
         return entry.filter.withUnsafeBytes { filter in
             SharedName(entry.filter) == nil
                 ? filters.subscribe(tenant: tenant, filter: filter, subscriber: subscriber)
-                : filters.subscribeMember(tenant: tenant, filter: filter, subscriber: subscriber)
+                : filters.subscribeMember(
+                    tenant: tenant, filter: filter, subscriber: subscriber,
+                    hasSmallWindow: session.pointee.machine.receiveMaximum
+                        < WorkerLimits.directWindowMin)
         }
     }
 

@@ -38,6 +38,15 @@ enum Operation {
     case pubrel(SessionRef, packetID: UInt16)
     /// The end of an exchange that its client has forgotten: nothing is answered.
     case resumedRelease(SessionRef)
+    /// What became of a QoS 2 publish in a session's outbox.
+    case outboxOutcome(SessionRef, serial: UInt32)
+    /// How far a queue has been consumed, for delayed acknowledgements and for a group's order.
+    case queueProgress(StoredQueueDelays)
+    case groupProgress(GroupDiversion)
+    /// A command that an inbox leader on this worker wants in its log.
+    indirect case leaderCommand(LeaderCommandMessage)
+    /// A query whose answer does not matter.
+    case unanswered
     /// Other bounds of a stored session's queue.
     case limits
     case retain(RetainTask)
@@ -85,6 +94,8 @@ final class OutboxTask {
     let source: OutboxSource
     /// The message, for trying again.
     var ready: OutboxReadyMessage?
+    /// A full queue has refused the message.
+    var isQueueFull = false
     init(publisher: SessionName, source: OutboxSource) {
         self.publisher = publisher
         self.source = source
@@ -112,6 +123,8 @@ final class InsertTask {
     var lease: GroupLease?
     /// What its group gets if the member's session has ended.
     var returning: GroupReturn?
+    /// Counts this insert until it is answered.
+    var diversionRound: GroupDiversion.Round?
     init(tracker: TrackerRef?, tenant: TenantSlot, receivers: ReceiverNames) {
         self.tracker = tracker
         self.tenant = tenant
@@ -158,6 +171,8 @@ enum PublishOutcome {
     case noMatchingSubscribers
     /// Nothing was done with it.
     case refused(ReasonCode)
+    /// A full queue has refused it. Subscribers with room have it.
+    case queueFull
     /// It was proposed and nobody can say what became of it: no acknowledgement may follow.
     case unknown
 
@@ -167,6 +182,7 @@ enum PublishOutcome {
         case .success: .success
         case .noMatchingSubscribers: .noMatchingSubscribers
         case .refused(let code): code
+        case .queueFull: .quotaExceeded
         case .unknown: .unspecifiedError
         }
     }

@@ -130,6 +130,10 @@ struct Session: ~Copyable {
         /// It has not acknowledged as many bytes of shared groups as a queue may have, or as many
         /// leases as there are packet ids for.
         static let sharesFull = Flags(rawValue: 1 << 28)
+        /// It is read beyond its window of open publishes: see `Worker+PublisherPauses`.
+        static let readsAhead = Flags(rawValue: 1 << 30)
+        /// Publishers wait for its queue to shrink: see `Worker+CleanSessionBackpressure`.
+        static let delaysPublishers = Flags(rawValue: 1 << 31)
     }
 
     /// QoS 0 can be written to it as it comes: nothing is to be checked, counted or held back.

@@ -27,6 +27,7 @@ extension Worker {
                 : session.pointee.machine.receivePubcomp(packetID: packetID)
         switch verdict {
         case .finished(let sequence, let isRefused):
+            session.pointee.machine.noteFinished(1, now: now)
             noteConfirmed(type, packetID, isRefused: isRefused, session)
             if isRefused { countRefused(type, session) }
             if session.pointee.machine.isStored {
@@ -95,6 +96,8 @@ extension Worker {
             disconnect(
                 session, index, .serverBusy,
                 .disconnect(.serverBusy(reason: "the outcome of a publish is not known")))
+        } else if case .queueFull = outcome, !refusesWhenFull(session) {
+            completePublish(serial, count: count, .success, session, index)
         } else if outcome.reasonCode.isFailure, session.pointee.machine.version != .v5 {
             end(
                 session, index, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
@@ -102,6 +105,13 @@ extension Worker {
         } else {
             completePublish(serial, count: count, outcome.reasonCode, session, index)
         }
+    }
+
+    /// Whether the publisher is denied a successful acknowledgement when a full queue refuses.
+    /// MQTT 3.x has no negative acknowledgement, so by default Apus only counts and logs the drop.
+    func refusesWhenFull(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.machine.version == .v5
+            || tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
     }
 
     /// A publish has its outcome, or `count` that came together have theirs: sends every
@@ -129,11 +139,14 @@ extension Worker {
         }
         // Keep alive does not run against a client that waits for us.
         session.pointee.lastReceived = now
-        // 3.x, which knows no receive maximum, is held until there is room again.
-        if session.pointee.machine.version == .v5
+        // A client that knows no receive maximum is held until there is room again.
+        if !session.pointee.machine.pausesAtLimit
             || session.pointee.machine.inbound.waitingCount
                 < Int(session.pointee.agreed.receiveMaximum)
         {
+            session.pointee.flags.remove(.readsAhead)
+            resumeInputIfHeld(session, index)
+        } else if session.pointee.machine.inbound.waitingCount < receiveLimit(session) {
             resumeInputIfHeld(session, index)
         }
     }
@@ -141,7 +154,13 @@ extension Worker {
     /// Sends what waits in a transient session's queue, as far as window and socket allow.
     func sendQueued(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard !awaitsWithdrawal(session, index) else { return }
-        defer { resumeReplays(session) }
+        let queuedBefore = session.pointee.machine.queue.count
+        defer {
+            if session.pointee.flags.contains(.delaysPublishers) {
+                noteDequeued(queuedBefore - session.pointee.machine.queue.count, session, index)
+            }
+            resumeReplays(session)
+        }
         if let stored = session.pointee.rare?.stored, !stored.waiting.isEmpty {
             sendWaiting(stored, session, index)
             guard stored.waiting.isEmpty else { return }
@@ -158,5 +177,8 @@ extension Worker {
             queued.releaseAll()
         }
         if !session.pointee.flags.contains(.outputFull) { session.pointee.flags.remove(.slow) }
+        if let share = session.pointee.rare?.share, !share.toldBusy.isEmpty, mayGo(session) {
+            announceRoom(share)
+        }
     }
 }

@@ -95,6 +95,7 @@ extension Worker {
     ) -> Int {
         let count = session.pointee.machine.outbound.advance(packets, from: phase, to: .finished)
         guard count > 0 else { return 0 }
+        session.pointee.machine.noteFinished(count, now: now)
         events.metrics.count(kind, session.pointee.tenant, by: count)
         if let share = session.pointee.rare?.share { endRuns(count, share, session) }
         sendQueued(session, index)

@@ -142,7 +142,7 @@ extension Worker {
     ) -> Int {
         min(
             session.pointee.machine.publishRoom(
-                qos, limit: Int(session.pointee.agreed.receiveMaximum), waits: waits),
+                qos, limit: receiveLimit(session), waits: waits),
             PacketIDPlaces.countMax)
     }
 
@@ -185,6 +185,7 @@ extension Worker {
                         as: UInt16.self)
                     packetID = OutboundWindow.packetID(behind: packetID)
                 }
+                session.pointee.machine.pacer.noteSent(bytes: packets.count, now: now)
             }
             wrote(packets.count, session)
             checkOutput(session)

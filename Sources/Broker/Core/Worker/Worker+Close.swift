@@ -129,6 +129,7 @@ extension Worker {
         session.pointee.timer = .none
         endWriteWatch(session)
         if !largePackets.isEmpty { largePackets.remove(ref(session, index)) }
+        endDelays(session, index)
         leaveGroups(session, index)
         dropReplays(session)
         for slot in session.pointee.filters.array { dropFilter(slot, session, index) }
@@ -261,12 +262,7 @@ extension Worker {
     func endSlowConsumers() {
         guard !slowConsumers.isEmpty else { return }
         for ref in slowConsumers {
-            withSession(ref) { session, index in
-                disconnect(
-                    session, index, .quotaExceeded,
-                    .disconnect(.resourceThrottled(reason: "queue of a slow consumer")),
-                    because: DropReason.overflow.cause)
-            }
+            withSession(ref) { disconnectSlowConsumer(.queueFull, $0, $1) }
         }
         slowConsumers.removeAll(keepingCapacity: true)
     }

@@ -371,7 +371,7 @@ extension Worker {
         session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
         let settings = tenants[session.pointee.tenant].pointee.settings
         session.pointee.agreed.packetBytesMax = UInt32(clamping: settings.packetBytesMax)
-        session.pointee.agreed.receiveMaximum = UInt16(clamping: settings.receiveMaximum)
+        setWindows(settings, session)
         session.pointee.agreed.topicAliasMax = UInt16(clamping: settings.topicAliasMax)
         port.setInputLimit(session.pointee.connection, settings.packetBytesMax)
         var connack = ConnackPacket(sessionPresent: sessionPresent, reasonCode: .success)
@@ -415,7 +415,9 @@ extension Worker {
         if rare.expirySeconds != packet.properties.sessionExpiryInterval {
             properties.sessionExpiryInterval = rare.expirySeconds
         }
-        properties.receiveMaximum = UInt16(clamping: settings.receiveMaximum)
+        if settings.receiveMaximum > 0 {
+            properties.receiveMaximum = UInt16(clamping: settings.receiveMaximum)
+        }
         properties.maximumQoS = QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce
         properties.retainAvailable = settings.retainEnabled
         properties.maximumPacketSize = UInt32(clamping: settings.packetBytesMax)

@@ -8,6 +8,8 @@ struct Delivery {
     var retain: Bool
     var subscriptionIDs: SubscriptionIDs
     var dup = false
+    /// A retained message for a new subscription: no publisher waits for it.
+    var isReplay = false
     /// Given for a stored session's entry, whose packet id follows from its sequence.
     var packetID: UInt16 = 0
 }
@@ -91,8 +93,13 @@ extension Worker {
             isShared && isPlain && message.payload.count < WorkerLimits.sharedPayloadMin
             ? writeCopy(message, options, variant, expiry, session)
             : writeOwn(&message, options, expiry, version, session)
-        if isWritten { notePushed(message, options, session) }
-        return isWritten
+        guard isWritten else { return false }
+        notePushed(message, options, session)
+        if options.qos != .atMostOnce {
+            let bytes = message.topic.count &+ message.forwarded.count &+ message.payload.count
+            session.pointee.machine.pacer.noteSent(bytes: bytes, now: now)
+        }
+        return true
     }
 
     /// The shared frame of the receiver's variant, copied, with its own packet id.
@@ -262,8 +269,13 @@ extension Worker {
     ) {
         let settings = tenants[session.pointee.tenant]
         let record = message.record()
-        if isQueueFull(session, adding: record.count) {
-            switch settings.pointee.settings.slowConsumerPolicy {
+        let policy = settings.pointee.settings.slowConsumerPolicy
+        let isQoS0 = options.qos == .atMostOnce
+        if isQoS0
+            ? isFullForQoS0(session, adding: record.count)
+            : !acceptsQueued(session, adding: record.count)
+        {
+            switch isQoS0 && policy.slowsPublishers ? .dropNewest : policy {
             case .dropNewest:
                 noteOverflow(session, index, isOldest: false)
                 drop(.overflow, message, session)
@@ -275,7 +287,7 @@ extension Worker {
                     drop(.overflow, message, session)
                     return
                 }
-            case .disconnect:
+            case .disconnect, .backpressure, .hold:
                 noteOverflow(session, index, isOldest: false)
                 drop(.overflow, message, session)
                 // Later: receivers are being walked through.
@@ -290,6 +302,16 @@ extension Worker {
                 record: record, qos: options.qos, retain: options.retain,
                 subscriptionIDs: options.subscriptionIDs.copied()))
         metrics.queued &+= 1
+        if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session, index) }
+    }
+
+    /// QoS 0 cannot slow its publisher, so it is dropped where QoS 1 and 2 would begin to.
+    private func isFullForQoS0(_ session: UnsafeMutablePointer<Session>, adding size: Int) -> Bool {
+        let tenant = tenants[session.pointee.tenant]
+        return isQueueFull(session, adding: size)
+            || tenant.pointee.settings.slowConsumerPolicy.slowsPublishers
+                && session.pointee.machine.queue.byteCount
+                    > tenant.pointee.settings.cleanSessionBacklogBytes
     }
 
     /// Drops the oldest messages of a queue until a new one has room; none if it never will.

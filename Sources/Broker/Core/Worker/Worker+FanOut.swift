@@ -48,6 +48,7 @@ extension Worker {
                 share(&message, plan, index, origin, &groups)
             }
         }
+        if let delayed = takeDelayedAcknowledgement() { seal(delayed, .publish(track(&groups))) }
         if groups.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin { outboxFannedOut(task) }
     }
@@ -350,7 +351,9 @@ extension Worker {
 
     func acknowledgeDelivery(_ verdict: FanOutVerdict, to sender: Place) {
         if verdict == .later {
-            deferAnswer(to: sender)
+            endNewestFanOut(deferAnswer(to: sender))
+        } else if let delayed = takeDelayedAcknowledgement() {
+            seal(delayed, deferAnswer(to: sender))
         } else {
             awaited.countReceived(from: sender)
         }
@@ -421,7 +424,12 @@ extension Worker {
 
     /// A group could not take the message for good: no acknowledgement of success may follow.
     func groupFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
-        trackers[pointer: tracker.index].pointee.outcome = outcome
+        let publish = trackers[pointer: tracker.index]
+        // MQTT 3.x acknowledges in spite of a full queue, which must not hide another failure.
+        if case .queueFull = outcome, publish.pointee.outcome.reasonCode.isFailure {
+            return groupDone(tracker)
+        }
+        publish.pointee.outcome = outcome
         groupDone(tracker)
     }
 }

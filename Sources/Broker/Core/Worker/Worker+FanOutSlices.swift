@@ -151,7 +151,9 @@ extension Worker {
         let done = lane.takeTrain()
         fanOuts.finished(done, of: lane)
         if fanOuts.isEmpty { sliceAbove = fanOutLimits.receiversAtOnce }
-        for task in done { endFanOut(task.end) }
+        for task in done {
+            if let delayed = task.delayed { seal(delayed, task.end) } else { endFanOut(task.end) }
+        }
         guard lane.tasks.count < WorkerLimits.fanOutAheadMax else { return }
         let held = lane.held
         lane.held = []
@@ -160,7 +162,7 @@ extension Worker {
         }
     }
 
-    private func endFanOut(_ end: FanOutEnd) {
+    func endFanOut(_ end: FanOutEnd) {
         switch end {
         case .nobody: break
         case .publish(let tracker): groupDone(tracker)
@@ -172,6 +174,8 @@ extension Worker {
     private func deliverSlice(_ task: FanOutTask, _ range: Range<Int>) {
         var message = Message(
             record: task.record.bytes, tenant: task.tenant, block: task.record)
+        swap(&backpressure.current, &task.delayed)
+        defer { swap(&backpressure.current, &task.delayed) }
         frames.removeAll()
         isFanOut = true
         let receivers = task.receivers
@@ -228,14 +232,14 @@ extension Worker {
     ///                     by this number
     ///  deliveryFinished:  number u32
     /// ```
-    func deferAnswer(to sender: Place) {
+    func deferAnswer(to sender: Place) -> FanOutEnd {
         if let count = awaited.takeReceived(from: sender) {
             outbox.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
         }
         nextFanOut &+= 1
         let number = nextFanOut
         outbox.send(.deliveryDeferred, to: sender) { $0.append(bigEndian: number) }
-        endNewestFanOut(.place(sender, number: number))
+        return .place(sender, number: number)
     }
 
     func receiveDeliveryDeferred(_ body: RawSpan, from sender: Place) {

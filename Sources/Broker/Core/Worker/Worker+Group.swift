@@ -40,10 +40,10 @@ extension Worker {
         guard let membership = session.pointee.rare?.share?.membership(filter: entry.filter) else {
             return
         }
-        let settings = tenants[session.pointee.tenant].pointee.settings
         task.waiting += 1
         let command = GroupJoinCommand(
-            group: membership.group, member: membership.name, limits: groupLimits(settings))
+            group: membership.group, member: membership.name,
+            limits: queueLimits(session.pointee.tenant).forGroup)
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(membership.group), .groupJoin(task, entry: position)
         ) { InboxCommand.groupJoin(command).encode(into: &$0) }
@@ -51,14 +51,6 @@ extension Worker {
             task.waiting -= 1
             task.entries[position].code = .unspecifiedError
         }
-    }
-
-    /// A full inbox of a group takes nothing more, whatever the tenant's policy: what comes back
-    /// from a member waits, and must not drive out what others are to have.
-    func groupLimits(_ settings: TenantSettings) -> QueueLimits {
-        var limits = queueLimits(settings)
-        limits.policy = .dropNewest
-        return limits
     }
 
     private func membership(
@@ -85,6 +77,7 @@ extension Worker {
         if let share = rare.share { return share }
         let share = ShareState()
         rare.share = share
+        setPacing(tenants[session.pointee.tenant].pointee.settings, session)
         scheduleGroupCredit()
         memberSessions.insert(ref(session, index))
         return share
@@ -114,6 +107,7 @@ extension Worker {
             let membership = share.membership(filter: filter)
         else { return }
         share.remove(membership)
+        announceRoom(share)
         // What it holds, sent or in its queue, it keeps: this connection will acknowledge it.
         for sequence in share.flights.keys.sorted() {
             keep(&share.flights[sequence], of: membership)
@@ -159,6 +153,7 @@ extension Worker {
     func leaveGroups(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let share = session.pointee.rare?.share else { return }
         memberSessions.remove(ref(session, index))
+        announceRoom(share)
         // In the order of sending.
         var runs = share.takeRuns()
         for sequence in share.flights.keys.sorted() {
@@ -260,7 +255,8 @@ extension Worker {
     func finishReturn(_ task: GroupReturn, _ outcome: PublishOutcome) {
         guard let queue = groupReturns[task.group] else { return }
         switch outcome {
-        case .success, .noMatchingSubscribers, .refused(.quotaExceeded): finish(task, of: queue)
+        case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
+            finish(task, of: queue)
         // If that is not known, it may be there: a second copy is what QoS 1 allows.
         case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
         }
@@ -293,6 +289,14 @@ extension Worker {
             }
         }
         if isTimer, !memberSessions.isEmpty { scheduleGroupCredit() }
+    }
+
+    /// A member that finishes its leases fast gets more of them before the next credit timer.
+    func raiseCreditIfEarned(_ membership: GroupMembership) {
+        guard membership.isGranted, !membership.isLeaving, let session = find(membership.session),
+            membership.raiseCredit()
+        else { return }
+        grantGroupCredit(membership, session)
     }
 
     private func grantGroupCredit(
@@ -361,9 +365,9 @@ extension Worker {
     // MARK: Direct deliveries
 
     /// A message for one member of this worker. False if it has gone, is about to, or has no room;
-    /// an ordered group's member queues what it has no room for.
+    /// with `mayQueue` the member queues what it cannot send yet.
     func deliverToMember(
-        _ message: inout Message, _ token: FilterToken, isOrdered: Bool
+        _ message: inout Message, _ token: FilterToken, mayQueue: Bool
     ) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return false }
         let index = subscriber.session
@@ -382,7 +386,7 @@ extension Worker {
         }
         let record = message.record()
         let hasRoom =
-            mayGo(session) || isOrdered && !isQueueFull(session, adding: record.count)
+            mayGo(session) || mayQueue && acceptsQueued(session, adding: record.count)
         guard hasRoom else { return false }
         guard permitsDelivery(message, delivery.qos, session, index) else { return true }
         if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
@@ -392,6 +396,9 @@ extension Worker {
         let flight = SharedFlight(
             membership: membership, sequence: 0, qos: delivery.qos, record: record)
         send(&message, delivery, flight, share, session)
+        if !session.pointee.machine.queue.isEmpty {
+            delayPublisherIfNearlyFull(message, session, index)
+        }
         return true
     }
 
@@ -486,7 +493,10 @@ extension Worker {
     }
 
     private func runBytesMax(_ session: UnsafeMutablePointer<Session>) -> Int {
-        tenants[session.pointee.tenant].pointee.settings.sessionQueueBytesMax
+        let tenant = tenants[session.pointee.tenant]
+        return min(
+            tenant.pointee.settings.sessionQueueBytesMax,
+            tenant.pointee.settings.cleanSessionBacklogBytes)
     }
 
     /// PUBACK of a stored session for what it holds for a group; false if it is for its own queue.
@@ -498,6 +508,7 @@ extension Worker {
             let flight = share.leased.removeValue(forKey: packetID)
         else { return false }
         session.pointee.machine.leasedCount -= 1
+        session.pointee.machine.noteFinished(1, now: now)
         flight.membership.finishedCount += 1
         if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
         finish(flight)
@@ -510,6 +521,7 @@ extension Worker {
     ) {
         endRuns(1, share, session)
         guard let flight = share.flights.removeValue(forKey: sequence) else { return }
+        flight.membership.finishedCount += 1
         finish(flight)
     }
 

@@ -60,8 +60,9 @@ extension Worker {
                 var message = Message(record: record, tenant: session.pointee.tenant)
                 deliver(&message, delivery, to: index)
             }
-            if entry.sequence != 0 { acknowledge(membership, entry.sequence, .acknowledged) }
-            return
+            guard entry.sequence != 0 else { return }
+            membership.finishedCount += 1
+            return acknowledge(membership, entry.sequence, .acknowledged)
         }
         guard membership.held.insert(entry.sequence).inserted else { return }
         let lease = GroupLease(
@@ -154,7 +155,7 @@ extension Worker {
         guard let slot = tenantSlot(of: message) else { return }
         inserts.begin(
             tenant: membership.group.tenant, source: source,
-            expiry: message.remainingSeconds(messageTime))
+            expiry: message.remainingSeconds(messageTime), terms: insertTerms(slot))
         membership.clientID.withUnsafeBytes { clientID in
             let receiver = StoredReceiver(
                 clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
@@ -176,13 +177,13 @@ extension Worker {
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
         let stored = find(lease.membership.session).flatMap { $0.pointee.rare?.stored }
         switch outcome {
-        case .stored:
+        case .stored, .storedCongested:
             if let stored {
                 stored.transferred.append((lease.membership, lease.sequence))
             } else {
                 acknowledge(lease.membership, lease.sequence, .acknowledged)
             }
-        case .droppedFullMessages, .droppedFullBytes, .rejected:
+        case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .rejected:
             // Its next connection is leased again what it has taken.
             guard let stored else { return }
             guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
@@ -258,6 +259,7 @@ extension Worker {
         for membership in memberships {
             membership.isMarked = false
             flushAcknowledgements(of: membership)
+            raiseCreditIfEarned(membership)
         }
     }
 

@@ -92,8 +92,9 @@ extension Worker {
     /// The end of a message of an outbox.
     func finishOutbox(_ task: OutboxTask, _ outcome: PublishOutcome) {
         switch outcome {
-        case .success, .noMatchingSubscribers:
+        case .success, .noMatchingSubscribers, .queueFull:
             outboxLanes[task.source.identity]?.unfinished.remove(task.source.sequence)
+            task.isQueueFull = outcome.reasonCode.isFailure
             outboxFinished(task)
         case .refused: putBack(task)
         case .unknown:
@@ -133,7 +134,7 @@ extension Worker {
             items: [
                 OutboxDoneCommand.Item(
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
-            ])
+            ], isQueueFull: task.isQueueFull)
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }

@@ -243,7 +243,10 @@ extension Worker {
         var left = WorkerLimits.shedPerLook
         for index in liveGenerations.indices where liveGenerations[index] != 0 && left > 0 {
             let session = sessions[pointer: Int32(index)]
-            guard session.pointee.phase == .live, session.pointee.flags.contains(.outputFull)
+            guard session.pointee.phase == .live,
+                session.pointee.flags.contains(.outputFull)
+                    || session.pointee.machine.queue.byteCount
+                        > WorkerLimits.backlogBytesUnderPressure
             else { continue }
             left -= 1
             metrics.clientsShed &+= 1

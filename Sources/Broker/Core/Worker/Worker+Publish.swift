@@ -38,7 +38,8 @@ extension Worker {
                 session.pointee.machine.isStored
             {
                 putIntoOutbox(
-                    &message, packetID: packet.packetID, serial: serial, session, index)
+                    &message, packetID: packet.packetID, isRedelivery: packet.dup, serial: serial,
+                    session, index)
             } else if run.isOpen, !mustWaitForRetain(message, origin) {
                 routeRun(&message, origin)
             } else {
@@ -381,7 +382,7 @@ extension Worker {
     func openPublish(
         _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> UInt32? {
-        let limit = Int(session.pointee.agreed.receiveMaximum)
+        let limit = receiveLimit(session)
         var resumed = 0
         if session.pointee.machine.isStored, session.pointee.machine.inbound.unreleased.count > 0 {
             guard settleResumed(packet, session, index) else { return nil }
@@ -391,7 +392,7 @@ extension Worker {
             packetID: packet.packetID, qos: packet.qos, limit: limit + resumed)
         switch verdict {
         case .publish(let serial, let isLast):
-            if isLast { holdInput(session) }
+            if isLast { pauseAtWindow(session, index) }
             return serial
         case .answerRepeat:
             sendAcknowledgement(

@@ -120,6 +120,7 @@ extension Worker {
         if !changedMemory.isEmpty { publishMemory() }
         guard !usage.isUnchanged else { return }
         usage.drain { name, changes in
+            nodeLoad.addQueuedBytes(changes.storedBytes)
             guard let name = name.withRawSpan({ TenantName(bytes: $0) }) else { return }
             let account = accounts.account(of: name)
             account.adjust(.totalPersistentSessions, by: changes.storedSessions)

@@ -20,12 +20,16 @@ extension Worker {
         return refusal == nil
     }
 
-    /// Proposes a message for stored sessions.
-    func propose(_ batch: InsertBatches.Batch, _ task: InsertTask) -> Bool {
+    /// Proposes a message for stored sessions. `mayExceedLimits`: its publisher will be paused.
+    func propose(
+        _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false
+    ) -> Bool {
         guard operations.count < WorkerLimits.operationsMax else { return false }
         let token = operations.insert(.insert(task))
         let refusal = InboxKeys.withRoutingKey(batch.bucket) { key in
-            client.propose(.inbox, key: key, token: UInt64(token), now: now) {
+            client.propose(
+                .inbox, key: key, token: UInt64(token), now: now, mayExceedLimits: mayExceedLimits
+            ) {
                 $0.append(batch.encoder.bytes)
             }
         }
@@ -67,17 +71,7 @@ extension Worker {
         let isDone = completion.status == .done
         switch operation {
         case .claim(let ref, let name):
-            let answer = isDone ? ClaimAnswer.decode(result.array) : nil
-            guard let session = find(ref) else {
-                // The client has gone while it waited: the id is free again.
-                if let answer, answer.status == .ok { release(name, answer.ownerEpoch) }
-                return
-            }
-            if let answer {
-                claimed(answer, session, ref.index)
-            } else {
-                connectFailed(session, ref.index, "claim")
-            }
+            claimAnswered(ref, name, isDone ? ClaimAnswer.decode(result.array) : nil)
         case .attach(let ref):
             withSession(ref) { session, index in
                 guard isDone, let attached = AttachResult.decode(result.array) else {
@@ -99,14 +93,15 @@ extension Worker {
             let statuses = isDone ? BatchResult.decode(result.array) : nil
             withSession(ref) { acknowledged(received, finished, statuses, $0, $1) }
         case .outboxPut(let ref, let serial):
-            withSession(ref) { session, index in
-                outboxPutDone(
-                    serial, isDone ? OutboxPutResult.decode(result.array) : nil, session, index)
-            }
+            let put = isDone ? OutboxPutResult.decode(result.array) : nil
+            withSession(ref) { outboxPutDone(serial, put, $0, $1) }
         case .pubrel(let ref, let packetID):
-            withSession(ref) { session, index in
-                released(packetID, isDone: isDone, session, index)
-            }
+            withSession(ref) { released(packetID, isDone: isDone, $0, $1) }
+        case .outboxOutcome(let ref, let serial):
+            withSession(ref) { outcomeAnswered(serial, .decode(answer: result.array), $0, $1) }
+        case .queueProgress(let delays): progressAnswered(delays, .decode(result.array))
+        case .groupProgress(let diversion): progressAnswered(diversion, .decode(result.array))
+        case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref):
             if !isDone { withSession(ref) { resumedReleaseFailed($0, $1) } }
         case .retain(let task): retainDone(task, completion.status, result)
@@ -127,7 +122,20 @@ extension Worker {
         case .outboxDone(let task):
             // What was proposed still reaches its range.
             if completion.status == .unavailable { retryLater(.outboxDone(task)) }
-        case .detach, .limits: break
+        case .detach, .limits, .unanswered: break
+        }
+    }
+
+    private func claimAnswered(_ ref: SessionRef, _ name: SessionName, _ answer: ClaimAnswer?) {
+        guard let session = find(ref) else {
+            // The client has gone while it waited: the id is free again.
+            if let answer, answer.status == .ok { release(name, answer.ownerEpoch) }
+            return
+        }
+        if let answer {
+            claimed(answer, session, ref.index)
+        } else {
+            connectFailed(session, ref.index, "claim")
         }
     }
 

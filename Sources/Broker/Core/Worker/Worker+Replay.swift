@@ -94,7 +94,9 @@ extension Worker {
         task.inserting -= 1
         guard let session = find(task.session) else { return }
         if outcome?.isStored != true, let stored = session.pointee.rare?.stored {
-            let isFull = outcome == .droppedFullMessages || outcome == .droppedFullBytes
+            let isFull =
+                outcome == .droppedFullMessages || outcome == .droppedFullBytes
+                || outcome == .droppedOverBudget
             if outcome != nil {
                 // If it comes live, it is no repeat.
                 stored.replayed.cancel(copy.topic)
@@ -254,8 +256,8 @@ extension Worker {
     private func replayRoom(_ session: UnsafeMutablePointer<Session>) -> Int {
         if isOutputFull(session) { return 0 }
         if let stored = session.pointee.rare?.stored {
-            let bytesMax = Int(stored.limits.bytesMax)
-            let isFull = bytesMax != 0 && stored.debt.bytes > bytesMax / 2
+            let bytesMax = min(Int(stored.limits.bytesMax) / 2, WorkerLimits.replayedBytesMax)
+            let isFull = bytesMax != 0 && stored.debt.bytes > bytesMax
             return isFull ? 0 : replaysMax(session) - stored.debt.messages
         }
         // What would have to wait for the client is better left where it is.
@@ -265,7 +267,8 @@ extension Worker {
     /// Replayed messages leave half of a session's queue free: for live ones, and for those that
     /// the client has finished and the inbox has not heard of yet.
     private func replaysMax(_ session: UnsafeMutablePointer<Session>) -> Int {
-        max(tenants[session.pointee.tenant].pointee.settings.sessionQueueMessagesMax / 2, 1)
+        let half = tenants[session.pointee.tenant].pointee.settings.sessionQueueMessagesMax / 2
+        return min(max(half, 1), WorkerLimits.replayedMessagesMax)
     }
 
     /// The client has taken something: pages that waited for that are asked for.
@@ -419,6 +422,8 @@ extension Worker {
             let copy = ReplayedCopy(task: task, topic: topic, size: message.record().count)
             storeReplayed(&message, delivery, copy, stored, session)
         } else {
+            var delivery = delivery
+            delivery.isReplay = true
             deliver(&message, delivery, to: task.session.index)
         }
     }
@@ -505,7 +510,8 @@ extension Worker {
         let options = DeliveryOptions(qos: delivery.qos.rawValue, retain: true)
         inserts.begin(
             tenant: tenantBytes(session.pointee.tenant), source: nil,
-            expiry: message.remainingSeconds(messageTime))
+            expiry: message.remainingSeconds(messageTime),
+            terms: insertTerms(session.pointee.tenant))
         let receiver = StoredReceiver(
             clientID: session.pointee.names.clientID, incarnation: stored.incarnation,
             maximumQoS: delivery.qos,

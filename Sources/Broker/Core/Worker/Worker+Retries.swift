@@ -26,6 +26,8 @@ enum RetriedWork {
     case outboxPut(SessionRef, serial: UInt32, pause: Int)
     /// Its range is to know that a message of an outbox is fanned out.
     case outboxDone(OutboxTask)
+    /// A queue stalls until this command is committed.
+    case leaderCommand(LeaderCommandMessage)
     /// The roster is to say that others have this node's votes.
     case nodeLeft
 
@@ -34,6 +36,7 @@ enum RetriedWork {
     fileprivate var isPromised: Bool {
         if case .returns = self { return true }
         if case .nodeLeft = self { return true }
+        if case .leaderCommand = self { return true }
         if case .refusedTransfers = self { return true }
         return false
     }
@@ -87,6 +90,7 @@ extension Worker {
                 answerLater(serial, pause: pause, ref)
             case .outboxDone(let task): outboxFinished(task)
             case .nodeLeft: tellNodeLeft()
+            case .leaderCommand(let message): propose(message)
             case .storedChange(let change):
                 changeStored(change.name, change.kind, change.ticket, deadline: change.deadline)
             }

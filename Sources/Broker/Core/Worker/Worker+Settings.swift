@@ -70,10 +70,11 @@ extension Worker {
                 .disconnect(.kicked(kicker: "settings of the tenant")))
             return true
         }
-        guard applyQueueLimits(settings, session) else { return false }
+        guard applyQueueLimits(session) else { return false }
         refreshMeters(session, index)
         session.pointee.machine.receiveMaximum = min(
             session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: settings.sendWindowMax))
+        setPacing(settings, session)
         return true
     }
 
@@ -86,13 +87,11 @@ extension Worker {
     }
 
     /// Tells the inbox of a stored session what its queue may hold from now on.
-    private func applyQueueLimits(
-        _ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>
-    ) -> Bool {
+    private func applyQueueLimits(_ session: UnsafeMutablePointer<Session>) -> Bool {
         guard let stored = session.pointee.rare?.stored, session.pointee.machine.isStored else {
             return true
         }
-        let limits = queueLimits(settings)
+        let limits = queueLimits(session.pointee.tenant)
         if limits == stored.limits { return true }
         let name = sessionName(session)
         let command = LimitsCommand(

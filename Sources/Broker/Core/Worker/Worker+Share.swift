@@ -14,8 +14,9 @@ import Policy
 /// | `$oshare` | the member with the highest hash of (publisher, member), whatever its room |
 ///
 /// A stored member's turn means the group's inbox, too: its leader knows which of them are online.
-/// A member of another worker that has gone, or has no room, returns the message, and then it goes
-/// into the group's inbox; so it does if the member's connection ends before it is acknowledged.
+/// A member of another worker that has gone returns the message, and then it goes into the group's
+/// inbox; so it does if the member's connection ends before it is acknowledged. `Worker+GroupOrder`
+/// keeps direct messages from overtaking those in the inbox.
 extension Worker {
     func share(
         _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,
@@ -23,28 +24,56 @@ extension Worker {
     ) {
         let group = plan.groups[index]
         guard group.memberCount > 0 else { return }
-        if mayComeAgain(message, origin), !group.isOrdered {
-            return storeForGroup(&message, groupID(plan, group), origin, &groups)
-        }
         let member: PlanMember? =
             switch group.kind {
             case .ordered:
                 plan.members[plan.orderedMember(of: group, publisherHash: message.publisherHash)]
-            case .unordered: nextMember(message.qos, message.tenant, plan, index)
+            case .unordered: directMember(message, plan, index, groups)
             }
-        guard let member else {
-            return storeForGroup(&message, groupID(plan, group), origin, &groups)
-        }
+        guard let member else { return storeForGroup(&message, plan, group, &groups) }
         if member.isStored {
             storeForMember(&message, member, of: group, plan, origin, &groups)
         } else if isLost(member.place.node) {
-            storeForGroup(&message, groupID(plan, group), origin, &groups)
+            storeForGroup(&message, plan, group, &groups)
         } else if member.place != place {
             sendToMember(&message, member, groupID(plan, group), &groups)
-        } else if !deliverToMember(&message, FilterToken(member.token), isOrdered: group.isOrdered)
-        {
-            storeForGroup(&message, groupID(plan, group), origin, &groups)
+        } else if !deliverToMember(&message, FilterToken(member.token), mayQueue: group.isOrdered) {
+            storeForGroup(&message, plan, group, &groups)
         }
+    }
+
+    /// The member of a `$share` group that gets a message directly; nil if the group's inbox does.
+    private func directMember(
+        _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ groups: GroupCount
+    ) -> PlanMember? {
+        let group = plan.groups[index]
+        guard isLogged(message, groups) else {
+            // Unstored QoS 0 always takes the same way, which keeps it in order.
+            guard group.transientCount == group.memberCount else { return nil }
+            return nextMember(.atMostOnce, message.tenant, plan, index) ?? spareMember(plan, group)
+        }
+        if mayComeAgain(message, groups.origin)
+            || isDiverted(message.publisherHash, message.tenant, plan, group)
+        {
+            return nil
+        }
+        return nextMember(message.qos, message.tenant, plan, index)
+    }
+
+    /// For QoS 0 that no member in turn has room for: a member of another node, if there is one.
+    private func spareMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
+        let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
+        let position = first + random.below(Int(group.transientCount) - first)
+        return plan.members[Int(group.firstMember) + position]
+    }
+
+    private func storeForGroup(
+        _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup, _ groups: inout GroupCount
+    ) {
+        let id = groupID(plan, group)
+        let diverts = !group.isOrdered && isLogged(message, groups)
+        let round = diverts ? divert(message, plan, group, groupID: id) : nil
+        storeForGroup(&message, id, groups.origin, &groups, round: round)
     }
 
     /// QoS 2 of an outbox is fanned out again if a range refuses it for other receivers, or if
@@ -65,7 +94,9 @@ extension Worker {
                 case .ordered:
                     plan.members[
                         plan.orderedMember(of: group, publisherHash: message.publisherHash)]
-                case .unordered: memberInTurn(message.qos, message.tenant, plan, index).member
+                case .unordered:
+                    isDiverted(message.publisherHash, message.tenant, plan, group)
+                        ? nil : memberInTurn(message.qos, message.tenant, plan, index).member
                 }
             guard let member, !member.isStored, !isLost(member.place.node) else {
                 // Its turn passes all the same, or every later message would be refused for it.
@@ -84,7 +115,7 @@ extension Worker {
     /// An ordered group's member of this worker has gone, or has no room in its queue.
     private func isFull(_ token: FilterToken, adding size: Int) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return true }
-        return isQueueFull(sessions[pointer: subscriber.session], adding: size)
+        return !acceptsQueued(sessions[pointer: subscriber.session], adding: size)
     }
 
     /// The next member in turn that can take a message; nil if it is a stored one's turn, or none
@@ -113,13 +144,12 @@ extension Worker {
         let first = plan.groups[index].turn.first(of: count, now: now)
         for step in 0..<count {
             let position = (first + step) % count
-            let member: PlanMember? =
-                position < near ? plan.members[Int(group.firstMember) + position] : nil
-            // How much room those of other workers have is known there.
-            if let member, member.place == place, !hasRoom(FilterToken(member.token), qos) {
-                continue
-            }
-            return (position, count, member)
+            guard position < near else { return (position, count, nil) }
+            let member = plan.members[Int(group.firstMember) + position]
+            let token = FilterToken(member.token)
+            if member.place == place ? !hasRoom(token, qos) : isBusy(member) { continue }
+            let needsLease = member.place != place && qos != .atMostOnce && token.hasSmallWindow
+            return (position, count, needsLease ? nil : member)
         }
         return (first, count, nil)
     }
@@ -150,14 +180,14 @@ extension Worker {
     /// A message for the group as a whole: its inbox's leader finds a member that has room.
     func storeForGroup(
         _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
-        _ groups: inout GroupCount
+        _ groups: inout GroupCount, round: GroupDiversion.Round? = nil
     ) {
         groupID.withUnsafeBytes { id in
             // Each member has its own maximum QoS, identifier and retain option.
             let receiver = StoredReceiver(
                 clientID: id, incarnation: 0, maximumQoS: .exactlyOnce, retainAsPublished: true,
                 subscriptionIDs: [])
-            storeShared(&message, receiver, source(of: origin), &groups)
+            storeShared(&message, receiver, source(of: origin), &groups, round: round)
         }
     }
 
@@ -186,12 +216,13 @@ extension Worker {
 
     private func storeShared(
         _ message: inout Message, _ receiver: StoredReceiver, _ source: OutboxSource?,
-        _ groups: inout GroupCount, returning returned: GroupReturn? = nil
+        _ groups: inout GroupCount, returning returned: GroupReturn? = nil,
+        round: GroupDiversion.Round? = nil
     ) {
         if nodeLoad.isDiskFull, isSpared(message, groups) {
             return dropBeforeReceivers(.diskFull, message, 1)
         }
-        store(&message, [receiver], source, &groups, returning: returned)
+        store(&message, [receiver], source, &groups, returning: returned, round: round)
     }
 
     // MARK: Members of other workers
@@ -240,7 +271,7 @@ extension Worker {
         body.withUnsafeBytes { bytes in
             let record = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
             var message = Message(record: record, tenant: TenantSlot(0))
-            let isDelivered = deliverToMember(&message, FilterToken(token), isOrdered: isOrdered)
+            let isDelivered = deliverToMember(&message, FilterToken(token), mayQueue: true)
             guard isAwaited else {
                 if !isDelivered {
                     returnUnlogged(record, UnsafeRawBufferPointer(rebasing: bytes[name.range]))
@@ -248,8 +279,8 @@ extension Worker {
                 return
             }
             if isDelivered {
-                awaited.countReceived(from: sender)
-                return
+                if !isOrdered { announceIfBusy(FilterToken(token), to: sender) }
+                return acknowledgeDelivery(.now, to: sender)
             }
             metrics.deliveriesReturned &+= 1
             // What came before it is acknowledged before it: the sender counts in that order.

@@ -18,7 +18,10 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) -> Int? {
         let qos = run.first.qos
-        guard let member = nextMember(qos, session.pointee.tenant, plan, 0) else { return nil }
+        let tenant = session.pointee.tenant
+        guard !isDiverted(session.pointee.publisherHash, tenant, plan, plan.groups[0]),
+            let member = nextMember(qos, tenant, plan, 0)
+        else { return nil }
         let token = FilterToken(member.token)
         guard let index = filters.subscribers(token).first?.session,
             let share = sessions[pointer: index].pointee.rare?.share,

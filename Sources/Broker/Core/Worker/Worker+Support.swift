@@ -62,6 +62,7 @@ extension Worker {
             yielded += yieldedToRoutes
             yieldedToRoutes.removeAll()
         }
+        if !backpressure.crowdedRanges.isEmpty { resumeUncrowded() }
         guard !yielded.isEmpty else { return }
         metrics.inputsYielded &+= UInt64(yielded.count)
         let waiting = yielded

@@ -21,6 +21,12 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
+        if message.reason == .slowConsumer || message.reason == .queueFull {
+            // At once: the next push could follow a gap.
+            return withSession(sessionRef(ofToken: message.connectionToken)) { session, index in
+                evict(session, index, message.reason)
+            }
+        }
         evictions.append(
             Eviction(
                 message: message, leader: leader, latest: now + WorkerLimits.evictionWithin))
@@ -84,6 +90,7 @@ extension Worker {
                 session, index, .sessionTakenOver,
                 .disconnect(.kicked(kicker: "another connection")),
                 because: EventCause("taken over: another connection uses the same client id"))
+        case .slowConsumer, .queueFull: disconnectSlowConsumer(reason, session, index)
         case .terminated:
             // It is detached all the same: its attach may have been carried out behind that end.
             disconnect(

@@ -24,6 +24,16 @@ extension Worker {
         case output = 11
         /// A client id that another user held is claimed again.
         case claim = 20
+        /// The oldest acknowledgement that a clean session delays may have reached its deadline.
+        case cleanDelays = 32
+        /// The next query about a congested queue, or a deadline.
+        case storedDelays = 33
+        /// The next query about a group's queue that has messages of this worker's publishers.
+        case diversion = 34
+        /// Paused clients that owe acknowledgements are read again.
+        case readAhead = 35
+        /// A QoS 2 publish may have missed the outcome from its outbox.
+        case outboxOutcome = 36
     }
 
     func armConnectTimer(
@@ -82,6 +92,12 @@ extension Worker {
             hasGroupCreditTimer = false
             regrantGroups(isTimer: true)
         case .routeLease: refuseUnleased()
+        case .cleanDelays: withSession(sessionRef(ofToken: due.token)) { checkDelays($0, $1) }
+        case .storedDelays: storedDelaysTimerFired(due.token)
+        case .diversion: diversionTimerFired(due.token)
+        case .readAhead: resumeBlockedSubscribers()
+        case .outboxOutcome:
+            withSession(sessionRef(ofToken: due.token)) { outcomeTimerFired($0, $1) }
         case .input:
             withSession(sessionRef(ofToken: due.token)) { inputTimerFired($0, $1) }
         case .output:

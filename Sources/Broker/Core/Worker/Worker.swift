@@ -94,6 +94,8 @@ package final class Worker<Port: WorkerPort> {
     var slowConsumers: [SessionRef] = []
     /// Sessions whose queues have overflowed in this turn.
     var overflowing: [SessionRef] = []
+    var backpressure = Backpressure()
+    var groupOrder = GroupOrder()
     /// A tenant is being debugged: events of single messages are built.
     var isDebugging = false
     /// Connections that are gone and still have their client ids, by token: their inbox does not
@@ -341,6 +343,7 @@ package final class Worker<Port: WorkerPort> {
         sendDeliveryDone()
         reportOverflows()
         endSlowConsumers()
+        sendDueAcknowledgements()
         routes.tellProgress(outbox)
         askNewTopics()
         client.flush(outbox, now: now)
@@ -351,6 +354,7 @@ package final class Worker<Port: WorkerPort> {
         publishUsage()
         settleOutputs()
         return hasMore || isReplaying || !refusedInserts.isEmpty || hasRoutesAgain
+            || !backpressure.crowdedRanges.isEmpty && hasUncrowdedRange
             || evictions.contains { !isHeldBack($0) }
     }
 
@@ -474,6 +478,9 @@ package final class Worker<Port: WorkerPort> {
         case .ownerEvict: receiveEvict(body, from: sender)
         case .inboxDropped: receiveDropped(body)
         case .groupPush: receiveGroupPush(body)
+        case .inboxCommand: receiveLeaderCommand(body)
+        case .memberRoom: receiveMemberRoom(body, from: sender)
+        case .outboxOutcome: receiveOutboxOutcome(body)
         case .delivery: receiveDelivery(body, from: sender)
         case .deliveryDone: receiveDeliveryDone(body, from: sender)
         case .deliveryReturned: receiveDeliveryReturned(body, from: sender)

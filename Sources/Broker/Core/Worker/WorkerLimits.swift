@@ -58,7 +58,7 @@ package enum WorkerLimits {
     package static let retriesMax = 65_536
     /// Retries after which a publish is answered that went into a crowded outbox: 0.3 s.
     package static let crowdedPause = 3
-    /// Messages of a group's inbox that one member holds unacknowledged, the most of a stored one
+    /// Messages of a group's inbox that one member holds unacknowledged, the most of one
     /// that is fast, and how often it says so.
     package static let groupCreditMessages = 64
     package static let groupCreditMessagesMax = 640
@@ -73,10 +73,15 @@ package enum WorkerLimits {
     /// publishes that wait behind them on their topics.
     package static let retainingMax = 1_024
     package static let retainWaitersMax = 64
-    /// Entries of a stored session's queue that its inbox may push ahead.
+    /// Entries of a stored session's queue that its inbox may push ahead: the least, and the most
+    /// for a client that acknowledges fast (`SendPacer`).
     package static let pushCreditMessages = 1_024
     package static let pushCreditBytes = 1 << 20
-    /// Pushed entries that wait for a stored session's client, beyond which QoS 0 is dropped.
+    package static let pushCreditMessagesMax = 49_152
+    package static let pushCreditBytesMax = 16 << 20
+    /// Bytes of the send window that earn the credit for one message.
+    package static let pushCreditBytesPerMessage = 128
+    /// Unstored QoS 0 messages that wait for a stored session's client; further ones are dropped.
     package static let pushWaitingMessages = 4_096
     package static let pushWaitingBytes = 4 << 20
     /// Sessions, and filters of theirs, that are judged in one turn after the rules have changed.
@@ -123,4 +128,33 @@ package enum WorkerLimits {
     /// How long a connection is not read because its tenant's bytes are used up, before it is
     /// closed.
     package static let inputHeldMax = Duration.seconds(5)
+    // MARK: Backpressure
+
+    /// Open publishes at which a client is not read, unless `ReceivingMaximum` is set.
+    package static let openPublishesMax = 200
+    /// How long a client that owes acknowledgements stays paused at that limit without progress.
+    package static let readAheadAfter = Duration.milliseconds(100)
+    /// Publishers that go on in one turn after their range was crowded.
+    package static let resumedPerTurn = 1_024
+    /// Milliseconds by which a delayed acknowledgement is sent before its timeout, at most.
+    package static let timeoutMarginMax = 500
+    /// Bytes in a clean session's queue that slow its publishers while memory is short.
+    package static let backlogBytesUnderPressure = 1 << 20
+    /// Time between two queries about a congested queue, while it moves and at most.
+    package static let progressInterval = Duration.milliseconds(10)
+    package static let progressIntervalMax = Duration.milliseconds(200)
+    /// The interval is at least this for each queue, which bounds the rate of all queries.
+    package static let progressQuerySpacing = Duration.microseconds(100)
+    /// The same intervals for a group whose members all have persistent sessions, and for a group
+    /// whose queue does not move.
+    package static let diversionIntervalIdle = Duration.seconds(1)
+    package static let diversionIntervalMax = Duration.seconds(30)
+    /// How long a QoS 2 publish waits for its outcome before the inbox is asked for it.
+    package static let outcomeQueryAfter = Duration.milliseconds(500)
+    /// A group's member whose receive maximum is smaller gets the messages of other workers through
+    /// the group's queue, because those workers cannot see when it has room.
+    package static let directWindowMin = 1_024
+    /// Replayed retained messages in a session's queue, and their bytes, whatever its limits.
+    package static let replayedMessagesMax = 32_767
+    package static let replayedBytesMax = 8 << 20
 }

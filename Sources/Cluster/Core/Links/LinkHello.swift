@@ -82,9 +82,10 @@ extension LinkParse: Equatable where Value: Equatable {}
 package enum LinkFormat {
     /// 2: messages that came together travel together, and retained ones name their outbox.
     /// 3: not every node has every range; nodes are drained, and ranges recovered.
-    package static let version: UInt16 = 3
+    /// 4: inserts carry admission terms, queues are paged, and nodes report their backlog.
+    package static let version: UInt16 = 4
     /// The oldest version that this one can speak with.
-    package static let compatibleFrom: UInt16 = 3
+    package static let compatibleFrom: UInt16 = 4
     static let magic: StaticString = "APUSLINK"
     static let openingSize = 14
     private static let identitySize = 34

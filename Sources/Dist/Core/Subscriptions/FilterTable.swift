@@ -41,6 +41,13 @@ package struct FilterToken: Hashable, Sendable {
     package var slot: UInt32 { UInt32(truncatingIfNeeded: rawValue) }
     @inlinable
     package var generation: UInt32 { UInt32(truncatingIfNeeded: rawValue &>> 32) }
+
+    /// The highest bit of the generation, which counts with the other 31.
+    @inlinable static var smallWindowBit: UInt32 { 1 << 31 }
+
+    /// The token is that of a group's member which takes only a few messages at once.
+    @inlinable
+    package var hasSmallWindow: Bool { generation & Self.smallWindowBit != 0 }
 }
 
 /// What the transient sessions of one worker have subscribed to.
@@ -133,9 +140,17 @@ package struct FilterTable: ~Copyable {
     /// Makes a session a member of a group; `filter` is the whole `$share/group/filter`. Each
     /// member's route is its own, so a new member is always first.
     package mutating func subscribeMember(
-        tenant: UInt32, filter: UnsafeRawBufferPointer, subscriber: Subscriber
+        tenant: UInt32, filter: UnsafeRawBufferPointer, subscriber: Subscriber,
+        hasSmallWindow: Bool = false
     ) -> Change {
-        add(tenant, filter, subscriber, isMember: true)
+        var change = add(tenant, filter, subscriber, isMember: true)
+        guard change.isFirst, hasSmallWindow else { return change }
+        let slot = Int(change.token.slot)
+        arena[slots[slot]].storeBytes(
+            of: change.token.generation | FilterToken.smallWindowBit,
+            toByteOffset: Entry.generation, as: UInt32.self)
+        change.token = token(slot)
+        return change
     }
 
     private mutating func add(
@@ -339,8 +354,8 @@ package struct FilterTable: ~Copyable {
     private mutating func insert(
         _ tag: UInt32, _ tenant: UInt32, _ filter: UnsafeRawBufferPointer, flags: UInt8
     ) -> Int {
-        generation &+= 1
-        // Token 0 is never given, also after four thousand million filters.
+        generation = (generation &+ 1) & ~FilterToken.smallWindowBit
+        // Token 0 is never given, also after two thousand million filters.
         if generation == 0 { generation = 1 }
         let handle = arena.allocate(Entry.filter + filter.count)
         let entry = arena[handle]

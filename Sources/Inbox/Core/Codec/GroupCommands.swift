@@ -46,20 +46,13 @@ package struct GroupJoinCommand: Equatable, Sendable {
     func encode(into writer: inout ByteWriter) {
         group.encode(into: &writer)
         writer.append(lengthPrefixed16: member)
-        writer.append(bigEndian: limits.messagesMax)
-        writer.append(bigEndian: limits.bytesMax)
-        writer.append(limits.policy.rawValue)
+        limits.encode(into: &writer)
     }
 
     init(_ fields: inout FieldReader) {
         group = SessionName(&fields)
         member = fields.bytes16()
-        limits = QueueLimits(messagesMax: fields.u32(), bytesMax: fields.u32(), policy: .dropOldest)
-        if let policy = QueuePolicy(rawValue: fields.u8()) {
-            limits.policy = policy
-        } else {
-            fields.fail()
-        }
+        limits = QueueLimits(&fields)
     }
 }
 
@@ -107,5 +100,27 @@ package struct GroupTakeCommand: Equatable, Sendable {
         group = SessionName(&fields)
         member = fields.bytes16()
         sequences = fields.list16(countMax: InboxLimits.itemsPerCommandMax) { $0.u64() }
+    }
+}
+
+/// The leader records whether any member of a group is connected. Every replica needs to know,
+/// because a queue with a connected subscriber accepts messages beyond its limits.
+package struct GroupPresenceCommand: Equatable, Sendable {
+    package var group: SessionName
+    package var hasConnectedMember: Bool
+
+    package init(group: SessionName, hasConnectedMember: Bool) {
+        self.group = group
+        self.hasConnectedMember = hasConnectedMember
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        group.encode(into: &writer)
+        writer.append(hasConnectedMember ? 1 : 0)
+    }
+
+    init(_ fields: inout FieldReader) {
+        group = SessionName(&fields)
+        hasConnectedMember = fields.flag()
     }
 }

@@ -22,12 +22,14 @@ package enum InboxCommand: Equatable, Sendable {
     case groupLeave(GroupLeaveCommand)
     case groupTake(GroupTakeCommand)
     case limits(LimitsCommand)
+    case pageIn(PageInCommand)
+    case groupPresence(GroupPresenceCommand)
 
     /// Numbers of the wire format; never reused.
     enum Kind: UInt8 {
         case attach = 1, detach, subscribe, unsubscribe, completeIntents, insert, acknowledge
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
-        case groupJoin, groupLeave, groupTake, limits
+        case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence
     }
 
     var kind: Kind {
@@ -49,6 +51,8 @@ package enum InboxCommand: Equatable, Sendable {
         case .groupLeave: .groupLeave
         case .groupTake: .groupTake
         case .limits: .limits
+        case .pageIn: .pageIn
+        case .groupPresence: .groupPresence
         }
     }
 
@@ -81,6 +85,8 @@ package enum InboxCommand: Equatable, Sendable {
         case .groupLeave(let command): command.encode(into: &writer)
         case .groupTake(let command): command.encode(into: &writer)
         case .limits(let command): command.encode(into: &writer)
+        case .pageIn(let command): command.encode(into: &writer)
+        case .groupPresence(let command): command.encode(into: &writer)
         }
     }
 
@@ -115,6 +121,8 @@ package enum InboxCommand: Equatable, Sendable {
             case .groupLeave: .groupLeave(GroupLeaveCommand(&fields))
             case .groupTake: .groupTake(GroupTakeCommand(&fields))
             case .limits: .limits(LimitsCommand(&fields))
+            case .pageIn: .pageIn(PageInCommand(&fields))
+            case .groupPresence: .groupPresence(GroupPresenceCommand(&fields))
             }
         return fields.isFine ? command : nil
     }

@@ -8,9 +8,12 @@ package enum InboxLimits {
     /// Span of sequences between the oldest unacknowledged entry and the newest pushed one. Their
     /// packet ids are 1 + (sequence - 1) modulo 64511, so two in this window never share one.
     package static let packetIDWindow: UInt64 = 64_510
-    /// Entries of one push page: with `pushPageBytes` the slice of one read from storage.
-    package static let pushPageEntries = 512
-    package static let pushPageBytes = 256 * 1024
+    /// Entries of one push page: with `pushPageBytes` the slice of one read from storage. A page
+    /// holds more than a turn can insert, so that a subscriber that has fallen behind catches up.
+    package static let pushPageEntries = 16_384
+    package static let pushPageBytes = 4 << 20
+    /// Shared bodies that one read copies to the right half of a split.
+    package static let copiedBodiesPerRead = 512
     /// Bytes of the pages that a range reads at once, beyond which further ones wait: a message
     /// that is stored once is read for each session that has fallen behind.
     package static let openReadBytesMax = 16 << 20
@@ -29,6 +32,8 @@ package enum InboxLimits {
     /// Packet ids a publisher may have between PUBLISH and PUBREL. A receive maximum above it is
     /// of no use to a stored session. All of them fit the result of an attach.
     package static let inboundPacketIDsMax = 8192
+    /// Of those, the latest refusals that are kept when there is no room for another id.
+    package static let refusalsKept: UInt64 = 1_024
     /// After this time the leader sends unfinished outbox entries and intents again.
     package static let retryMilliseconds: UInt64 = 10_000
     /// The same of an intent for which another change of the filter waits.
@@ -81,4 +86,41 @@ package enum InboxLimits {
     package static let groupLeaseBytesPerMember = 1 << 20
     /// What a stored session counts towards its tenant's space, beside its queue.
     package static let sessionBytes = 128
+    // MARK: Long queues
+
+    /// Index entries that a queue keeps in memory before it pages further ones, for a session that
+    /// is offline and for a queue with a connected subscriber.
+    package static let residentEntriesOffline = 256
+    package static let residentEntriesConnected = 65_536
+    /// A queue that drops its oldest messages is not paged if it is limited to this many.
+    package static let unpagedDropOldestMax: UInt32 = 65_535
+    /// One page of paged entries ends at this many entries, or message bytes.
+    package static let indexPageEntries = 1_024
+    package static let indexPageBytes = 512 << 10
+    /// Pages that one read, and so one `pageIn` command, covers.
+    package static let indexPagesPerRead = 32
+    /// Entries in memory that a connected subscriber has not been sent, beyond its credit.
+    package static let prefetchedEntries = 2_048
+    /// A paged entry gets its own copy of a message, which needs no memory, if the message or all
+    /// its copies together are at most this large.
+    package static let copiedMessageBytesMax = 1_024
+    package static let copiedFanOutBytesMax = 256 << 10
+    /// Rows of an ended queue that one step deletes.
+    package static let discardedRowsPerStep: UInt64 = 4_096
+
+    // MARK: Backpressure
+
+    /// How far a queue may exceed its limits with messages whose acknowledgements are delayed.
+    package static let headroomMessages: UInt64 = 1 << 20
+    package static let headroomBytes: UInt64 = 256 << 20
+    /// Backlog that the node's budget for queued bytes never refuses, offline and connected.
+    package static let budgetFreeBytesOffline: UInt64 = 64 << 10
+    package static let budgetFreeBytesConnected: UInt64 = 16 << 20
+
+    /// The share of a limit from which a queue is nearly full.
+    package static func nearlyFull(_ limit: UInt64) -> UInt64 { limit - limit / 4 }
+
+    /// Messages that a subscriber must consume before a delayed acknowledgement is sent. Without
+    /// this minimum, a subscriber that trickles would never exceed the timeout.
+    package static func progressMin(backlog: UInt64) -> UInt64 { min(max(backlog / 8, 1), 256) }
 }

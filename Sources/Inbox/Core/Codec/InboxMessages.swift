@@ -167,6 +167,10 @@ package struct OwnerEvictMessage: Equatable, Sendable {
     package enum Reason: UInt8, Sendable {
         case takenOver = 0
         case terminated = 1
+        /// The subscriber delayed an acknowledgement for too long. No answer is expected.
+        case slowConsumer = 2
+        /// The subscriber's queue refused a QoS 1 or 2 message. No answer is expected.
+        case queueFull = 3
     }
 
     package var session: SessionName
@@ -270,7 +274,6 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     /// It is a will: its expiry and publication time count from now.
     package var isWill: Bool
     package var record: [UInt8]
-
     package init(publisher: SessionName, source: OutboxSource, isWill: Bool, record: [UInt8]) {
         self.publisher = publisher
         self.source = source
@@ -284,6 +287,7 @@ package struct OutboxReadyMessage: Equatable, Sendable {
         let message = OutboxReadyMessage(
             publisher: SessionName(&fields), source: OutboxSource(&fields), isWill: fields.flag(),
             record: fields.bytes32())
+
         return fields.isComplete ? message : nil
     }
 }

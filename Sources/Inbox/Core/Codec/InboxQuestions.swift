@@ -13,9 +13,13 @@ package enum InboxQuestion: Equatable, Sendable {
     case subscriptions(SessionName, skip: UInt32)
     /// Who owns the client id now, stored session or not.
     case owner(SessionName)
+    /// How far a subscriber has consumed its queue.
+    case progress(ProgressQuery)
+    /// What became of the QoS 2 publish with this packet id.
+    case outboxOutcome(SessionName, packetID: UInt16)
 
     enum Kind: UInt8 {
-        case claim = 1, list, show, subscriptions, owner
+        case claim = 1, list, show, subscriptions, owner, progress, outboxOutcome
     }
 
     /// The question's bytes.
@@ -41,6 +45,13 @@ package enum InboxQuestion: Equatable, Sendable {
         case .owner(let session):
             writer.append(Kind.owner.rawValue)
             session.encode(into: &writer)
+        case .progress(let query):
+            writer.append(Kind.progress.rawValue)
+            query.encode(into: &writer)
+        case .outboxOutcome(let session, let packetID):
+            writer.append(Kind.outboxOutcome.rawValue)
+            session.encode(into: &writer)
+            writer.append(bigEndian: packetID)
         }
         return writer.array
     }
@@ -60,6 +71,8 @@ package enum InboxQuestion: Equatable, Sendable {
             case .show: .show(SessionName(&fields))
             case .subscriptions: .subscriptions(SessionName(&fields), skip: fields.u32())
             case .owner: .owner(SessionName(&fields))
+            case .progress: .progress(ProgressQuery(&fields))
+            case .outboxOutcome: .outboxOutcome(SessionName(&fields), packetID: fields.u16())
             }
         return fields.isComplete ? question : nil
     }

@@ -32,43 +32,73 @@ package enum QueuePolicy: UInt8, Sendable, CaseIterable {
     case dropNewest = 1
     /// Like `dropNewest`, and the publisher is to be told.
     case reject = 2
+    /// Publishers are slowed while a subscriber is connected; otherwise like `dropNewest`.
+    case backpressure = 3
+    /// Like `dropNewest`, and a connected subscriber is disconnected.
+    case disconnect = 4
 }
 
 /// Bounds of one session's queue, from the tenant's settings.
 package struct QueueLimits: Equatable, Sendable {
     package var messagesMax: UInt32
-    package var bytesMax: UInt32
+    /// Above 4 GiB, a multiple of 4 KiB.
+    package var bytesMax: UInt64 { UInt64(storedBytesMax) << (countsBlocks ? Self.blockShift : 0) }
     package var policy: QueuePolicy
     /// What a full queue does for QoS 0, which has a bound of its own of as many messages.
     package var dropsOldestQoS0: Bool
+    /// `bytesMax` in bytes, or in blocks of 4 KiB if `countsBlocks`.
+    private(set) var storedBytesMax: UInt32
+    private var countsBlocks: Bool
 
     package init(
-        messagesMax: UInt32, bytesMax: UInt32, policy: QueuePolicy, dropsOldestQoS0: Bool = false
+        messagesMax: UInt32, bytesMax: UInt64, policy: QueuePolicy, dropsOldestQoS0: Bool = false
     ) {
         self.messagesMax = messagesMax
-        self.bytesMax = bytesMax
+        countsBlocks = bytesMax > UInt32.max
+        storedBytesMax = UInt32(clamping: countsBlocks ? bytesMax >> Self.blockShift : bytesMax)
         self.policy = policy
         self.dropsOldestQoS0 = dropsOldestQoS0
     }
 
+    private static let blockShift: UInt64 = 12
     private static let qos0Bit: UInt8 = 0x80
+    private static let blocksBit: UInt8 = 0x40
 
-    /// messages max u32 | bytes max u32 | policy u8, with bit 7 for QoS 0
+    /// The policy, with bit 7 for `dropsOldestQoS0` and bit 6 for `countsBlocks`.
+    var storedPolicy: UInt8 {
+        policy.rawValue | (dropsOldestQoS0 ? Self.qos0Bit : 0) | (countsBlocks ? Self.blocksBit : 0)
+    }
+
+    /// An unknown policy is read as `dropOldest`; `storedPolicy` then differs from the argument.
+    init(messagesMax: UInt32, storedBytesMax: UInt32, storedPolicy: UInt8) {
+        self.messagesMax = messagesMax
+        self.storedBytesMax = storedBytesMax
+        countsBlocks = storedPolicy & Self.blocksBit != 0
+        dropsOldestQoS0 = storedPolicy & Self.qos0Bit != 0
+        policy =
+            QueuePolicy(rawValue: storedPolicy & ~(Self.qos0Bit | Self.blocksBit)) ?? .dropOldest
+    }
+
+    /// The limits of a shared group's queue. It never drops its oldest messages: a message that
+    /// a member returns must not drive out those that other members are to get.
+    package var forGroup: QueueLimits {
+        var limits = self
+        limits.dropsOldestQoS0 = false
+        if policy != .backpressure { limits.policy = .dropNewest }
+        return limits
+    }
+
+    /// messages max u32 | stored bytes max u32 | stored policy u8
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: messagesMax)
-        writer.append(bigEndian: bytesMax)
-        writer.append(policy.rawValue | (dropsOldestQoS0 ? Self.qos0Bit : 0))
+        writer.append(bigEndian: storedBytesMax)
+        writer.append(storedPolicy)
     }
 
     init(_ fields: inout FieldReader) {
-        self.init(messagesMax: fields.u32(), bytesMax: fields.u32(), policy: .dropOldest)
-        let byte = fields.u8()
-        dropsOldestQoS0 = byte & Self.qos0Bit != 0
-        if let policy = QueuePolicy(rawValue: byte & ~Self.qos0Bit) {
-            self.policy = policy
-        } else {
-            fields.fail()
-        }
+        let (messages, bytes, policy) = (fields.u32(), fields.u32(), fields.u8())
+        self.init(messagesMax: messages, storedBytesMax: bytes, storedPolicy: policy)
+        if storedPolicy != policy { fields.fail() }
     }
 }
 
@@ -89,13 +119,17 @@ package enum InsertOutcome: UInt8, Sendable, CaseIterable {
     case qos0NotQueued = 7
     /// The message had expired on arrival.
     case expired = 8
+    /// Stored in a queue that is nearly full: the publisher's acknowledgement is to be delayed.
+    case storedCongested = 9
+    /// The backlog is larger than the node's budget for queued bytes allows.
+    case droppedOverBudget = 10
 
     /// The receiver's queue has the message.
     package var isStored: Bool {
         switch self {
-        case .stored, .storedDroppingOldest, .duplicate: true
+        case .stored, .storedDroppingOldest, .storedCongested, .duplicate: true
         case .noSession, .droppedFullMessages, .droppedFullBytes, .rejected, .qos0NotQueued,
-            .expired:
+            .expired, .droppedOverBudget:
             false
         }
     }

@@ -19,12 +19,25 @@ package struct OutboxPutCommand: Equatable, Sendable {
         }
     }
 
+    /// What holds for all items. The byte follows them if it is not zero.
+    package struct Options: OptionSet, Sendable {
+        package let rawValue: UInt8
+        package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+        /// The publisher gets a negative PUBREC if a full queue refuses the message.
+        package static let isRefusable = Options(rawValue: 1)
+        /// The PUBLISH has the DUP flag.
+        package static let isRedelivery = Options(rawValue: 2)
+    }
+
     package var tenant: [UInt8]
     package var items: [Item]
+    package var options: Options
 
-    package init(tenant: [UInt8], items: [Item]) {
+    package init(tenant: [UInt8], items: [Item], options: Options = []) {
         self.tenant = tenant
         self.items = items
+        self.options = options
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -35,6 +48,7 @@ package struct OutboxPutCommand: Equatable, Sendable {
             $0.append(bigEndian: $1.packetID)
             $0.append(bytes32: $1.record)
         }
+        if !options.isEmpty { writer.append(options.rawValue) }
     }
 
     init(_ fields: inout FieldReader) {
@@ -44,6 +58,9 @@ package struct OutboxPutCommand: Equatable, Sendable {
                 clientID: $0.bytes16(), ownerEpoch: OwnerEpoch($0.u64()), packetID: $0.u16(),
                 record: $0.bytes32())
         }
+        let hasOptions = fields.remaining > 0
+        options = Options(rawValue: hasOptions ? fields.u8() : 0)
+        if hasOptions, options.isEmpty { fields.fail() }
     }
 }
 
@@ -89,10 +106,13 @@ package struct OutboxDoneCommand: Equatable, Sendable {
 
     package var tenant: [UInt8]
     package var items: [Item]
+    /// A full queue has refused the messages. If so, the byte 1 follows the items.
+    package var isQueueFull: Bool
 
-    package init(tenant: [UInt8], items: [Item]) {
+    package init(tenant: [UInt8], items: [Item], isQueueFull: Bool = false) {
         self.tenant = tenant
         self.items = items
+        self.isQueueFull = isQueueFull
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -101,6 +121,7 @@ package struct OutboxDoneCommand: Equatable, Sendable {
             $0.append(lengthPrefixed16: $1.clientID)
             $0.append(list16: $1.sequences) { $0.append(bigEndian: $1) }
         }
+        if isQueueFull { writer.append(1) }
     }
 
     init(_ fields: inout FieldReader) {
@@ -108,6 +129,8 @@ package struct OutboxDoneCommand: Equatable, Sendable {
         items = fields.list16(countMax: InboxLimits.itemsPerCommandMax) {
             Item(clientID: $0.bytes16(), sequences: $0.list16 { $0.u64() })
         }
+        isQueueFull = fields.remaining > 0
+        if isQueueFull, fields.u8() != 1 { fields.fail() }
     }
 }
 

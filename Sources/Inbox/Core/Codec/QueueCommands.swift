@@ -11,15 +11,17 @@ package struct InsertCommand: Equatable, Sendable {
         package var expirySeconds: UInt32?
         /// The outbox that it comes from, if any.
         package var source: OutboxSource?
+        package var terms: InsertTerms?
         package var receivers: [Receiver]
 
         package init(
             record: [UInt8], expirySeconds: UInt32? = nil, source: OutboxSource? = nil,
-            receivers: [Receiver]
+            terms: InsertTerms? = nil, receivers: [Receiver]
         ) {
             self.record = record
             self.expirySeconds = expirySeconds
             self.source = source
+            self.terms = terms
             self.receivers = receivers
         }
     }
@@ -56,7 +58,8 @@ package struct InsertCommand: Equatable, Sendable {
         for message in messages {
             message.record.withUnsafeBytes {
                 body.beginMessage(
-                    record: $0, expirySeconds: message.expirySeconds, source: message.source)
+                    record: $0, expirySeconds: message.expirySeconds, source: message.source,
+                    terms: message.terms)
             }
             for receiver in message.receivers {
                 receiver.clientID.withUnsafeBytes {
@@ -78,6 +81,7 @@ package struct InsertCommand: Equatable, Sendable {
             message.record = [UInt8](head.record)
             message.expirySeconds = head.expirySeconds
             message.source = head.source
+            message.terms = head.terms
             var left = head.receiverCount
             while fields.isFine, left > 0 {
                 let receiver = InsertReceiver(&fields)
@@ -166,7 +170,8 @@ package struct DeliveryOptions: Equatable, Sendable {
 ///
 /// ```
 ///  version u8 | kind u8 | tenant16 | messages u16 | message ...
-///  message:  flags u8 (1 expiry, 2 source) | expirySeconds u32 | source 24 bytes, if flagged
+///  message:  flags u8 (1 expiry, 2 source, 4 terms) | expirySeconds u32
+///            | source 24 bytes, if flagged | terms 18 bytes, if flagged
 ///            | record32 | receivers u32 | receiver ...
 ///  receiver: client id 16 | incarnation u64 | options u8 | ids u8 | subscription id u32 ...
 /// ```
@@ -210,20 +215,26 @@ package struct InsertEncoder: ~Copyable {
 
     /// Starts the next message; its receivers follow.
     package mutating func beginMessage(
-        record: UnsafeRawBufferPointer, expirySeconds: UInt32? = nil, source: OutboxSource? = nil
+        record: UnsafeRawBufferPointer, expirySeconds: UInt32? = nil, source: OutboxSource? = nil,
+        terms: InsertTerms? = nil
     ) {
-        beginMessage(expirySeconds: expirySeconds, source: source) { $0.append(record) }
+        beginMessage(expirySeconds: expirySeconds, source: source, terms: terms) {
+            $0.append(record)
+        }
     }
 
     /// The same with a record that `write` appends.
     package mutating func beginMessage(
-        expirySeconds: UInt32?, source: OutboxSource?, _ write: (inout ByteWriter) -> Void
+        expirySeconds: UInt32?, source: OutboxSource?, terms: InsertTerms?,
+        _ write: (inout ByteWriter) -> Void
     ) {
         closeMessage()
         messages += 1
-        writer.append((expirySeconds == nil ? 0 : 1) | (source == nil ? 0 : 2))
+        writer.append(
+            (expirySeconds == nil ? 0 : 1) | (source == nil ? 0 : 2) | (terms == nil ? 0 : 4))
         writer.append(bigEndian: expirySeconds ?? 0)
         source?.encode(into: &writer)
+        terms?.encode(into: &writer)
         let start = writer.count
         writer.append(bigEndian: UInt32(0))
         write(&writer)
@@ -266,6 +277,7 @@ package struct InsertEncoder: ~Copyable {
 struct InsertMessageHead {
     var expirySeconds: UInt32?
     var source: OutboxSource?
+    var terms: InsertTerms?
     var record: UnsafeRawBufferPointer
     var receiverCount: Int
 
@@ -274,6 +286,7 @@ struct InsertMessageHead {
         let seconds = fields.u32()
         expirySeconds = flags & 1 != 0 ? seconds : nil
         source = flags & 2 != 0 ? OutboxSource(&fields) : nil
+        terms = flags & 4 != 0 ? InsertTerms(&fields) : nil
         record = fields.slice32()
         receiverCount = Int(fields.u32())
     }

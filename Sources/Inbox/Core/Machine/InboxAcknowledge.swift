@@ -40,7 +40,7 @@ extension InboxMachine {
             case .released: if isGroup { giveBack(index, at, output) }
             }
         }
-        if isGroup { dispatchGroup(index, output) } else { pump(index, output) }
+        resumeDelivery(index, output)
         return .ok
     }
 
@@ -107,6 +107,7 @@ extension InboxMachine {
             }
             releaseBody(entry.body, output)
         }
+        if let paged = queue.paged { discard(paged, of: index, output) }
         queue.forgetBytes()
         session.pointee.queue = nil
         return messages

@@ -71,6 +71,7 @@ extension InboxMachine {
         session.pointee.expiresAt = 0
         session.pointee.limits = command.limits
         session.pointee.pusher = nil
+        session.pointee.queue?.congestionLevel = 0
         setAttached(
             index,
             SessionConnection(
@@ -114,7 +115,7 @@ extension InboxMachine {
         result.sentThrough = session.pointee.sentThrough
         result.queuedMessages = session.pointee.queue?.messages ?? 0
         result.queuedBytes = session.pointee.queue?.bytes ?? 0
-        result.inboundPacketIDs = session.pointee.extras?.inbound.map(\.packetID) ?? []
+        result.inboundPacketIDs = session.pointee.extras?.openPacketIDs ?? []
         let page = subscriptionPage(
             index, skip: 0, bytesMax: InboxLimits.subscriptionPageBytes)
         result.subscriptions = page.subscriptions
@@ -159,6 +160,7 @@ extension InboxMachine {
             endSession(index, position, output)
         } else if isStored {
             expireLater(index)
+            pageOut(index)
             putCounters(index, output)
         } else {
             setKind(index, .residue)

@@ -21,6 +21,7 @@ extension InboxMachine {
         if let extras = session.pointee.extras {
             if let at = extras.will?.dueAt, at != 0 { due = min(due, at) }
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
+            if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
         }
         return min(due, endOfSources(index))
     }
@@ -52,8 +53,12 @@ extension InboxMachine {
                 queue.findNextExpiry()
             }
             if due(first.session) == first.due {
+                // A step of deleted rows counts as much as a quarter of the slice.
+                let rows = deleteDiscardedRows(first.session, output)
                 carryOutDue(first.session, position, output)
-                done += 1
+                done +=
+                    1 + rows * InboxLimits.dueSessionsPerApply / 4
+                    / Int(InboxLimits.discardedRowsPerStep)
             } else {
                 schedule(first.session)
             }
@@ -96,6 +101,7 @@ extension InboxMachine {
         }
         queue.findNextExpiry()
         reportDropped(index, .messageExpired, expired.count, output)
+        loadPagedEntries(index, output)
     }
 
     private func removeExpiredKeys(_ index: Int32, _ output: MachineOutput) {

@@ -200,9 +200,7 @@ extension InboxMachine {
             beginValue()
             put(output)
         }
-        session.pointee.messagesMax = command.limits.messagesMax
-        session.pointee.bytesMax = command.limits.bytesMax
-        session.pointee.policy = command.limits.policy
+        session.pointee.limits = command.limits
         putMeta(index, output)
         output.result.append(status: .ok)
         output.result.append(bigEndian: session.pointee.incarnation)
@@ -240,6 +238,7 @@ extension InboxMachine {
         let dropped = removeQueue(index, output)
         reportDropped(index, .groupEnded, dropped, output)
         sessions[index].pointee.leases = nil
+        extras(index).hasConnectedMember = false
         setKind(index, .residue)
         putCounters(index, output)
         schedule(index)
@@ -333,6 +332,7 @@ extension InboxMachine {
         } else {
             sessions[index].pointee.leases?.remove(place, token: credit.connectionToken)
         }
+        recordPresence(index, output)
         dispatchGroup(index, output)
     }
 
@@ -364,6 +364,11 @@ extension InboxMachine {
 
     /// Leases what waits to members with room, oldest first; the bodies are read then.
     func dispatchGroup(_ index: Int32, _ output: MachineOutput) {
+        leaseNextPage(index, output)
+        loadPagedEntries(index, output)
+    }
+
+    private func leaseNextPage(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let leases = sessions[index].pointee.leases,
             let queue = sessions[index].pointee.queue, !leases.isReading, !leases.members.isEmpty
         else { return }

@@ -113,28 +113,46 @@ extension InboxMachine {
             return .qos0NotQueued
         }
         if insertion.head.expirySeconds == 0 { return .expired }
+        let terms = insertion.head.terms
+        if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)
-        if let refusal = makeRoom(
-            index, receiver.options, size, &droppedOldest, output)
-        {
+        if let refusal = makeRoom(index, receiver.options, size, terms, &droppedOldest, output) {
+            disconnectAfterRefusal(index, receiver.options, terms, output)
             return refusal
         }
         if let source = insertion.head.source { mark(index, source, output) }
+        let queue = queue(index)
+        enqueue(index, queue, receiver, &insertion, output)
+        if isCongested(index, queue, receiver.options, terms) { return .storedCongested }
+        return droppedOldest > 0 ? .storedDroppingOldest : .stored
+    }
+
+    private func enqueue(
+        _ index: Int32, _ queue: SessionQueue, _ receiver: InsertReceiver,
+        _ insertion: inout Insertion, _ output: MachineOutput
+    ) {
         let session = sessions[index]
-        let sequence = session.pointee.nextSequence
-        session.pointee.nextSequence = sequence + 1
-        if insertion.isShared { retainBody(&insertion, output) }
+        let record = insertion.head.record
+        let placement = placement(index, queue, mayPage: insertion.head.terms != nil)
+        let isCopied =
+            record.count <= InboxLimits.copiedMessageBytesMax
+            || record.count * insertion.head.receiverCount <= InboxLimits.copiedFanOutBytesMax
+        let isShared = insertion.isShared && (placement == .resident || !isCopied)
+        if isShared { retainBody(&insertion, output) }
         let entry = SessionQueue.Entry(
-            sequence: sequence, expiresAt: insertion.expiresAt, body: insertion.body,
-            byteCount: size,
+            sequence: session.pointee.nextSequence, expiresAt: insertion.expiresAt,
+            body: isShared ? insertion.body : -1, byteCount: UInt32(record.count),
             flags: receiver.options.stored
                 | (receiver.subscriptionIDs.isEmpty ? 0 : SessionQueue.Entry.hasIDs))
-        putEntry(index, entry, receiver.subscriptionIDs, insertion.head.record, output)
-        append(index, entry)
-        if insertion.isLeader {
-            pushAtApply(index, entry, receiver.subscriptionIDs, insertion.head.record, output)
+        session.pointee.nextSequence += 1
+        putEntry(index, entry, receiver.subscriptionIDs, record, output)
+        append(entry, to: queue, of: index, placement, output)
+        guard insertion.isLeader else { return }
+        if placement == .resident {
+            pushAtApply(index, entry, receiver.subscriptionIDs, record, output)
+        } else {
+            loadPagedEntries(index, output)
         }
-        return droppedOldest > 0 ? .storedDroppingOldest : .stored
     }
 
     /// QoS 0 for who is online, of a message that others get with more. The repeats of an outbox
@@ -149,55 +167,6 @@ extension InboxMachine {
             mark(index, source, output)
         }
         if insertion.isLeader { pushUnlogged(index, receiver, insertion.head.record, output) }
-    }
-
-    private func append(_ index: Int32, _ entry: SessionQueue.Entry) {
-        let session = sessions[index]
-        if let queue = session.pointee.queue {
-            queue.append(entry)
-        } else {
-            let queue = SessionQueue(queueTotals, line(index))
-            queue.append(entry)
-            session.pointee.queue = queue
-        }
-        if entry.expiresAt != 0 { schedule(index) }
-    }
-
-    /// Sees to the limits of the queue: nil if there is room now. QoS 0 has room for as many
-    /// messages of its own, so that it drives out nothing that was promised.
-    private func makeRoom(
-        _ index: Int32, _ options: DeliveryOptions, _ size: UInt32, _ droppedOldest: inout Int,
-        _ output: MachineOutput
-    ) -> InsertOutcome? {
-        let limits = sessions[index].pointee.limits
-        let messagesMax = limits.messagesMax == 0 ? .max : limits.messagesMax
-        let bytesMax = limits.bytesMax == 0 ? .max : UInt64(limits.bytesMax)
-        guard let queue = sessions[index].pointee.queue else {
-            return UInt64(size) > bytesMax ? .droppedFullBytes : nil
-        }
-        let isQoS0 = options.qos == 0
-        let policy: QueuePolicy =
-            options.sparesOthers
-            ? .dropNewest
-            : isQoS0 ? (limits.dropsOldestQoS0 ? .dropOldest : .dropNewest) : limits.policy
-        while true {
-            let isLong =
-                (isQoS0 ? queue.qos0Messages : queue.messages - queue.qos0Messages) >= messagesMax
-            let isLarge = queue.bytes + UInt64(size) > bytesMax
-            if !isLong, !isLarge { return nil }
-            switch policy {
-            case .dropNewest: return isLong ? .droppedFullMessages : .droppedFullBytes
-            case .reject: return .rejected
-            case .dropOldest:
-                guard UInt64(size) <= bytesMax,
-                    let oldest = isQoS0
-                        ? queue.oldestDroppable(isQoS0: true)
-                        : queue.oldestDroppable(isQoS0: isLong ? false : nil)
-                else { return .droppedFullBytes }
-                removeEntry(index, oldest, output)
-                droppedOldest += 1
-            }
-        }
     }
 
     private func retainBody(_ insertion: inout Insertion, _ output: MachineOutput) {

@@ -64,7 +64,9 @@ extension InboxMachine {
                     carrier: IntentCarrier(&row), emittedAt: 0))
             addWork(index)
         case .inbound:
-            extras(index).inbound.append(.init(packetID: suffix.u16(), sequence: row.u64()))
+            var inbound = SessionExtras.Inbound(packetID: suffix.u16(), sequence: row.u64())
+            if row.remaining > 0 { inbound.refusal = .init(rawValue: row.u8()) ?? .never }
+            extras(index).inbound.append(inbound)
         case .source:
             let (identity, origin) = (suffix.u64(), suffix.u64())
             let (highest, usedAt) = (row.u64(), row.u64())
@@ -98,6 +100,8 @@ extension InboxMachine {
         session.pointee.limits = QueueLimits(&row)
         epochMax = max(epochMax, session.pointee.ownerEpoch)
         setKind(index, kind)
+        if flags & 64 != 0 { extras(index).hasConnectedMember = true }
+        loadedPaging = LoadedPaging()
         if flags & 1 != 0 {
             setAttached(
                 index,
@@ -123,9 +127,16 @@ extension InboxMachine {
             extras.outboxOrigin = origin
             extras.outboxNext = next
         }
+        guard row.remaining > 0 else { return }
+        let (pagedFrom, recentFrom) = (row.u64(), row.u64())
+        if pagedFrom != 0 { loadedPaging.pagedFrom = pagedFrom }
+        if recentFrom != 0 { loadedPaging.recentFrom = recentFrom }
+        let (first, end, dueAt) = (row.u64(), row.u64(), row.u64())
+        if first < end { extras(index).discarded = .init(sequences: first..<end, dueAt: dueAt) }
     }
 
-    private func queue(_ index: Int32) -> SessionQueue {
+    /// The queue of a record, made if it has none.
+    func queue(_ index: Int32) -> SessionQueue {
         if let queue = sessions[index].pointee.queue { return queue }
         let queue = SessionQueue(queueTotals, line(index))
         sessions[index].pointee.queue = queue
@@ -133,6 +144,9 @@ extension InboxMachine {
     }
 
     private func loadEntry(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
+        if sessions[index].pointee.extras?.discarded?.sequences.contains(sequence) == true {
+            return
+        }
         var entry = SessionQueue.Entry(
             sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: row.u8())
         let expiresAt = row.u64()
@@ -149,7 +163,13 @@ extension InboxMachine {
             entry.body = bodies.retainLoaded(
                 id, bucket: effectiveBucket(bucket, of: index), byteCount: entry.byteCount)
         }
-        queue(index).insertSorted(entry)
+        if sequence >= loadedPaging.recentFrom {
+            queue(index).appendRecent(entry)
+        } else if sequence >= loadedPaging.pagedFrom {
+            queue(index).appendPaged(entry)
+        } else {
+            queue(index).insertSorted(entry)
+        }
         noteSequence(index, sequence)
     }
 
@@ -181,4 +201,10 @@ extension InboxMachine {
         extras.outboxNext = max(extras.outboxNext, sequence + 1)
         addWork(index)
     }
+}
+
+/// Where the paged and the recent entries begin in the queue whose rows are being loaded.
+struct LoadedPaging {
+    var pagedFrom = UInt64.max
+    var recentFrom = UInt64.max
 }

@@ -6,7 +6,8 @@ import KV
 /// Decides who owns a client id, what a session has subscribed to, what is queued for it and how
 /// far each entry got; when sessions and messages expire and wills are published. Owned by the
 /// worker loop that is the replica's home. In memory: one compact record per session and 32 bytes
-/// per queued entry; message bytes only in the engine. It leaves routes to dist (told by intents),
+/// for each of its oldest queued entries; later entries and all message bytes only in the engine.
+/// It leaves routes to dist (told by intents),
 /// fan-out of outbox messages to a worker of its node, and packets to the Broker.
 ///
 /// Parts: `InboxAttach` (connections, wills, ends), `InboxSubscriptions`, `InboxInsert`,
@@ -66,6 +67,10 @@ package final class InboxMachine: RangeMachine {
     /// Records whose owners wait for room for a read, from `nextPump` on: see `pumpWaiting`.
     var waitingPumps: [SessionParts] = []
     var nextPump = 0
+    /// Leader's: reads for queues were cut off, and the next `applyDue` starts them again.
+    var mustRestartReads = false
+    /// Scratch of `load`.
+    var loadedPaging = LoadedPaging()
     /// Bodies being copied to the right half of a split, by read.
     var copies: [UInt64: [BodyCopy]] = [:]
     /// Buckets at which this range was cut from another, rising; see `InboxSplit`.
@@ -132,6 +137,8 @@ package final class InboxMachine: RangeMachine {
         case .groupLeave(let command): groupLeave(command, position, output)
         case .groupTake(let command): groupTake(command, output)
         case .limits(let command): changeLimits(command, output)
+        case .pageIn(let command): pageIn(command, output)
+        case .groupPresence(let command): groupPresence(command, output)
         }
     }
 
@@ -140,10 +147,11 @@ package final class InboxMachine: RangeMachine {
         carryOutDue(position, output)
         sweepFences(position, output)
         if position.isLeader { retryWork(output) }
+        if position.isLeader, mustRestartReads { restartReads(output) }
     }
 
     package var nextDue: WallTime {
-        if !fences.isEmpty { return .zero }
+        if !fences.isEmpty || mustRestartReads { return .zero }
         let timer = sessions.firstScheduled?.due ?? .max
         return WallTime(milliseconds: leaderTerm == nil ? timer : min(timer, nextRetry))
     }
@@ -158,6 +166,9 @@ package final class InboxMachine: RangeMachine {
             case .subscriptions(let session, let skip):
                 subscriptions(session, skip: Int(skip), ticket, output)
             case .owner(let session): showOwner(session, ticket, output)
+            case .progress(let query): progress(query, ticket, output)
+            case .outboxOutcome(let session, let packetID):
+                outboxOutcome(session, packetID: packetID, ticket, output)
             case nil: output.answer(ticket) { $0.append(status: .malformed) }
             }
         }
@@ -195,7 +206,7 @@ package final class InboxMachine: RangeMachine {
                 .groupPush, .delivery, .deliveryDone, .deliveryReturned,
                 .deliveryDeferred, .deliveryFinished, .linked, .founding, .nodeMoved, .intentReady,
                 .inboxDropped, .gossipAddress, .doorRequest, .doorAnswer, .inboxPushShared,
-                .rangeReport, .remoteRanges:
+                .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome:
                 break
             }
         }
@@ -219,6 +230,7 @@ package final class InboxMachine: RangeMachine {
             completePush(index, token, epoch, entries, values, output)
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
         case .group(let entries): completeGroupRead(index, entries, values, output)
+        case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
         }
     }
 
@@ -226,6 +238,7 @@ package final class InboxMachine: RangeMachine {
         bodies.finishLoading()
         (reads, readBytes) = ([:], 0)
         (waitingPumps, nextPump) = ([], 0)
+        mustRestartReads = false
         forgetOwners()
         dropVolatileSessionState()
         leaderTerm = position?.term
@@ -234,6 +247,7 @@ package final class InboxMachine: RangeMachine {
         time = max(time, position.time)
         for session in work { emitWork(session, output) }
         scheduleRetry()
+        restartReads(output)
     }
 
     /// Range time moves with the log.
@@ -247,6 +261,7 @@ package final class InboxMachine: RangeMachine {
             sessions.forEach(inBucket: bucket) { index in
                 sessions[index].pointee.pusher = nil
                 sessions[index].pointee.leases = nil
+                sessions[index].pointee.queue?.paged?.loading = .idle
                 if let extras = sessions[index].pointee.extras {
                     extras.emittedThrough = 0
                     extras.isReadingOutbox = false
@@ -266,6 +281,8 @@ struct PendingRead {
         case outbox([SessionExtras.OutboxEntry])
         /// Entries for a group's members.
         case group([EntryRead])
+        /// Rows of paged entries, from this sequence on.
+        case pagedEntries(first: UInt64)
     }
 
     /// They know the record, as long as it has a use for the read.

@@ -49,7 +49,8 @@ extension InboxMachine {
                 if let queue = session.pointee.queue {
                     metrics.queues += 1
                     metrics.queueBytes +=
-                        queue.entries.capacity * MemoryLayout<SessionQueue.Entry>.stride
+                        (queue.entries.capacity + (queue.paged?.recent.capacity ?? 0))
+                        * MemoryLayout<SessionQueue.Entry>.stride
                 }
                 if session.pointee.extras != nil { metrics.extras += 1 }
             }
@@ -76,6 +77,9 @@ extension InboxMachine {
                 lines.append(
                     "\(entry.sequence) \(entry.flags) \(entry.expiresAt) \(entry.byteCount)")
             }
+            if let paged = queue.paged {
+                lines.append("paged \(paged.first..<paged.end) and \(paged.recent.count) recent")
+            }
         }
         if let extras = sessions[index].pointee.extras {
             for intent in extras.intents {
@@ -85,6 +89,7 @@ extension InboxMachine {
             lines.append("\(extras.inbound) \(extras.sources) \(extras.outbox)")
             lines.append("\(extras.taken) \(extras.members)")
             if let will = extras.will { lines.append("\(will)") }
+            if let discarded = extras.discarded { lines.append("\(discarded)") }
         }
         return lines.joined(separator: "\n")
     }

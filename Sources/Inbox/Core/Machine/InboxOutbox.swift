@@ -16,14 +16,15 @@ extension InboxMachine {
     ) {
         var result = OutboxPutResult(items: [])
         for item in command.items {
-            result.items.append(outboxPut(command.tenant, item, position, output))
+            result.items.append(outboxPut(command.tenant, item, command.options, position, output))
         }
         output.result.append(status: .ok)
         result.encode(into: &output.result)
     }
 
     private func outboxPut(
-        _ tenant: [UInt8], _ item: OutboxPutCommand.Item, _ position: ApplyPosition,
+        _ tenant: [UInt8], _ item: OutboxPutCommand.Item, _ options: OutboxPutCommand.Options,
+        _ position: ApplyPosition,
         _ output: MachineOutput
     ) -> OutboxPutResult.Item {
         let index = find(SessionName(tenant: tenant, clientID: item.clientID))
@@ -34,10 +35,16 @@ extension InboxMachine {
             return .init(status: .staleOwner, sequence: 0)
         }
         let extras = extras(index)
-        let at = extras.inboundIndex(item.packetID)
-        if at < extras.inbound.count, extras.inbound[at].packetID == item.packetID {
-            return .init(status: .duplicate, sequence: extras.inbound[at].sequence)
+        if let known = extras.inbound(item.packetID) {
+            guard known.refusal == .refused else {
+                return .init(status: .duplicate, sequence: known.sequence)
+            }
+            if options.contains(.isRedelivery) {
+                return .init(status: .quotaExceeded, sequence: known.sequence)
+            }
+            removeInbound(index, at: extras.inboundIndex(item.packetID), output)
         }
+        if extras.inbound.count >= InboxLimits.inboundPacketIDsMax { forgetRefusals(index, output) }
         guard extras.outbox.count < InboxLimits.outboxEntriesMax,
             extras.inbound.count < InboxLimits.inboundPacketIDsMax
         else {
@@ -47,12 +54,11 @@ extension InboxMachine {
             appendOutbox(
                 index, willNumber: 0, byteCount: UInt32($0.count), record: $0, position, output)
         }
-        extras.inbound.insert(.init(packetID: item.packetID, sequence: sequence), at: at)
-        beginKey(index, .inbound)
-        key.append(bigEndian: item.packetID)
-        beginValue()
-        value.append(bigEndian: sequence)
-        put(output)
+        let inbound = SessionExtras.Inbound(
+            packetID: item.packetID, refusal: options.contains(.isRefusable) ? .possible : .never,
+            sequence: sequence)
+        extras.inbound.insert(inbound, at: extras.inboundIndex(item.packetID))
+        putInbound(index, inbound, output)
         let isCrowded = extras.outbox.count > InboxLimits.outboxEntriesCrowded
         return .init(status: isCrowded ? .crowded : .ok, sequence: sequence)
     }
@@ -165,6 +171,7 @@ extension InboxMachine {
             source.encode(into: &writer)
             writer.append(isWill ? 1 : 0)
             writer.append(bytes32: record)
+
         }
     }
 
@@ -219,7 +226,11 @@ extension InboxMachine {
         for item in command.items {
             let index = find(SessionName(tenant: command.tenant, clientID: item.clientID))
             result.statuses.append(index < 0 ? .noSession : .ok)
-            if index >= 0 { outboxDone(index, item.sequences, output) }
+            guard index >= 0 else { continue }
+            for sequence in item.sequences {
+                recordOutcome(index, sequence, isQueueFull: command.isQueueFull, output)
+            }
+            outboxDone(index, item.sequences, output)
         }
         output.result.append(status: .ok)
         result.encode(into: &output.result)
@@ -268,10 +279,7 @@ extension InboxMachine {
             guard at < extras.inbound.count, extras.inbound[at].packetID == packetID else {
                 continue
             }
-            extras.inbound.remove(at: at)
-            beginKey(index, .inbound)
-            key.append(bigEndian: packetID)
-            delete(output)
+            removeInbound(index, at: at, output)
         }
         return .ok
     }

@@ -175,6 +175,11 @@ extension InboxMachine {
 
     /// Goes on pushing what the owner does not have, as far as its credit goes: one page is read.
     func pump(_ index: Int32, _ output: MachineOutput) {
+        readNextPage(index, output)
+        loadPagedEntries(index, output)
+    }
+
+    private func readNextPage(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
         guard leaderTerm != nil, let pusher = session.pointee.pusher, pusher.readToken == 0,
             !pusher.waitsForRoom
@@ -202,18 +207,26 @@ extension InboxMachine {
             at += 1
         }
         if page.entries.isEmpty {
-            if isCaughtUp { pusher.nextSequence = session.pointee.nextSequence }
-        } else if !hasRoomForRead, !page.keys.isEmpty, let parts = session.pointee.parts {
-            parts.session = index
+            guard isCaughtUp else { return }
+            let end = queue.paged?.first ?? session.pointee.nextSequence
+            pusher.nextSequence = max(pusher.nextSequence, end)
+        } else if !hasRoomForRead, !page.keys.isEmpty {
             pusher.waitsForRoom = true
-            waitingPumps.append(parts)
+            waitToRead(index)
         } else {
             let purpose = PendingRead.Purpose.push(epoch: pusher.epoch, page.entries)
             pusher.readToken = read(index, page.keys, byteCount: page.bytes, purpose, output)
         }
     }
 
-    private var hasRoomForRead: Bool {
+    /// Puts a record into the line of those that wait until fewer reads are open.
+    func waitToRead(_ index: Int32) {
+        guard let parts = sessions[index].pointee.parts else { return }
+        parts.session = index
+        waitingPumps.append(parts)
+    }
+
+    var hasRoomForRead: Bool {
         reads.count < RangeLimits.openReadsMax && readBytes < InboxLimits.openReadBytesMax
     }
 
@@ -222,10 +235,13 @@ extension InboxMachine {
         while nextPump < waitingPumps.count, hasRoomForRead {
             let parts = waitingPumps[nextPump]
             nextPump += 1
-            // The record may have gone since, or its owner.
-            guard parts.session >= 0, let pusher = parts.pusher else { continue }
-            pusher.waitsForRoom = false
-            pump(parts.session, output)
+            // The record may have gone since.
+            guard parts.session >= 0 else { continue }
+            parts.pusher?.waitsForRoom = false
+            if let paged = parts.queue?.paged, paged.loading == .waitingToRead {
+                paged.loading = .idle
+            }
+            resumeDelivery(parts.session, output)
         }
         if nextPump * 2 > waitingPumps.count {
             waitingPumps.removeFirst(nextPump)

@@ -28,7 +28,7 @@ extension InboxMachine {
             summary.hasWill = extras.will != nil
             summary.willDueAt = WallTime(milliseconds: extras.will?.dueAt ?? 0)
             summary.outboxEntries = UInt32(extras.outbox.count)
-            summary.inboundPacketIDs = UInt32(extras.inbound.count)
+            summary.inboundPacketIDs = UInt32(extras.openPacketIDs.count)
             summary.openIntents = UInt32(extras.intents.count)
         }
         return summary

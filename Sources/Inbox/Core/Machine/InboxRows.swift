@@ -50,7 +50,10 @@ extension InboxMachine {
         beginValue()
         let will = session.pointee.extras?.will
         value.append(session.pointee.kind.rawValue)
-        value.append((session.pointee.connection >= 0 ? 1 : 0) | (will?.flags ?? 0))
+        let hasConnectedMember = session.pointee.extras?.hasConnectedMember == true
+        value.append(
+            (session.pointee.connection >= 0 ? 1 : 0) | (will?.flags ?? 0)
+                | (hasConnectedMember ? 64 : 0))
         value.append(bigEndian: session.pointee.incarnation)
         value.append(bigEndian: session.pointee.ownerEpoch)
         value.append(bytes16: session.pointee.bytes.principal)
@@ -82,6 +85,15 @@ extension InboxMachine {
         value.append(bigEndian: session.pointee.nextNumber)
         value.append(bigEndian: session.pointee.extras?.outboxOrigin ?? 0)
         value.append(bigEndian: session.pointee.extras?.outboxNext ?? 1)
+        let paged = session.pointee.queue?.paged
+        let discarded = session.pointee.extras?.discarded
+        if paged != nil || discarded != nil {
+            value.append(bigEndian: paged?.first ?? 0)
+            value.append(bigEndian: paged?.recent.first?.sequence ?? 0)
+            value.append(bigEndian: discarded?.sequences.lowerBound ?? 0)
+            value.append(bigEndian: discarded?.sequences.upperBound ?? 0)
+            value.append(bigEndian: discarded?.dueAt ?? 0)
+        }
         put(output)
     }
 

@@ -102,6 +102,10 @@ extension InboxMachine {
         sessions[index].pointee.pusher?.readToken = 0
         sessions[index].pointee.pusher?.waitsForRoom = false
         forgetGroupRead(index)
+        if let queue = sessions[index].pointee.queue {
+            queue.paged?.loading = .idle
+            right.mustRestartReads = leaderTerm != nil
+        }
         moveBodies(index, to: right, cut, &moved, &copies)
         let count = UInt64(sessions[index].pointee.subscriptionCount)
         subscriptionTotal -= count
@@ -189,7 +193,7 @@ extension InboxMachine {
     private func copyBodies(_ copies: [BodyCopy], _ output: MachineOutput) {
         var rest = copies[...]
         while !rest.isEmpty {
-            let slice = Array(rest.prefix(InboxLimits.pushPageEntries))
+            let slice = Array(rest.prefix(InboxLimits.copiedBodiesPerRead))
             rest = rest.dropFirst(slice.count)
             lastReadToken += 1
             self.copies[lastReadToken] = slice

@@ -29,9 +29,18 @@ final class SessionExtras {
         var byteCount: UInt32
     }
 
-    /// A QoS 2 packet id between PUBLISH and PUBREL.
+    /// A QoS 2 packet id between PUBLISH and PUBREL, or one whose message was refused.
     struct Inbound: Equatable {
+        /// Whether a full queue leads to a negative PUBREC. Numbers are part of the stored format.
+        enum Refusal: UInt8 {
+            case never = 0
+            case possible = 1
+            /// The id is free. The mark stays so that a redelivery gets the same answer.
+            case refused = 2
+        }
+
         var packetID: UInt16
+        var refusal = Refusal.never
         var sequence: UInt64
     }
 
@@ -75,6 +84,16 @@ final class SessionExtras {
         var member: [UInt8]
     }
 
+    /// Rows of a queue that has ended, which are deleted in steps.
+    struct DiscardedRows: Equatable {
+        var sequences: Range<UInt64>
+        /// Range time of the next step, in milliseconds.
+        var dueAt: UInt64
+    }
+
+    var discarded: DiscardedRows?
+    /// Set by `GroupPresenceCommand`.
+    var hasConnectedMember = false
     var will: Will?
     /// Which life of the outbox it is: set with the first entry, told to receivers with each.
     var outboxOrigin: UInt64 = 0
@@ -110,7 +129,7 @@ final class SessionExtras {
     var hasWork: Bool { !outbox.isEmpty || !intents.isEmpty }
     var isEmpty: Bool {
         will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && members.isEmpty
-            && idempotency.isEmpty && taken.isEmpty
+            && idempotency.isEmpty && taken.isEmpty && discarded == nil
     }
 
     /// Where a member's name is or belongs.

@@ -7,11 +7,11 @@ package final class QueueTotals {
     package fileprivate(set) var bytes: UInt64 = 0
 }
 
-/// The queue of one session in memory: where each entry stands, never its bytes.
+/// The index of one session's queue: where each entry stands, never its bytes.
 ///
-/// Entries lie in the order of their sequences. An entry that leaves the middle stays as a gap
-/// until everything before it has left, or until gaps are most of the queue. Made with the first
-/// entry; bounded by the limits of the session.
+/// `entries` holds the oldest entries in the order of their sequences. An entry that leaves the
+/// middle stays as a gap until everything before it has left, or until gaps are most of the array.
+/// The rest of a long queue is in `paged`. All counts include that rest.
 final class SessionQueue {
     /// One queued message. 32 bytes.
     struct Entry {
@@ -47,8 +47,15 @@ final class SessionQueue {
     private(set) var qos0Messages: UInt32 = 0
     /// Entries whose PUBREL is owed.
     private(set) var releasedCount: UInt32 = 0
-    /// No entry expires before it (it may be too early); `UInt64.max` if none does.
+    /// No entry in `entries` expires before it (it may be too early); `UInt64.max` if none does.
     var nextExpiry = UInt64.max
+    /// The entries behind `entries`; nil unless at least one of them is only in the store.
+    private(set) var paged: PagedEntries?
+    /// Entries in `entries` that are not gone.
+    private(set) var residentCount = 0
+    /// Messages that were queued when publishers were first slowed; 0 while they are not slowed.
+    /// Only the leader reads it, and it is not stored.
+    var congestionLevel: UInt32 = 0
     /// Where the bytes count towards the tenant's space.
     private var line: UsageLedger.Line
     /// The machine's, in which this queue is counted.
@@ -79,22 +86,85 @@ final class SessionQueue {
         totals = other
     }
 
-    var isEmpty: Bool { head == entries.count }
-    var oldestSequence: UInt64? { isEmpty ? nil : entries[head].sequence }
+    var isEmpty: Bool { head == entries.count && paged == nil }
+    var oldestSequence: UInt64? { head == entries.count ? paged?.first : entries[head].sequence }
 
+    /// Adds the newest entry to a queue that has no paged entries.
     func append(_ entry: Entry) {
         entries.append(entry)
+        residentCount += 1
         count(entry, 1)
+    }
+
+    /// Adds the newest entry without keeping it in memory. Recent entries are paged out with it.
+    func appendPaged(_ entry: Entry) {
+        let paged = paged ?? PagedEntries(first: entry.sequence)
+        self.paged = paged
+        if !paged.recent.isEmpty { paged.pageOutRecent() }
+        paged.appendPaged(entry)
+        countTotals(entry, 1)
+    }
+
+    /// Adds the newest entry behind the paged ones, and keeps it in memory.
+    func appendRecent(_ entry: Entry) {
+        paged?.appendRecent(entry)
+        countTotals(entry, 1)
+    }
+
+    /// Moves the oldest paged entry into memory. `entry` has the fields of its row.
+    func pageIn(_ entry: Entry) {
+        guard let paged else { return }
+        var entry = entry
+        entry.body = paged.removeFirst()
+        makeResident(entry)
+        guard paged.count == 0 else { return }
+        for recent in paged.recent { makeResident(recent) }
+        self.paged = nil
+    }
+
+    private func makeResident(_ entry: Entry) {
+        entries.append(entry)
+        residentCount += 1
+        if entry.expiresAt != 0 { nextExpiry = min(nextExpiry, entry.expiresAt) }
+    }
+
+    /// Pages out the newest entries until `kept` are in memory. It stops at a gap in the sequences
+    /// and at an entry that may have been sent. `end` is the sequence behind the newest entry.
+    func pageOut(keeping kept: Int, sentThrough: UInt64, end: UInt64) {
+        paged?.pageOutRecent()
+        var first = paged?.first ?? end
+        var at = entries.count
+        while at > head, residentCount > kept, entries[at - 1].sequence + 1 == first,
+            first - 1 > sentThrough, !entries[at - 1].isGone, !entries[at - 1].isReleased
+        {
+            at -= 1
+            first -= 1
+            residentCount -= 1
+        }
+        guard at < entries.count else { return }
+        let paged = paged ?? PagedEntries(first: end)
+        self.paged = paged
+        paged.prepend(entries[at...])
+        entries = Array(entries[head..<at])
+        head = 0
     }
 
     /// Puts an entry where its sequence belongs; rows are loaded by kind, not by sequence.
     func insertSorted(_ entry: Entry) {
         let position = firstIndex(atOrAfter: entry.sequence)
         entries.insert(entry, at: position)
+        residentCount += 1
         count(entry, 1)
     }
 
     private func count(_ entry: Entry, _ sign: Int) {
+        countTotals(entry, sign)
+        if sign > 0, entry.expiresAt != 0, !entry.isReleased {
+            nextExpiry = min(nextExpiry, entry.expiresAt)
+        }
+    }
+
+    private func countTotals(_ entry: Entry, _ sign: Int) {
         if entry.isReleased {
             releasedCount = UInt32(Int(releasedCount) + sign)
         } else {
@@ -104,9 +174,6 @@ final class SessionQueue {
             totals.bytes = UInt64(Int(totals.bytes) + sign * Int(entry.byteCount))
             if entry.qos == 0 { qos0Messages = UInt32(Int(qos0Messages) + sign) }
             line.amounts.storedBytes += sign * Int(entry.byteCount)
-        }
-        if sign > 0, entry.expiresAt != 0, !entry.isReleased {
-            nextExpiry = min(nextExpiry, entry.expiresAt)
         }
     }
 
@@ -147,6 +214,7 @@ final class SessionQueue {
     func remove(at index: Int) {
         count(entries[index], -1)
         entries[index].flags |= Entry.gone
+        residentCount -= 1
         while head < entries.count, entries[head].isGone { head += 1 }
         if head == entries.count {
             entries.removeAll(keepingCapacity: entries.capacity <= 64)
@@ -154,7 +222,7 @@ final class SessionQueue {
         } else if head >= 64, head * 2 > entries.count {
             entries.removeFirst(head)
             head = 0
-        } else if entries.count - head > 64 + 2 * Int(messages + releasedCount) {
+        } else if entries.count - head > 64 + 2 * residentCount {
             entries = entries[head...].filter { !$0.isGone }
             head = 0
         }
@@ -186,6 +254,8 @@ final class SessionQueue {
 
     /// Entries up to `sequence` may have been sent: those of QoS 2 expire no more [MQTT-4.3.3-7].
     func keep(through sequence: UInt64) {
+        // Paged entries get the same treatment when they are loaded.
+        if let paged, sequence >= paged.end { paged.pageOutRecent() }
         for index in head..<entries.count {
             guard entries[index].sequence <= sequence else { return }
             if entries[index].qos == 2 { entries[index].expiresAt = 0 }
@@ -197,6 +267,7 @@ final class SessionQueue {
         for index in head..<entries.count where !entries[index].isGone && entries[index].body >= 0 {
             entries[index].body = replacement(entries[index].body)
         }
+        paged?.replaceBodies(replacement)
     }
 
     /// Makes `nextExpiry` exact again.

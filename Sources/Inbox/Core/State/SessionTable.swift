@@ -20,14 +20,14 @@ struct Session: ~Copyable {
     var tenant: UInt32
     var bucket: UInt16
     var kind: Kind
-    /// `QueuePolicy`, and `dropsOldestQoS0Bit`.
-    private var fullQueue: UInt8 = 0
+    /// See `QueueLimits.storedPolicy`.
+    private var storedPolicy: UInt8 = 0
     /// Changed by `SessionTable.setIncarnation`.
     fileprivate(set) var incarnation: UInt64 = 0
     var ownerEpoch: UInt64 = 0
     var expirySeconds: UInt32 = 0
-    var messagesMax: UInt32 = 0
-    var bytesMax: UInt32 = 0
+    private var messagesMax: UInt32 = 0
+    private var storedBytesMax: UInt32 = 0
     var subscriptionCount: UInt32 = 0
     /// Range time in milliseconds when the session ends, 0 if it is attached or never expires.
     var expiresAt: UInt64 = 0
@@ -48,8 +48,6 @@ struct Session: ~Copyable {
     /// Queue, extras, pusher and leases are in it.
     var parts: SessionParts?
 
-    private static var dropsOldestQoS0Bit: UInt8 { 128 }
-
     init(bytes: consuming SessionBytes, tenant: UInt32, bucket: UInt16, kind: Kind) {
         self.bytes = bytes
         self.tenant = tenant
@@ -57,25 +55,24 @@ struct Session: ~Copyable {
         self.kind = kind
     }
 
-    /// What to do with a message that finds the queue full.
-    var policy: QueuePolicy {
-        get { QueuePolicy(rawValue: fullQueue & ~Self.dropsOldestQoS0Bit) ?? .dropOldest }
-        set { fullQueue = newValue.rawValue | fullQueue & Self.dropsOldestQoS0Bit }
-    }
-
     /// Bounds of the queue.
     var limits: QueueLimits {
         get {
             QueueLimits(
-                messagesMax: messagesMax, bytesMax: bytesMax, policy: policy,
-                dropsOldestQoS0: fullQueue & Self.dropsOldestQoS0Bit != 0)
+                messagesMax: messagesMax, storedBytesMax: storedBytesMax,
+                storedPolicy: storedPolicy)
         }
         set {
             messagesMax = newValue.messagesMax
-            bytesMax = newValue.bytesMax
-            fullQueue =
-                newValue.policy.rawValue | (newValue.dropsOldestQoS0 ? Self.dropsOldestQoS0Bit : 0)
+            storedBytesMax = newValue.storedBytesMax
+            storedPolicy = newValue.storedPolicy
         }
+    }
+
+    /// Whether the log says that a subscriber is connected: the session's client, or a member of
+    /// the group.
+    var hasConnectedSubscriber: Bool {
+        connection >= 0 || kind == .group && extras?.hasConnectedMember == true
     }
 
     /// Whether entries can be inserted.

@@ -74,16 +74,20 @@ package final class RangeClient {
 
     /// Takes a command for the range of `key`; its end comes with `token`.
     ///
-    /// `write` must only append. Returns nil if the command was taken.
+    /// `write` must only append. Returns nil if the command was taken. A caller that sets
+    /// `mayExceedLimits` bounds its commands itself, by `hasRoom`.
     package func propose(
         _ store: StoreKind, key: RawSpan, token: UInt64, now: Instant,
+        mayExceedLimits: Bool = false,
         _ write: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
         if isFenced { return .fenced }
         if key.byteCount > RangeLimits.keyBytesMax { return .tooLarge }
         guard let route = route(store, key) else { return .noRange }
-        guard route.waitingCommands < RangeLimits.waitingCommandsMax,
-            route.waitingBytes < RangeLimits.waitingBytesMax
+        guard
+            mayExceedLimits
+                || route.waitingCommands < RangeLimits.waitingCommandsMax
+                    && route.waitingBytes < RangeLimits.waitingBytesMax
         else { return .tooManyWaiting }
         let batch = openBatch(of: route, now: now)
         let start = batch.bytes.count
@@ -108,6 +112,10 @@ package final class RangeClient {
     /// Whether many commands more would be taken for the range of `key`: half of what may wait for
     /// it is free.
     package func hasRoom(_ store: StoreKind, key: [UInt8]) -> Bool {
+        key.withRawSpan { hasRoom(store, key: $0) }
+    }
+
+    package func hasRoom(_ store: StoreKind, key: RawSpan) -> Bool {
         guard !isFenced, let route = route(store, key) else { return false }
         return route.waitingCommands < RangeLimits.waitingCommandsMax / 2
             && route.waitingBytes < RangeLimits.waitingBytesMax / 2

@@ -209,9 +209,6 @@ package final class NodeStore: RangeSource, Sendable {
         invariant(isTaken, "more checkpoints than loops")
     }
 
-    /// Room on the disk; nil if the system does not say.
-    package var freeBytes: UInt64? { (try? directory.space())?.available }
-
     /// Asks every worker for a checkpoint where more log has gathered than `logBytesMax`: messages
     /// that are soon consumed fill the log and leave next to nothing in the ranges, and a quiet
     /// range holds on to old parts of it. Any thread; to be called about once a second.

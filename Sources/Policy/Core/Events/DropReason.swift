@@ -46,6 +46,8 @@ public enum DropReason: UInt8, CaseIterable, Sendable {
     case receiverRefused
     /// QoS 0 for stored sessions, and the disk has no room to spare.
     case diskFull
+    /// The backlog was among the largest while the budget for queued bytes or the disk ran short.
+    case queueBudget
 
     /// The name in metrics, logs and the API.
     public var name: String { String(describing: self) }

@@ -70,6 +70,10 @@ extension DropReason {
         case .loopLate: EventCause("the event loop is overloaded and sheds QoS 0", "limits.loopLag")
         case .receiverRefused: EventCause("the subscriber rejected the message in PUBACK or PUBREC")
         case .diskFull: EventCause("free disk space is below the reserve", "limits.diskReserve")
+        case .queueBudget:
+            EventCause(
+                "room for queued messages is short, and this backlog is among the largest",
+                "limits.queuedBytes", "limits.diskReserve")
         }
     }
 }

@@ -4,11 +4,24 @@ let ownSettingRows: [SettingRow] = [
     SettingRow(
         101, "SlowConsumerPolicy", .policy(\.slowConsumerPolicy),
         .none, .nextPacket,
-        "What happens when the queue of a session is full."),
+        "What happens when a queue fills up. backpressure slows publishers while the subscriber is "
+            + "connected, and refuses messages (0x97) for a full queue of an offline one; hold "
+            + "also makes MQTT 3.x publishers wait for such a queue. See Docs/GUARANTEES.md."),
+    SettingRow(
+        150, "SlowConsumerTimeoutSeconds",
+        .number(\.slowConsumerTimeoutSeconds, 1...3_600, unlimited: nil),
+        .seconds, .nextPacket,
+        "How long a subscriber may delay a publisher's acknowledgement before it is disconnected "
+            + "(reason code 0x97)."),
+    SettingRow(
+        151, "CleanSessionBacklogBytes",
+        .number(\.cleanSessionBacklogBytes, 1_024...Int.max, unlimited: nil),
+        .bytes, .nextPacket,
+        "Bytes queued in memory for one clean session from which its publishers are slowed."),
     SettingRow(
         102, "SessionQueueBytes", .number(\.sessionQueueBytesMax, 1_024...Int.max, unlimited: nil),
         .bytes, .nextPacket,
-        "Bytes queued for one session."),
+        "Bytes queued for one session or shared group."),
     SettingRow(
         103, "QueueQoS0Offline", .flag(\.queueQoS0Offline),
         .none, .nextPacket,

@@ -87,9 +87,10 @@ let referenceSettingRows: [SettingRow] = [
         .perSecond, .nextPacket,
         "Publishes per second of one connection (reason code 0x96)."),
     SettingRow(
-        21, "ReceivingMaximum", .number(\.receiveMaximum, 1...65_535, unlimited: nil),
+        21, "ReceivingMaximum", .number(\.receiveMaximum, 1...65_535, unlimited: 0),
         .messages, .nextConnect,
-        "QoS 1 and 2 publishes of a client that may be open at once."),
+        "QoS 1 and 2 publishes of a client that may be open at once; an MQTT 5 client that sends "
+            + "more is disconnected (reason code 0x93). If unlimited, reading pauses at 200."),
     SettingRow(
         22, "InBoundBandWidth", .number(\.inboundBytesPerSecond, 0...Int.max, unlimited: 0),
         .bytesPerSecond, .nextPacket,
@@ -157,9 +158,11 @@ let referenceSettingRows: [SettingRow] = [
         "The shortest keep alive other than 0; a shorter one is raised and the "
             + "client told."),
     SettingRow(
-        36, "SessionInboxSize", .number(\.sessionQueueMessagesMax, 1...65_535, unlimited: nil),
+        36, "SessionInboxSize",
+        .number(\.sessionQueueMessagesMax, 1...1_000_000_000, unlimited: nil),
         .messages, .nextPacket,
-        "Messages queued for one session; QoS 0 of an offline session is bounded "
+        "Messages queued for one session or shared group; "
+            + "QoS 0 of an offline session is bounded "
             + "apart by the same number."),
     SettingRow(
         37, "QoS0DropOldest", .flag(\.qos0DropOldest),

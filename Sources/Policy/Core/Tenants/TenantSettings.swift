@@ -8,6 +8,14 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
     case dropOldest = 1
     /// The connection is closed; a stored session keeps its queue.
     case disconnect = 2
+    /// Publishers are slowed while the subscriber is connected. A full queue of an offline
+    /// subscriber refuses the message: MQTT 5 publishers get 0x97, MQTT 3.x publishers a PUBACK.
+    case backpressure = 3
+    /// Like `backpressure`, but an MQTT 3.x publisher waits until the full queue has room.
+    case hold = 4
+
+    /// Whether acknowledgements are delayed while a connected subscriber's queue is nearly full.
+    package var slowsPublishers: Bool { self == .backpressure || self == .hold }
 
     /// The word used in configuration and API.
     package var name: String {
@@ -15,6 +23,8 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
         case .dropNewest: "dropNewest"
         case .dropOldest: "dropOldest"
         case .disconnect: "disconnect"
+        case .backpressure: "backpressure"
+        case .hold: "hold"
         }
     }
 }
@@ -68,7 +78,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var publishesPerSecond = 0
     package var inboundBytesPerSecond = 0
     package var outboundBytesPerSecond = 0
-    package var receiveMaximum = 200
+    package var receiveMaximum = 0
     package var sendWindowMin = 8
     package var sendWindowMax = 65_535
     package var resendTimesMax = 3
@@ -82,11 +92,13 @@ package struct TenantSettings: Equatable, Sendable {
     package var retainedMatchesMax = Int(Int32.max)
 
     // Queues.
-    package var sessionQueueMessagesMax = 1_000
-    package var sessionQueueBytesMax = 16 * 1_024 * 1_024
+    package var sessionQueueMessagesMax = 1_000_000
+    package var sessionQueueBytesMax = 1 << 30
+    package var cleanSessionBacklogBytes = 16 << 20
+    package var slowConsumerTimeoutSeconds = 10
     package var qos0DropOldest = false
     package var queueQoS0Offline = false
-    package var slowConsumerPolicy = SlowConsumerPolicy.dropNewest
+    package var slowConsumerPolicy = SlowConsumerPolicy.backpressure
 
     // Totals of the whole tenant, and rates of the whole tenant; 0 is no limit.
     package var totalConnections = 0

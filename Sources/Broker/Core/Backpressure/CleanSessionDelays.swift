@@ -1,0 +1,45 @@
+import Base
+import Inbox
+import KV
+
+/// The acknowledgements that wait for one clean session to take messages from its queue.
+///
+/// One message must leave the queue for each that is acknowledged, so the backlog cannot grow.
+/// Targets and deadlines rise from the oldest delay to the newest.
+final class CleanSessionDelays {
+    private struct Delay {
+        let acknowledgement: DelayedAcknowledgement
+        /// It ends when `consumed` has reached this.
+        let target: UInt64
+        let deadline: Instant
+    }
+
+    private var delays: ArraySlice<Delay> = []
+    /// Messages that have left the queue since this object was made.
+    private var consumed: UInt64 = 0
+    /// Fires no later than `deadline`.
+    var timer = TimerID.none
+
+    var deadline: Instant? { delays.first?.deadline }
+
+    /// `backlog`: messages in the queue, the new one included.
+    func add(_ acknowledgement: DelayedAcknowledgement, backlog: Int, deadline: Instant) {
+        let least = consumed + InboxLimits.progressMin(backlog: UInt64(backlog))
+        let target = max(least, (delays.last?.target ?? 0) + 1)
+        acknowledgement.remaining += 1
+        delays.append(Delay(acknowledgement: acknowledgement, target: target, deadline: deadline))
+    }
+
+    /// `count` messages have left the queue. Calls `release` for each delay that this ends.
+    func noteConsumed(_ count: Int, release: (DelayedAcknowledgement) -> Void) {
+        consumed += UInt64(count)
+        while let first = delays.first, first.target <= consumed {
+            release(delays.removeFirst().acknowledgement)
+        }
+    }
+
+    func releaseAll(_ release: (DelayedAcknowledgement) -> Void) {
+        for delay in delays { release(delay.acknowledgement) }
+        delays = []
+    }
+}

@@ -1,0 +1,106 @@
+import Base
+import Inbox
+import KV
+import Policy
+
+/// The publishes of one worker that wait for the queue of one persistent session or group.
+///
+/// ```
+///  add ──> batch ──beginQuery──> queried ──answer──> has a target ──later answer──> released
+/// ```
+/// The messages are stored already. The worker polls the queue's leader, so nothing is lost when
+/// the leader changes or the range splits. Batches stand in the order of their deadlines.
+final class StoredQueueDelays {
+    /// Publishes that arrived between two queries.
+    private struct Batch {
+        var trackers: [TrackerRef]
+        var deadline: Instant
+        /// They also wait while the subscriber is offline and its queue is full.
+        let waitsWhileFull: Bool
+        var isQueried = false
+        var target: ProgressQuery.Timeout?
+    }
+
+    let key: UInt64
+    let name: SessionName
+    let tenant: TenantSlot
+    var timer = TimerID.none
+    private(set) var isQueryOpen = false
+    /// Time between an answer and the next query. It grows while the subscriber takes nothing.
+    private(set) var interval = WorkerLimits.progressInterval
+    private var lastConsumed: UInt64?
+    private var batches: [Batch] = []
+
+    init(key: UInt64, name: SessionName, tenant: TenantSlot) {
+        self.key = key
+        self.name = name
+        self.tenant = tenant
+    }
+
+    var deadline: Instant? { batches.lazy.map(\.deadline).min() }
+
+    func add(_ tracker: TrackerRef, deadline: Instant, waitsWhileFull: Bool) {
+        let open = batches.indices.suffix(2).last {
+            !batches[$0].isQueried && batches[$0].waitsWhileFull == waitsWhileFull
+        }
+        if let open { return batches[open].trackers.append(tracker) }
+        batches.append(
+            Batch(trackers: [tracker], deadline: deadline, waitsWhileFull: waitsWhileFull))
+    }
+
+    func beginQuery() {
+        isQueryOpen = true
+        for index in batches.indices { batches[index].isQueried = true }
+    }
+
+    /// Takes the answer, if there is one, and returns the publishes that need not wait any more.
+    /// `deadline` is for those that go on waiting for an offline subscriber.
+    func endQuery(_ progress: QueueProgress?, deadline: Instant) -> [TrackerRef] {
+        isQueryOpen = false
+        guard let progress else { return [] }
+        interval =
+            progress.consumed == lastConsumed
+            ? min(interval * 2, WorkerLimits.progressIntervalMax) : WorkerLimits.progressInterval
+        lastConsumed = progress.consumed
+        return remove { $0.isQueried && Self.isReleased(&$0, by: progress, deadline) }
+    }
+
+    private static func isReleased(
+        _ batch: inout Batch, by progress: QueueProgress, _ deadline: Instant
+    ) -> Bool {
+        switch progress.state {
+        case .open: return true
+        case .full:
+            (batch.target, batch.deadline) = (nil, deadline)
+            return !batch.waitsWhileFull
+        case .congested, .draining:
+            if let known = batch.target {
+                // A new connection is not to blame for the old one's delay.
+                return known.ownerEpoch != progress.ownerEpoch || progress.consumed >= known.target
+            }
+            batch.target = .init(ownerEpoch: progress.ownerEpoch, target: progress.target)
+            return progress.state == .draining
+        }
+    }
+
+    /// Returns the publishes whose deadline has come, and the first target that they missed.
+    func expire(at now: Instant) -> (trackers: [TrackerRef], missed: ProgressQuery.Timeout?) {
+        var missed: ProgressQuery.Timeout?
+        let trackers = remove { batch in
+            guard batch.deadline <= now else { return false }
+            missed = missed ?? batch.target
+            return true
+        }
+        return (trackers, missed)
+    }
+
+    private func remove(where isReleased: (inout Batch) -> Bool) -> [TrackerRef] {
+        var released: [TrackerRef] = []
+        var kept: [Batch] = []
+        for var batch in batches {
+            if isReleased(&batch) { released += batch.trackers } else { kept.append(batch) }
+        }
+        batches = kept
+        return released
+    }
+}

@@ -1,0 +1,114 @@
+import Base
+import Inbox
+import KV
+import Policy
+
+/// Stops reading publishers that send more than the node can take, and resumes them.
+extension Worker {
+    /// Sets the windows of a connection that has become live.
+    func setWindows(_ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>) {
+        let isUnlimited = settings.receiveMaximum == 0
+        session.pointee.agreed.receiveMaximum = UInt16(
+            clamping: isUnlimited ? WorkerLimits.openPublishesMax : settings.receiveMaximum)
+        if isUnlimited { session.pointee.machine.pausesAtLimit = true }
+        setPacing(settings, session)
+    }
+
+    /// A client that names a receive maximum gets that many messages at once. A member of a shared
+    /// group is not paced either: what it has no room for goes to other members.
+    func setPacing(_ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>) {
+        let isPaced =
+            session.pointee.agreed.clientReceiveMaximum == .max
+            && session.pointee.rare?.share == nil
+        session.pointee.machine.pacer.messagesMin =
+            isPaced ? UInt16(clamping: settings.sendWindowMin) : .max
+    }
+
+    // MARK: The window of open publishes
+
+    /// Publishes that the client may have open.
+    @inline(__always)
+    func receiveLimit(_ session: UnsafeMutablePointer<Session>) -> Int {
+        Int(
+            session.pointee.flags.contains(.readsAhead)
+                ? .max : session.pointee.agreed.receiveMaximum)
+    }
+
+    /// Stops reading a client until one of its publishes has been acknowledged.
+    ///
+    /// If the client also subscribes, its own acknowledgements stand behind its unread publishes.
+    /// Two such clients could wait for each other, so `resumeBlockedSubscribers` reads on.
+    func pauseAtWindow(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        holdInput(session)
+        guard session.pointee.machine.isStored || session.pointee.filters.count > 0,
+            backpressure.pausedSubscriberSet.insert(ref(session, index)).inserted
+        else { return }
+        if backpressure.pausedSubscribers.isEmpty { scheduleReadAhead() }
+        backpressure.pausedSubscribers.append(ref(session, index))
+    }
+
+    private func scheduleReadAhead() {
+        _ = timers.schedule(
+            at: now + WorkerLimits.readAheadAfter, token: 0, kind: TimerKind.readAhead.rawValue)
+    }
+
+    /// Lets paused clients that owe acknowledgements use all their packet ids. A client cannot have
+    /// more publishes open than that, so everything that it has sent can then be read.
+    func resumeBlockedSubscribers() {
+        var paused: [SessionRef] = []
+        for ref in backpressure.pausedSubscribers {
+            guard let session = find(ref), session.pointee.flags.contains(.inputPaused),
+                !session.pointee.flags.contains(.readsAhead),
+                session.pointee.machine.inbound.waitingCount >= receiveLimit(session)
+            else { continue }
+            guard session.pointee.machine.openCount > 0,
+                now - session.pointee.lastReceived >= WorkerLimits.readAheadAfter
+            else {
+                paused.append(ref)
+                continue
+            }
+            session.pointee.flags.insert(.readsAhead)
+            resumeInputIfHeld(session, ref.index)
+        }
+        backpressure.pausedSubscribers = paused
+        backpressure.pausedSubscriberSet = Set(paused)
+        if !paused.isEmpty { scheduleReadAhead() }
+    }
+
+    // MARK: Crowded ranges
+
+    /// The publisher that is being read has proposed a message. If half of what may wait for that
+    /// range is waiting, the publisher is paused, so that no publish has to be refused.
+    func pauseIfCrowded(_ batch: InsertBatches.Batch) {
+        guard reading >= 0,
+            !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
+            beginYield(sessions[pointer: reading])
+        else { return }
+        let publisher = ref(sessions[pointer: reading], reading)
+        if let known = backpressure.crowdedRanges.firstIndex(where: { $0.range == batch.range }) {
+            backpressure.crowdedRanges[known].publishers.append(publisher)
+        } else {
+            backpressure.crowdedRanges.append(
+                CrowdedRange(
+                    range: batch.range, key: InboxKeys.bucketStart(batch.bucket),
+                    publishers: [publisher]))
+        }
+    }
+
+    /// Whether a range that publishers were paused for has room again.
+    var hasUncrowdedRange: Bool {
+        backpressure.crowdedRanges.contains { client.hasRoom(.inbox, key: $0.key) }
+    }
+
+    /// Adds the publishers that have waited longest to those that go on in the next turn.
+    func resumeUncrowded() {
+        for index in backpressure.crowdedRanges.indices
+        where client.hasRoom(.inbox, key: backpressure.crowdedRanges[index].key) {
+            let first = backpressure.crowdedRanges[index].publishers.prefix(
+                WorkerLimits.resumedPerTurn)
+            yielded += first
+            backpressure.crowdedRanges[index].publishers.removeFirst(first.count)
+        }
+        backpressure.crowdedRanges.removeAll { $0.publishers.isEmpty }
+    }
+}

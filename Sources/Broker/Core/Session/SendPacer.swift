@@ -1,0 +1,57 @@
+import Base
+
+/// Limits the unacknowledged bytes towards a client to what it has recently shown it can take.
+///
+/// A control packet such as PINGRESP goes out behind everything that was written before it. With
+/// this window that is 48 KiB or a few seconds of the client's own pace, whatever its backlog. A
+/// fast client's window grows fivefold with each round trip.
+///
+/// Owned by a session. Message sizes are not remembered: an acknowledgement frees the average size
+/// of the open messages, so the count is exact whenever none is open.
+package struct SendPacer {
+    /// The window of a client that has acknowledged nothing recently.
+    package static let windowBytesMin = 48 << 10
+    /// The window is this many times `recentBytes`.
+    private static let gain = 4
+    /// A period lasts 2^29 nanoseconds, about half a second.
+    private static let periodShift: Int64 = 29
+
+    private var openBytes: UInt32 = 0
+    /// Acknowledged bytes, halved with each period.
+    private var recentBytes: UInt32 = 0
+    private var period: UInt16 = 0
+    /// So many messages may be open whatever their size.
+    package var messagesMin = UInt16.max
+
+    package init() {}
+
+    package var windowBytes: Int {
+        max(Self.windowBytesMin, Self.gain &* Int(recentBytes))
+    }
+
+    /// Whether one more message may be sent while `open` are unacknowledged.
+    @inline(__always)
+    package func hasRoom(open: Int) -> Bool { open < messagesMin || openBytes < windowBytes }
+
+    @inline(__always)
+    package mutating func noteSent(bytes: Int, now: Instant) {
+        advance(to: now)
+        openBytes = UInt32(clamping: Int(openBytes) &+ bytes)
+    }
+
+    /// `count` messages were acknowledged, and `open` are left.
+    package mutating func noteAcknowledged(_ count: Int, open: Int, now: Instant) {
+        advance(to: now)
+        let bytes = open == 0 ? Int(openBytes) : Int(openBytes) * count / (count + open)
+        openBytes -= UInt32(bytes)
+        recentBytes = UInt32(clamping: Int(recentBytes) + bytes)
+    }
+
+    @inline(__always)
+    private mutating func advance(to now: Instant) {
+        let current = UInt16(truncatingIfNeeded: now.nanoseconds >> Self.periodShift)
+        guard current != period else { return }
+        recentBytes >>= current &- period
+        period = current
+    }
+}

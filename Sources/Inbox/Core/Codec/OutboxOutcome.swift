@@ -1,0 +1,47 @@
+import Base
+
+/// How far the fan-out of a QoS 2 publish in an outbox has come.
+///
+/// ```
+///  MessageKind.outboxOutcome:      connection token u64 | sequence u64 | state u8
+///  InboxQuestion.outboxOutcome:    version u8 | status u8 | sequence u64 | state u8
+/// ```
+package struct OutboxOutcome: Equatable, Sendable {
+    /// Numbers are part of the wire format.
+    package enum State: UInt8, Sendable {
+        case pending = 0
+        case accepted = 1
+        /// A full queue has refused the message, and the publisher can be told so.
+        case refused = 2
+    }
+
+    /// Of the entry in the outbox.
+    package var sequence: UInt64
+    package var state: State
+
+    package static func decode(answer bytes: [UInt8]) -> OutboxOutcome? {
+        InboxResult.decode(bytes) { OutboxOutcome(&$0) }
+    }
+
+    package static func decode(
+        message bytes: UnsafeRawBufferPointer
+    ) -> (connectionToken: UInt64, outcome: OutboxOutcome)? {
+        var fields = FieldReader(bytes)
+        let message = (fields.u64(), OutboxOutcome(&fields))
+        return fields.isComplete ? message : nil
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: sequence)
+        writer.append(state.rawValue)
+    }
+}
+
+extension OutboxOutcome {
+    init(_ fields: inout FieldReader) {
+        sequence = fields.u64()
+        let known = State(rawValue: fields.u8())
+        if known == nil { fields.fail() }
+        state = known ?? .pending
+    }
+}

@@ -1,0 +1,100 @@
+import Base
+
+/// A publisher's worker asks how far a subscriber has consumed its queue.
+package struct ProgressQuery: Equatable, Sendable {
+    /// A subscriber that has not reached a target in time.
+    package struct Timeout: Equatable, Sendable {
+        /// As `QueueProgress` gave them.
+        package var ownerEpoch: OwnerEpoch
+        package var target: UInt64
+
+        package init(ownerEpoch: OwnerEpoch, target: UInt64) {
+            self.ownerEpoch = ownerEpoch
+            self.target = target
+        }
+    }
+
+    package var session: SessionName
+    /// See `InsertTerms.backlogBytesMax`.
+    package var backlogBytesMax: UInt64
+    /// If set, the leader disconnects that subscriber unless it has reached the target by now.
+    package var timeout: Timeout?
+
+    package init(session: SessionName, backlogBytesMax: UInt64 = .max, timeout: Timeout? = nil) {
+        self.session = session
+        self.backlogBytesMax = backlogBytesMax
+        self.timeout = timeout
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        session.encode(into: &writer)
+        writer.append(bigEndian: backlogBytesMax)
+        writer.append(timeout == nil ? 0 : 1)
+        guard let timeout else { return }
+        writer.append(bigEndian: timeout.ownerEpoch.rawValue)
+        writer.append(bigEndian: timeout.target)
+    }
+
+    init(_ fields: inout FieldReader) {
+        session = SessionName(&fields)
+        backlogBytesMax = fields.u64()
+        if fields.flag() {
+            timeout = Timeout(ownerEpoch: OwnerEpoch(fields.u64()), target: fields.u64())
+        }
+    }
+}
+
+/// The answer to a `ProgressQuery`.
+package struct QueueProgress: Equatable, Sendable {
+    /// Whether publishers have to wait for the queue.
+    package enum State: UInt8, Sendable {
+        /// The queue is empty, does not exist, or has room and no connected subscriber.
+        case open = 0
+        /// The queue is nearly full, and a subscriber is connected.
+        case congested = 1
+        /// The queue is over its limit, and no subscriber is connected.
+        case full = 2
+        /// The queue has room, and a subscriber is connected.
+        case draining = 3
+    }
+
+    package var state = State.open
+    /// The connection of a session; `.none` for a group.
+    package var ownerEpoch = OwnerEpoch.none
+    /// Messages that have left the queue since it began.
+    package var consumed: UInt64 = 0
+    /// Messages stored before this answer may be acknowledged once `consumed` has reached it.
+    package var target: UInt64 = 0
+    /// Sequence of the oldest entry; `UInt64.max` if the queue is empty.
+    package var oldestSequence = UInt64.max
+    /// Sequence of the newest entry that the queue has had.
+    package var newestSequence: UInt64 = 0
+
+    package init() {}
+
+    package static func decode(_ bytes: [UInt8]) -> QueueProgress? {
+        InboxResult.decode(bytes) { fields in
+            var progress = QueueProgress()
+            if let state = State(rawValue: fields.u8()) {
+                progress.state = state
+            } else {
+                fields.fail()
+            }
+            progress.ownerEpoch = OwnerEpoch(fields.u64())
+            progress.consumed = fields.u64()
+            progress.target = fields.u64()
+            progress.oldestSequence = fields.u64()
+            progress.newestSequence = fields.u64()
+            return progress
+        }
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(state.rawValue)
+        writer.append(bigEndian: ownerEpoch.rawValue)
+        writer.append(bigEndian: consumed)
+        writer.append(bigEndian: target)
+        writer.append(bigEndian: oldestSequence)
+        writer.append(bigEndian: newestSequence)
+    }
+}

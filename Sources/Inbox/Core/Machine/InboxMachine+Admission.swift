@@ -1,0 +1,250 @@
+import Base
+import KV
+
+/// Decides whether a queue accepts a message, and whether its publishers must be slowed.
+///
+/// | backlog, with `QueuePolicy.backpressure` | subscriber connected | offline |
+/// |---|---|---|
+/// | below three quarters of the limit | stored | stored |
+/// | up to the limit | stored, acknowledgement delayed | stored |
+/// | within the headroom | stored, acknowledgement delayed | refused, or stored and held |
+/// | beyond it | refused, subscriber disconnected | refused |
+extension InboxMachine {
+    /// A queue's limits, with 0 read as no limit and the node's budget applied.
+    private struct Capacity {
+        var messages: UInt64
+        var bytes: UInt64
+        /// A queue that already holds more bytes accepts nothing.
+        var budgetBytes: UInt64
+
+        func isNearlyFull(_ queue: SessionQueue) -> Bool {
+            queue.promisedMessages > InboxLimits.nearlyFull(messages)
+                || queue.bytes > InboxLimits.nearlyFull(min(bytes, budgetBytes))
+        }
+
+        func isExceeded(_ queue: SessionQueue) -> Bool {
+            queue.promisedMessages > messages || queue.bytes > min(bytes, budgetBytes)
+        }
+
+        mutating func addHeadroom() {
+            messages += InboxLimits.headroomMessages
+            bytes += InboxLimits.headroomBytes
+            budgetBytes += InboxLimits.headroomBytes
+        }
+    }
+
+    private func capacity(_ index: Int32, backlogBytesMax: UInt64?) -> Capacity {
+        let limits = sessions[index].pointee.limits
+        let unlimited = UInt64(Int64.max)
+        let budgetFree =
+            sessions[index].pointee.hasConnectedSubscriber
+            ? InboxLimits.budgetFreeBytesConnected : InboxLimits.budgetFreeBytesOffline
+        return Capacity(
+            messages: limits.messagesMax == 0 ? UInt64(UInt32.max / 2) : UInt64(limits.messagesMax),
+            bytes: limits.bytesMax == 0 ? unlimited : limits.bytesMax,
+            budgetBytes: max(min(backlogBytesMax ?? unlimited, unlimited), budgetFree))
+    }
+
+    /// Makes a queue follow the settings that came with a message.
+    func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
+        let limits = sessions[index].pointee.kind == .group ? limits.forGroup : limits
+        guard sessions[index].pointee.limits != limits else { return }
+        sessions[index].pointee.limits = limits
+        putMeta(index, output)
+    }
+
+    /// Whether the publisher can be made to wait for this receiver.
+    private func canDelay(_ index: Int32, _ options: DeliveryOptions, _ terms: InsertTerms?) -> Bool
+    {
+        guard let terms, terms.isAwaited, options.qos > 0, terms.limits.policy == .backpressure
+        else { return false }
+        return terms.holdsWhenFull || sessions[index].pointee.hasConnectedSubscriber
+    }
+
+    /// Returns nil if the queue has room now, or else why it refuses the message. QoS 0 has room
+    /// for as many messages of its own, so that it drives out nothing that was acknowledged.
+    func makeRoom(
+        _ index: Int32, _ options: DeliveryOptions, _ size: UInt32, _ terms: InsertTerms?,
+        _ droppedOldest: inout Int, _ output: MachineOutput
+    ) -> InsertOutcome? {
+        var capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax)
+        if canDelay(index, options, terms) { capacity.addHeadroom() }
+        guard let queue = sessions[index].pointee.queue else {
+            return UInt64(size) > capacity.bytes ? .droppedFullBytes : nil
+        }
+        if queue.bytes > capacity.budgetBytes { return .droppedOverBudget }
+        let isQoS0 = options.qos == 0
+        let limits = sessions[index].pointee.limits
+        let policy: QueuePolicy =
+            options.sparesOthers
+            ? .dropNewest
+            : isQoS0 ? (limits.dropsOldestQoS0 ? .dropOldest : .dropNewest) : limits.policy
+        while true {
+            let count = isQoS0 ? UInt64(queue.qos0Messages) : queue.promisedMessages
+            let isLong = count >= capacity.messages
+            let isLarge = queue.bytes + UInt64(size) > capacity.bytes
+            if !isLong, !isLarge { return nil }
+            switch policy {
+            case .dropNewest, .backpressure, .disconnect:
+                return isLong ? .droppedFullMessages : .droppedFullBytes
+            case .reject: return .rejected
+            case .dropOldest:
+                guard UInt64(size) <= capacity.bytes else { return .droppedFullBytes }
+                guard let oldest = queue.oldestDroppable(isQoS0: isQoS0 || isLong ? isQoS0 : nil)
+                else {
+                    // The oldest message is paged: `dropExcess` drops it once it is loaded.
+                    capacity.addHeadroom()
+                    let dropsLater = !isQoS0 && queue.paged != nil && !capacity.isExceeded(queue)
+                    return dropsLater ? nil : .droppedFullBytes
+                }
+                removeEntry(index, oldest, output)
+                droppedOldest += 1
+            }
+        }
+    }
+
+    /// Messages by which a queue that drops its oldest is over its limits, about.
+    func excess(_ index: Int32, _ queue: SessionQueue) -> Int {
+        guard sessions[index].pointee.limits.policy == .dropOldest, queue.messages > 0 else {
+            return 0
+        }
+        let capacity = capacity(index, backlogBytesMax: nil)
+        let average = max(queue.bytes / UInt64(queue.messages), 1)
+        let byCount = queue.promisedMessages - min(queue.promisedMessages, capacity.messages)
+        return Int(max(byCount, (queue.bytes - min(queue.bytes, capacity.bytes)) / average))
+    }
+
+    /// Drops the oldest messages that `makeRoom` could not reach because they were paged.
+    func dropExcess(_ index: Int32, _ queue: SessionQueue, _ output: MachineOutput) {
+        guard sessions[index].pointee.limits.policy == .dropOldest else { return }
+        let capacity = capacity(index, backlogBytesMax: nil)
+        var dropped = 0
+        while capacity.isExceeded(queue),
+            let oldest = queue.oldestDroppable(isQoS0: queue.bytes > capacity.bytes ? nil : false)
+        {
+            removeEntry(index, oldest, output)
+            dropped += 1
+        }
+        reportDropped(index, .queueFull, dropped, output)
+    }
+
+    /// Whether the acknowledgement of the message that was just stored must be delayed.
+    func isCongested(
+        _ index: Int32, _ queue: SessionQueue, _ options: DeliveryOptions, _ terms: InsertTerms?
+    ) -> Bool {
+        guard canDelay(index, options, terms) else { return false }
+        let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax)
+        guard sessions[index].pointee.hasConnectedSubscriber else {
+            return capacity.isExceeded(queue)
+        }
+        guard capacity.isNearlyFull(queue) else {
+            queue.congestionLevel = 0
+            return false
+        }
+        if queue.congestionLevel == 0 { queue.congestionLevel = queue.messages - 1 }
+        return true
+    }
+
+    /// A queue has refused a message. Its subscriber must not go on with a gap, unless the
+    /// operator chose to drop.
+    func disconnectAfterRefusal(
+        _ index: Int32, _ options: DeliveryOptions, _ terms: InsertTerms?, _ output: MachineOutput
+    ) {
+        let policy = sessions[index].pointee.limits.policy
+        guard options.qos > 0, terms?.isAwaited == true,
+            policy == .backpressure || policy == .disconnect
+        else { return }
+        disconnectSubscribers(index, .queueFull, output)
+    }
+
+    private func disconnectSubscribers(
+        _ index: Int32, _ reason: OwnerEvictMessage.Reason, _ output: MachineOutput
+    ) {
+        let session = sessions[index]
+        guard leaderTerm != nil else { return }
+        func evict(_ place: Place, _ token: UInt64, _ epoch: OwnerEpoch) {
+            let message = OwnerEvictMessage(
+                session: name(index), ownerEpoch: epoch, connectionToken: token, reason: reason)
+            output.outbox.send(.ownerEvict, to: place) { message.encode(into: &$0) }
+        }
+        if session.pointee.connection >= 0 {
+            let connection = connections[pointer: session.pointee.connection].pointee
+            evict(connection.place, connection.token, OwnerEpoch(session.pointee.ownerEpoch))
+        }
+        for member in session.pointee.leases?.members ?? [] {
+            evict(member.place, member.token, member.ownerEpoch)
+        }
+    }
+
+    // MARK: Progress
+
+    /// A delayed acknowledgement is due when the subscriber has brought its backlog back to where
+    /// the congestion began. A subscriber that returns to a full queue therefore only has to keep
+    /// up with its publishers, not to empty the queue in time.
+    func progress(_ query: ProgressQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
+        var progress = QueueProgress()
+        defer {
+            output.answer(ticket) { writer in
+                writer.append(status: .ok)
+                progress.encode(into: &writer)
+            }
+        }
+        let index = find(query.session)
+        guard index >= 0, let queue = sessions[index].pointee.queue else { return }
+        let session = sessions[index]
+        progress.oldestSequence = queue.oldestSequence ?? .max
+        progress.newestSequence = session.pointee.nextSequence - 1
+        progress.consumed = progress.newestSequence - UInt64(queue.messages)
+        let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax)
+        guard session.pointee.hasConnectedSubscriber else {
+            if capacity.isExceeded(queue) { progress.state = .full }
+            return
+        }
+        if session.pointee.kind == .group { recordPresence(index, output) }
+        guard queue.messages > 0 else { return }
+        progress.state = .draining
+        progress.ownerEpoch = OwnerEpoch(session.pointee.ownerEpoch)
+        if let timeout = query.timeout, timeout.ownerEpoch == progress.ownerEpoch,
+            progress.consumed < timeout.target
+        {
+            disconnectSubscribers(index, .slowConsumer, output)
+        }
+        guard capacity.isNearlyFull(queue) else { return }
+        let level = queue.congestionLevel == 0 ? queue.messages : queue.congestionLevel
+        queue.congestionLevel = min(level, queue.messages)
+        let surplus = UInt64(queue.messages - queue.congestionLevel)
+        progress.state = .congested
+        progress.target =
+            progress.consumed
+            + max(surplus, InboxLimits.progressMin(backlog: UInt64(queue.messages)))
+    }
+
+    // MARK: Connected members of groups
+
+    /// On the leader, puts into the log whether a group has connected members, if that changed.
+    func recordPresence(_ index: Int32, _ output: MachineOutput) {
+        let isConnected = sessions[index].pointee.leases?.members.isEmpty == false
+        guard isConnected != sessions[index].pointee.hasConnectedSubscriber else { return }
+        let command = GroupPresenceCommand(group: name(index), hasConnectedMember: isConnected)
+        propose(.groupPresence(command), for: index, output)
+    }
+
+    func groupPresence(_ command: GroupPresenceCommand, _ output: MachineOutput) {
+        let index = find(command.group)
+        guard index >= 0, sessions[index].pointee.kind == .group else {
+            return output.result.append(status: .noSession)
+        }
+        output.result.append(status: .ok)
+        guard extras(index).hasConnectedMember != command.hasConnectedMember else { return }
+        extras(index).hasConnectedMember = command.hasConnectedMember
+        sessions[index].pointee.queue?.congestionLevel = 0
+        putMeta(index, output)
+        // Members may have come or gone while the command was being committed.
+        if leaderTerm != nil { recordPresence(index, output) }
+    }
+}
+
+extension SessionQueue {
+    /// Messages of QoS 1 and 2.
+    fileprivate var promisedMessages: UInt64 { UInt64(messages - qos0Messages) }
+}

@@ -1,0 +1,91 @@
+import Base
+import KV
+
+/// Records how the fan-out of a QoS 2 publish ended, for the PUBREC of its publisher.
+///
+/// The outcome is committed before the publisher hears it. A publisher that reconnects and sends
+/// the message again therefore gets the same answer, and no subscriber gets the message twice.
+extension InboxMachine {
+    func putInbound(_ index: Int32, _ inbound: SessionExtras.Inbound, _ output: MachineOutput) {
+        beginKey(index, .inbound)
+        key.append(bigEndian: inbound.packetID)
+        beginValue()
+        value.append(bigEndian: inbound.sequence)
+        if inbound.refusal != .never { value.append(inbound.refusal.rawValue) }
+        put(output)
+    }
+
+    func removeInbound(_ index: Int32, at position: Int, _ output: MachineOutput) {
+        beginKey(index, .inbound)
+        key.append(bigEndian: extras(index).inbound.remove(at: position).packetID)
+        delete(output)
+    }
+
+    /// Makes room for packet ids by forgetting old refusals.
+    func forgetRefusals(_ index: Int32, _ output: MachineOutput) {
+        let extras = extras(index)
+        for (position, inbound) in extras.inbound.enumerated().reversed()
+        where inbound.refusal == .refused
+            && inbound.sequence + InboxLimits.refusalsKept < extras.outboxNext
+        {
+            removeInbound(index, at: position, output)
+        }
+    }
+
+    /// An entry of the outbox has been fanned out. The leader tells the publisher's connection.
+    func recordOutcome(
+        _ index: Int32, _ sequence: UInt64, isQueueFull: Bool, _ output: MachineOutput
+    ) {
+        let session = sessions[index]
+        guard let extras = session.pointee.extras, extras.isInOutbox(sequence) else { return }
+        var outcome = OutboxOutcome(sequence: sequence, state: .accepted)
+        if isQueueFull, let at = extras.inbound.firstIndex(where: { $0.sequence == sequence }),
+            extras.inbound[at].refusal == .possible
+        {
+            extras.inbound[at].refusal = .refused
+            putInbound(index, extras.inbound[at], output)
+            outcome.state = .refused
+        }
+        guard leaderTerm != nil, session.pointee.connection >= 0,
+            session.pointee.limits.policy == .backpressure
+        else { return }
+        let connection = connections[pointer: session.pointee.connection].pointee
+        output.outbox.send(.outboxOutcome, to: connection.place) { writer in
+            writer.append(bigEndian: connection.token)
+            outcome.encode(into: &writer)
+        }
+    }
+
+    /// Answers a connection that has not heard the outcome.
+    func outboxOutcome(
+        _ name: SessionName, packetID: UInt16, _ ticket: QueryTicket, _ output: MachineOutput
+    ) {
+        let index = find(name)
+        var outcome = OutboxOutcome(sequence: 0, state: .accepted)
+        if index >= 0, let extras = sessions[index].pointee.extras,
+            let inbound = extras.inbound(packetID)
+        {
+            outcome.sequence = inbound.sequence
+            if inbound.refusal == .refused { outcome.state = .refused }
+            if extras.isInOutbox(inbound.sequence) { outcome.state = .pending }
+        }
+        output.answer(ticket) { writer in
+            writer.append(status: .ok)
+            outcome.encode(into: &writer)
+        }
+    }
+}
+
+extension SessionExtras {
+    func inbound(_ packetID: UInt16) -> Inbound? {
+        let at = inboundIndex(packetID)
+        return at < inbound.count && inbound[at].packetID == packetID ? inbound[at] : nil
+    }
+
+    /// Packet ids that wait for their PUBREL.
+    var openPacketIDs: [UInt16] { inbound.filter { $0.refusal != .refused }.map(\.packetID) }
+
+    fileprivate func isInOutbox(_ sequence: UInt64) -> Bool {
+        outbox.first { $0.sequence >= sequence }?.sequence == sequence
+    }
+}

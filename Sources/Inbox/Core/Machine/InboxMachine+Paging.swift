@@ -1,0 +1,224 @@
+import Base
+import KV
+
+/// Keeps the memory of a long queue constant: only its oldest entries are in memory.
+///
+/// ```
+///  insert ──> memory, or paged once `residentMax` entries are there
+///  leader: few entries left ──read rows──> home worker ──pageIn command──> memory on all replicas
+///  session ends: paged rows are deleted in steps
+/// ```
+/// Acknowledgements, expiry and drop policies work on entries in memory alone.
+extension InboxMachine {
+    // MARK: Paging out
+
+    /// Entries that a queue keeps in memory before it pages further ones.
+    func residentMax(_ index: Int32) -> Int {
+        let session = sessions[index]
+        let limits = session.pointee.limits
+        let messagesMax = limits.messagesMax == 0 ? .max : limits.messagesMax
+        let dropsOldest = limits.policy == .dropOldest || limits.dropsOldestQoS0
+        if dropsOldest, messagesMax <= InboxLimits.unpagedDropOldestMax { return .max }
+        let most =
+            session.pointee.hasConnectedSubscriber
+            ? InboxLimits.residentEntriesConnected : InboxLimits.residentEntriesOffline
+        return min(most, max(Int(messagesMax) / 4, 4))
+    }
+
+    /// Where a new entry goes.
+    enum EntryPlacement {
+        case resident
+        case paged
+        /// In memory behind the paged entries: see `PagedEntries.recent`.
+        case recent
+    }
+
+    func placement(_ index: Int32, _ queue: SessionQueue, mayPage: Bool) -> EntryPlacement {
+        guard let paged = queue.paged else {
+            return mayPage && queue.residentCount >= residentMax(index) ? .paged : .resident
+        }
+        let isCatchingUp =
+            sessions[index].pointee.hasConnectedSubscriber
+            && paged.count + paged.recent.count < residentMax(index)
+        return isCatchingUp ? .recent : .paged
+    }
+
+    /// Adds an entry. The counters row says where paged and recent entries begin.
+    func append(
+        _ entry: SessionQueue.Entry, to queue: SessionQueue, of index: Int32,
+        _ placement: EntryPlacement, _ output: MachineOutput
+    ) {
+        switch placement {
+        case .resident:
+            queue.append(entry)
+            if entry.expiresAt != 0 { schedule(index) }
+        case .paged:
+            let movesBoundary = queue.paged?.recent.isEmpty != true
+            queue.appendPaged(entry)
+            if movesBoundary { putCounters(index, output) }
+        case .recent:
+            queue.appendRecent(entry)
+            if queue.paged?.recent.count == 1 { putCounters(index, output) }
+        }
+    }
+
+    /// The session has gone offline. The caller stores the counters.
+    func pageOut(_ index: Int32) {
+        let session = sessions[index]
+        // A stored policy of format 1 means that a log of that format may be replayed.
+        guard session.pointee.limits.policy == .backpressure else { return }
+        session.pointee.queue?.pageOut(
+            keeping: residentMax(index), sentThrough: session.pointee.sentThrough,
+            end: session.pointee.nextSequence)
+    }
+
+    // MARK: Paging in
+
+    /// On the leader, reads the next paged entries if the queue will need them soon.
+    func loadPagedEntries(_ index: Int32, _ output: MachineOutput) {
+        guard leaderTerm != nil, let queue = sessions[index].pointee.queue, let paged = queue.paged,
+            paged.loading == .idle
+        else { return }
+        let wanted = entriesWanted(index, queue)
+        guard wanted > 0 else { return }
+        guard hasRoomForRead else {
+            paged.loading = .waitingToRead
+            return waitToRead(index)
+        }
+        let (sequences, pages) = paged.nextRead(wanted: wanted)
+        let keys = sequences.map { sequence in
+            beginKey(index, .entry, sequence)
+            return key.array
+        }
+        paged.loading = .underWay
+        _ = read(
+            index, keys, byteCount: pages * InboxLimits.indexPageBytes,
+            .pagedEntries(first: sequences.lowerBound), output)
+    }
+
+    /// How many entries more should be in memory.
+    private func entriesWanted(_ index: Int32, _ queue: SessionQueue) -> Int {
+        let session = sessions[index]
+        func unsent(from sequence: UInt64) -> Int {
+            queue.entries.count - queue.firstIndex(atOrAfter: sequence)
+        }
+        let prefetched = min(InboxLimits.prefetchedEntries, residentMax(index))
+        if let pusher = session.pointee.pusher {
+            let credit = pusher.messagesTotal - min(pusher.messagesPushed, pusher.messagesTotal)
+            let usable = Int(min(credit, InboxLimits.packetIDWindow))
+            return usable + prefetched - unsent(from: pusher.nextSequence)
+        }
+        if let leases = session.pointee.leases, !leases.members.isEmpty {
+            let credit = leases.members.count * InboxLimits.groupLeasesPerMember
+            let usable = min(credit, residentMax(index))
+            return usable + prefetched - unsent(from: leases.nextUnleased)
+        }
+        // Offline, entries leave by expiry and by the drop policy.
+        guard queue.residentCount < min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
+        else { return 0 }
+        return max(excess(index, queue), 1)
+    }
+
+    /// Sends the rows that were read through the log.
+    func completePagedRead(
+        _ index: Int32, first: UInt64, _ rows: [[UInt8]?], _ output: MachineOutput
+    ) {
+        guard let paged = sessions[index].pointee.queue?.paged else { return }
+        guard paged.first == first else {
+            paged.loading = .idle
+            return loadPagedEntries(index, output)
+        }
+        var entries: [PageInCommand.Entry] = []
+        for row in rows {
+            guard let entry = row.flatMap(PageInCommand.Entry.init(row:)) else { break }
+            entries.append(entry)
+        }
+        // As with a push, a row that cannot be read is tried again with the next credit.
+        guard !entries.isEmpty else { return paged.loading = .idle }
+        let command = PageInCommand(
+            session: name(index), incarnation: sessions[index].pointee.incarnation, first: first,
+            entries: entries)
+        propose(.pageIn(command), for: index, output)
+    }
+
+    func pageIn(_ command: PageInCommand, _ output: MachineOutput) {
+        let index = find(command.session)
+        guard index >= 0, sessions[index].pointee.incarnation == command.incarnation,
+            let queue = sessions[index].pointee.queue, let paged = queue.paged
+        else { return output.result.append(status: .noSession) }
+        output.result.append(status: .ok)
+        if paged.first == command.first {
+            let sentThrough = sessions[index].pointee.sentThrough
+            for (sequence, row) in zip(paged.first..<paged.end, command.entries) {
+                // QoS 2 that may have been sent does not expire: see `SessionQueue.keep`.
+                let isKept = row.flags & 3 == 2 && sequence <= sentThrough
+                queue.pageIn(
+                    SessionQueue.Entry(
+                        sequence: sequence, expiresAt: isKept ? 0 : row.expiresAt, body: -1,
+                        byteCount: row.byteCount, flags: row.flags))
+            }
+            putCounters(index, output)
+            dropExcess(index, queue, output)
+            schedule(index)
+        }
+        paged.loading = .idle
+        resumeDelivery(index, output)
+    }
+
+    /// Pushes or leases what the queue has in memory, and loads more.
+    func resumeDelivery(_ index: Int32, _ output: MachineOutput) {
+        if sessions[index].pointee.kind == .group {
+            dispatchGroup(index, output)
+        } else {
+            pump(index, output)
+        }
+    }
+
+    /// Asks the home worker to propose a command about a record.
+    func propose(_ command: InboxCommand, for index: Int32, _ output: MachineOutput) {
+        output.outbox.send(.inboxCommand, to: options.home) { writer in
+            writer.append(InboxLimits.formatVersion)
+            writer.append(bigEndian: sessions[index].pointee.bucket)
+            command.encode(into: &writer)
+        }
+    }
+
+    /// Restarts the reads that a split or a change of leader has cut off.
+    func restartReads(_ output: MachineOutput) {
+        mustRestartReads = false
+        for bucket in 0..<65_536 {
+            sessions.forEach(inBucket: bucket) { index in
+                if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
+            }
+        }
+    }
+
+    // MARK: Ending
+
+    /// Gives up the paged and recent entries of a queue that ends. The caller stores the counters.
+    func discard(_ paged: PagedEntries, of index: Int32, _ output: MachineOutput) {
+        paged.pageOutRecent()
+        for shared in paged.sharedBodies { releaseBody(shared.body, output) }
+        let extras = extras(index)
+        // Every row between an earlier queue's and these has been deleted.
+        let first = extras.discarded?.sequences.lowerBound ?? paged.first
+        extras.discarded = .init(sequences: first..<paged.end, dueAt: max(time.milliseconds, 1))
+        schedule(index)
+    }
+
+    /// Deletes the next rows of an ended queue if that is due. Returns how many it deleted.
+    func deleteDiscardedRows(_ index: Int32, _ output: MachineOutput) -> Int {
+        guard let extras = sessions[index].pointee.extras, let discarded = extras.discarded,
+            discarded.dueAt <= time.milliseconds
+        else { return 0 }
+        let step = discarded.sequences.prefix(Int(InboxLimits.discardedRowsPerStep))
+        for sequence in step {
+            beginKey(index, .entry, sequence)
+            delete(output)
+        }
+        let rest = step.upperBound..<discarded.sequences.upperBound
+        extras.discarded = rest.isEmpty ? nil : .init(sequences: rest, dueAt: time.milliseconds + 1)
+        putCounters(index, output)
+        return step.count
+    }
+}

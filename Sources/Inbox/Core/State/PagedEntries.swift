@@ -1,0 +1,116 @@
+/// The part of a long queue whose index entries are in the state store and not in memory.
+///
+/// ```
+///  SessionQueue.entries      paged: first ..< end        recent
+///  [ in memory, oldest ]     [ rows in the store ]       [ in memory, newest ]
+/// ```
+/// Paged entries have consecutive sequences, and none is removed before it is loaded again, so two
+/// numbers describe them. `recent` lets a queue stop paging while messages keep arriving.
+///
+/// Owned by one `SessionQueue`. `first`, `end` and `recent` are equal on all replicas. Memory is 8
+/// bytes for each page and 16 for each entry with a shared body; the machine bounds `recent`.
+final class PagedEntries {
+    /// How far the leader is with loading the next entries. Not replicated.
+    enum Loading {
+        case idle
+        /// Too many reads are open: see `InboxMachine.pumpWaiting`.
+        case waitingToRead
+        /// The rows are being read, or the command that carries them is being committed.
+        case underWay
+    }
+
+    private(set) var first: UInt64
+    private(set) var end: UInt64
+    /// Entries behind the paged ones, with consecutive sequences from `end`.
+    private(set) var recent: [SessionQueue.Entry] = []
+    /// Paged entries that refer to a shared body, in sequence order.
+    private(set) var sharedBodies: ArraySlice<(sequence: UInt64, body: Int32)> = []
+    var loading = Loading.idle
+
+    /// The sequence behind each full page. Pages only bound reads: replicas may cut them otherwise.
+    private var pageEnds: ArraySlice<UInt64> = []
+    private var lastPage = PageFill()
+
+    init(first: UInt64) {
+        self.first = first
+        end = first
+    }
+
+    /// Paged entries, without the recent ones.
+    var count: Int { Int(end - first) }
+
+    /// Adds the newest entry and keeps it in memory.
+    func appendRecent(_ entry: SessionQueue.Entry) { recent.append(entry) }
+
+    /// Adds the newest entry to the paged ones. `recent` must be empty.
+    func appendPaged(_ entry: SessionQueue.Entry) {
+        end = entry.sequence + 1
+        if entry.body >= 0 { sharedBodies.append((entry.sequence, entry.body)) }
+        if lastPage.add(entry) { pageEnds.append(end) }
+    }
+
+    /// Makes the recent entries paged ones.
+    func pageOutRecent() {
+        for entry in recent { appendPaged(entry) }
+        recent = []
+    }
+
+    /// Takes back entries that stand directly before `first`.
+    func prepend(_ entries: ArraySlice<SessionQueue.Entry>) {
+        guard let oldest = entries.first else { return }
+        var page = PageFill()
+        var ends = entries.filter { page.add($0) }.map { $0.sequence + 1 }
+        if ends.last != first { ends.append(first) }
+        pageEnds.insert(contentsOf: ends, at: pageEnds.startIndex)
+        sharedBodies.insert(
+            contentsOf: entries.filter { $0.body >= 0 }.map { ($0.sequence, $0.body) },
+            at: sharedBodies.startIndex)
+        first = oldest.sequence
+    }
+
+    /// Removes the oldest paged entry. Returns the index of its shared body, or -1.
+    func removeFirst() -> Int32 {
+        defer { first += 1 }
+        if pageEnds.first == first + 1 { pageEnds.removeFirst() }
+        return sharedBodies.first?.sequence == first ? sharedBodies.removeFirst().body : -1
+    }
+
+    /// The next entries to read: whole pages until there are `wanted` entries, and how many pages.
+    func nextRead(wanted: Int) -> (sequences: Range<UInt64>, pages: Int) {
+        var pages = 0
+        for pageEnd in pageEnds {
+            pages += 1
+            if pageEnd - first >= wanted || pages == InboxLimits.indexPagesPerRead {
+                return (first..<pageEnd, pages)
+            }
+        }
+        return (first..<end, pages + 1)
+    }
+
+    /// Gives entries the shared bodies of another table.
+    func replaceBodies(_ replacement: (Int32) -> Int32) {
+        for index in sharedBodies.indices {
+            sharedBodies[index].body = replacement(sharedBodies[index].body)
+        }
+        for index in recent.indices where recent[index].body >= 0 {
+            recent[index].body = replacement(recent[index].body)
+        }
+    }
+}
+
+/// Counts the entries and message bytes of the page that is being filled.
+private struct PageFill {
+    private var entries = 0
+    private var bytes = 0
+
+    /// Returns true if the entry completes the page; the next entry begins a new one.
+    mutating func add(_ entry: SessionQueue.Entry) -> Bool {
+        entries += 1
+        bytes += Int(entry.byteCount)
+        guard entries >= InboxLimits.indexPageEntries || bytes >= InboxLimits.indexPageBytes else {
+            return false
+        }
+        self = PageFill()
+        return true
+    }
+}

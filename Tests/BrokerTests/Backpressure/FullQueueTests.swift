@@ -1,0 +1,138 @@
+import Base
+import Broker
+import MQTT
+import Policy
+import Simulation
+import Testing
+
+@Suite("Full queues of offline subscribers")
+struct FullQueueTests {
+    /// A subscriber with a persistent session that is offline.
+    private func offline(_ rig: SettingRig, _ name: String = "offline", _ filter: String = "q")
+        -> RigClient
+    {
+        let client = rig.connect(name, to: 1, expiry: 600)
+        #expect(rig.subscribe(client, filter) == "0x2")
+        rig.end(client)
+        return client
+    }
+
+    @Test(
+        "[refusal Q01] MQTT 5 publishers get 0x97, and subscribers with room get the message",
+        arguments: [QoS.atLeastOnce, .exactlyOnce], [0, 600] as [UInt32])
+    func refuses(qos: QoS, publisherExpiry: UInt32) throws {
+        let rig = try SettingRig(["SessionInboxSize": "30"])
+        let away = offline(rig)
+        let live = rig.connect("live", to: 2)
+        #expect(rig.subscribe(live, "q") == "0x2")
+        let publisher = rig.connect("publisher", expiry: publisherExpiry)
+        publisher.publish(0..<40, qos: qos)
+        #expect(rig.settle { publisher.sending.isEmpty && live.received.count == 40 })
+        #expect(publisher.count(.success) == 30 && publisher.count(.quotaExceeded) == 10)
+        #expect(rig.drops(.overflow) == 10)
+        rig.connect(away, expiry: 600)
+        #expect(rig.settle { away.received.count == 30 })
+        #expect(away.receivedNumbers == Array(0..<30))
+    }
+
+    @Test(
+        "a QoS 2 publisher that reconnects at any moment is refused, and nobody gets two copies",
+        arguments: 0..<14)
+    func reconnects(steps: Int) throws {
+        let rig = try SettingRig(["SessionInboxSize": "1"])
+        _ = offline(rig)
+        let live = rig.connect("live", to: 2)
+        #expect(rig.subscribe(live, "q") == "0x2")
+        let publisher = rig.connect("publisher", expiry: 600)
+        #expect(rig.publish(publisher, "q", "0", qos: .exactlyOnce) == "0x0")
+        let packetID = publisher.publish("q", "1", qos: .exactlyOnce)
+        for _ in 0..<steps { rig.rig.step() }
+        publisher.cut()
+        rig.connect(publisher, to: 2, expiry: 600)
+        publisher.resumeSending()
+        #expect(rig.settle { publisher.sending.isEmpty })
+        #expect(publisher.acknowledged["1"] == .quotaExceeded)
+        // The refusal has freed the packet id for a new message.
+        publisher.sendRaw(
+            Greeting.publish("q", Array("2".utf8), qos: .exactlyOnce, packetID: packetID))
+        rig.pass(60)
+        #expect(live.receivedNumbers == [0, 1, 2])
+    }
+
+    @Test("MQTT 3.1.1 publishers are acknowledged, and the drop is counted")
+    func acknowledges() throws {
+        let rig = try SettingRig(["SessionInboxSize": "3"])
+        _ = offline(rig)
+        let publisher = rig.connect("publisher", .v311)
+        publisher.publish(0..<5)
+        #expect(rig.settle { publisher.count(.success) == 5 })
+        #expect(rig.drops(.overflow) == 2 && rig.end(of: publisher) == nil)
+    }
+
+    @Test(
+        "the policy hold makes MQTT 3.1.1 publishers wait for room", arguments: ["q", "$share/g/q"])
+    func holds(filter: String) throws {
+        let rig = try SettingRig([
+            "SessionInboxSize": "3", "SlowConsumerPolicy": "hold",
+            "SlowConsumerTimeoutSeconds": "1",
+        ])
+        let away = offline(rig, "offline", filter)
+        let publisher = rig.connect("publisher", .v311)
+        publisher.publish(0..<8)
+        rig.pass(1_500)
+        #expect(publisher.count(.success) == 3)
+        #expect(rig.publish(rig.connect("five"), "q", "8") == "0x97")
+        rig.connect(away, expiry: 600)
+        #expect(rig.settle { publisher.count(.success) == 8 && away.received.count == 8 })
+        #expect(away.receivedNumbers == Array(0..<8))
+    }
+
+    @Test("a publish through the API is refused with 0x97")
+    func api() throws {
+        let rig = try SettingRig(["SessionInboxSize": "1"])
+        _ = offline(rig)
+        #expect(rig.publish(rig.connect("publisher"), "q") == "0x0")
+        var message = DoorMessage(topic: Array("q".utf8))
+        message.qos = .atLeastOnce
+        let answer = RigDoor(rig.rig).ask(
+            .publish(DoorPublish(tenant: .standard, message: message)))
+        #expect(answer == .published(.refused(.quotaExceeded)))
+    }
+
+    @Test("the queue of an offline session follows a changed limit")
+    func followsSettings() throws {
+        let rig = try SettingRig(["SessionInboxSize": "1"])
+        _ = offline(rig)
+        let publisher = rig.connect("publisher")
+        #expect([rig.publish(publisher, "q"), rig.publish(publisher, "q")] == ["0x0", "0x97"])
+        try rig.set(["SessionInboxSize": "2"])
+        #expect([rig.publish(publisher, "q"), rig.publish(publisher, "q")] == ["0x0", "0x97"])
+    }
+
+    @Test("near the node's budget the largest backlog is refused, and a small one is not")
+    func budget() throws {
+        var limits = NodeLimits()
+        limits.queuedBytesMax = 1 << 20
+        let rig = try SettingRig { $0.limits = NodeLimitStore(limits) }
+        _ = [offline(rig, "large", "large"), offline(rig, "small", "small")]
+        let publisher = rig.connect("publisher")
+        let padding = String(repeating: "x", count: 50_000)
+        let codes = (0..<25).map { rig.publish(publisher, "large", "\($0)" + padding) }
+        #expect(codes.prefix(15).allSatisfy { $0 == "0x0" })
+        #expect(codes.suffix(5).allSatisfy { $0 == "0x97" })
+        #expect(rig.drops(.queueBudget) == codes.count { $0 == "0x97" })
+        #expect(rig.publish(publisher, "small", padding) == "0x0")
+    }
+
+    @Test("backlogs may be smaller the nearer the disk is to its reserve")
+    func diskReserve() {
+        var limits = NodeLimits()
+        limits.diskReserve = 1 << 30
+        let load = NodeLoad()
+        let caps = [40, 2, 1].map { (free: UInt64) in
+            load.noteDiskSpace(Directory.Space(available: free << 30, total: 100 << 30))
+            return load.backlogBytesMax(limits)
+        }
+        #expect(caps == [156 << 30, 4 << 30, 0])
+    }
+}

@@ -1,0 +1,223 @@
+import Base
+import Inbox
+import KV
+import Testing
+
+/// A leader and a follower that apply the same commands, those of the leader included.
+private final class ReplicaPair {
+    let leader = InboxHarness()
+    var follower = InboxHarness(leads: false)
+
+    /// Connects a client on the leader, and rebuilds the follower from the leader's rows.
+    func connect(_ client: inout TestClient, limits: QueueLimits, cleanStart: Bool = false) throws {
+        try client.connect(leader, cleanStart: cleanStart, limits: limits)
+        follower = leader.rebuilt()
+    }
+
+    @discardableResult
+    func apply(_ command: InboxCommand) -> [UInt8] {
+        let result = leader.apply(command)
+        #expect(follower.apply(command) == result)
+        commitLeaderCommands()
+        return result
+    }
+
+    func commitLeaderCommands() {
+        for sent in leader.take(.inboxCommand) {
+            let message = sent.body.withUnsafeBytes { LeaderCommandMessage.decode($0) }
+            guard let command = message.flatMap({ InboxCommand.decode($0.command) }) else {
+                Issue.record("a leader's command cannot be decoded")
+                continue
+            }
+            apply(command)
+        }
+    }
+
+    func pass(seconds: UInt64) {
+        for host in [leader, follower] { host.now += seconds * 1_000 }
+        while follower.machine.nextDue.milliseconds <= follower.now {
+            for host in [leader, follower] {
+                host.index += 1
+                host.machine.applyDue(at: host.position, output: host.output)
+                host.settle()
+            }
+            commitLeaderCommands()
+        }
+    }
+
+    func insert(
+        _ numbers: Range<Int>, to clients: [TestClient], limits: QueueLimits, size: Int = 0,
+        expiry: UInt32? = nil
+    ) {
+        let messages = numbers.map {
+            InsertCommand.Message(
+                record: Array(("\($0)" + String(repeating: " ", count: size)).utf8),
+                expirySeconds: expiry, terms: InsertTerms(limits: limits),
+                receivers: clients.map { $0.receiver() })
+        }
+        apply(.insert(InsertCommand(tenant: InboxHarness.tenant, messages: messages)))
+    }
+
+    func disconnect(_ client: TestClient, sentThrough: UInt64 = 0) {
+        apply(
+            .detach(
+                DetachCommand(
+                    session: client.session, ownerEpoch: client.epoch, reason: .connectionLost,
+                    expirySeconds: nil, sentThrough: sentThrough)))
+        client.release(leader)
+    }
+
+    /// Takes and acknowledges everything that is queued, 50 messages at a time.
+    func drain(_ client: TestClient, afterEach body: () -> Void = {}) -> [Int] {
+        var numbers: [Int] = []
+        while true {
+            client.credit(leader, messages: UInt64(numbers.count + 50), restarts: numbers.isEmpty)
+            commitLeaderCommands()
+            let entries = leader.takePushes()
+            if entries.isEmpty { return numbers }
+            numbers += text(entries).compactMap { Int($0.prefix { $0 != " " }) }
+            let item = AcknowledgeCommand.Item(
+                clientID: client.clientID, ownerEpoch: client.epoch,
+                entries: entries.map { .init(sequence: $0.sequence, kind: .acknowledged) })
+            apply(.acknowledge(AcknowledgeCommand(tenant: InboxHarness.tenant, items: [item])))
+            body()
+        }
+    }
+
+    /// Both replicas, and one loaded from the rows, have the same rows and the same index.
+    func expectSame(_ client: TestClient, at location: SourceLocation = #_sourceLocation) {
+        let expected = leader.machine.describe(client.session)
+        #expect(leader.store == follower.store, sourceLocation: location)
+        #expect(follower.machine.describe(client.session) == expected, sourceLocation: location)
+        #expect(
+            leader.rebuilt().machine.describe(client.session) == expected, sourceLocation: location)
+    }
+}
+
+@Suite("Paged queues")
+struct PagingTests {
+    private let pair = ReplicaPair()
+    private let limits = QueueLimits(messagesMax: 100_000, bytesMax: 0, policy: .backpressure)
+
+    private func offline(_ name: String, _ limits: QueueLimits) throws -> TestClient {
+        var client = TestClient(name)
+        try pair.connect(&client, limits: limits)
+        pair.disconnect(client)
+        return client
+    }
+
+    @Test("memory does not grow with the backlog of sessions that share their messages")
+    func constantMemory() throws {
+        var clients = [try offline("anna", limits), try offline("ben", limits)]
+        pair.insert(0..<1_000, to: clients, limits: limits)
+        let before = pair.leader.machine.metrics
+        for start in stride(from: 1_000, to: 4_000, by: 1_000) {
+            pair.insert(start..<start + 1_000, to: clients, limits: limits)
+        }
+        let after = pair.leader.machine.metrics
+        #expect(after.queueBytes == before.queueBytes && after.bodies == before.bodies)
+        #expect(pair.leader.rebuilt().machine.metrics.queueBytes <= before.queueBytes * 2)
+        #expect(pair.leader.show(clients[0])?.queuedMessages == 4_000)
+        for index in clients.indices {
+            pair.expectSame(clients[index])
+            try pair.connect(&clients[index], limits: limits)
+            #expect(pair.drain(clients[index]) == Array(0..<4_000))
+            pair.expectSame(clients[index])
+        }
+        #expect(pair.leader.store.count == 4)
+    }
+
+    @Test("a large message stays one shared body while its entries are paged")
+    func sharedBodies() throws {
+        let limits = QueueLimits(messagesMax: 16, bytesMax: 0, policy: .backpressure)
+        var clients = [try offline("anna", limits), try offline("ben", limits)]
+        pair.insert(0..<12, to: clients, limits: limits, size: 150_000)
+        #expect(pair.leader.store.values.count { $0.count > 150_000 } == 12)
+        for index in clients.indices {
+            try pair.connect(&clients[index], limits: limits)
+            #expect(pair.drain(clients[index]) == Array(0..<12))
+        }
+        #expect(pair.leader.machine.metrics.bodies == 0 && pair.leader.store.count == 4)
+    }
+
+    @Test("a queue stops paging while messages keep arriving")
+    func catchesUp() throws {
+        let limits = QueueLimits(messagesMax: 2_000, bytesMax: 0, policy: .backpressure)
+        var anna = try offline("anna", limits)
+        pair.insert(0..<1_500, to: [anna], limits: limits)
+        try pair.connect(&anna, limits: limits)
+        var sent = 1_500
+        let received = pair.drain(anna) { [anna] in
+            guard sent < 2_000 else { return }
+            pair.insert(sent..<sent + 10, to: [anna], limits: limits)
+            sent += 10
+            pair.expectSame(anna)
+        }
+        #expect(received == Array(0..<2_000))
+    }
+
+    @Test("a session that goes offline gives up the memory of its backlog")
+    func pagesOut() throws {
+        var anna = TestClient("anna")
+        try pair.connect(&anna, limits: limits)
+        pair.insert(0..<3_000, to: [anna], limits: limits)
+        let before = pair.leader.machine.metrics.queueBytes
+        pair.disconnect(anna, sentThrough: 10)
+        #expect(pair.leader.machine.metrics.queueBytes < before / 8)
+        pair.expectSame(anna)
+        try pair.connect(&anna, limits: limits)
+        #expect(pair.drain(anna) == Array(0..<3_000))
+    }
+
+    @Test("paged messages expire")
+    func expire() throws {
+        let anna = try offline("anna", limits)
+        pair.insert(0..<2_500, to: [anna], limits: limits, expiry: 5)
+        pair.insert(2_500..<2_501, to: [anna], limits: limits)
+        pair.pass(seconds: 10)
+        #expect(pair.leader.show(anna)?.queuedMessages == 1)
+        #expect(pair.leader.takeDrops().reduce(0) { $0 + $1.count } == 2_500)
+        pair.expectSame(anna)
+    }
+
+    @Test("dropOldest keeps the newest messages of a paged queue")
+    func dropsOldest() throws {
+        let limits = QueueLimits(messagesMax: 100_000, bytesMax: 4_000, policy: .dropOldest)
+        var anna = try offline("anna", limits)
+        pair.insert(1_000..<4_000, to: [anna], limits: limits)
+        pair.expectSame(anna)
+        try pair.connect(&anna, limits: limits)
+        #expect(pair.drain(anna) == Array(3_000..<4_000))
+    }
+
+    @Test("the rows of an ended queue are deleted in steps, and its successor does not see them")
+    func ends() throws {
+        var anna = try offline("anna", limits)
+        for start in stride(from: 0, to: 9_000, by: 3_000) {
+            pair.insert(start..<start + 3_000, to: [anna], limits: limits)
+        }
+        try pair.connect(&anna, limits: limits, cleanStart: true)
+        #expect(pair.leader.store.count > 8_000)
+        pair.insert(0..<3, to: [anna], limits: limits)
+        pair.expectSame(anna)
+        for _ in 0..<3 { pair.pass(seconds: 1) }
+        #expect(pair.drain(anna) == [0, 1, 2])
+        #expect(pair.leader.store.count == 2)
+    }
+
+    @Test("an insert of format 1 pages nothing, so that an old log replays as it was applied")
+    func formatOne() throws {
+        let limits = QueueLimits(messagesMax: 1_000, bytesMax: 0, policy: .dropNewest)
+        let anna = try offline("anna", limits)
+        for number in 0..<600 { pair.leader.insert("\(number)", to: [anna.receiver()]) }
+        #expect(pair.leader.machine.describe(anna.session)?.contains("paged") == false)
+    }
+
+    @Test("byte limits above 4 GiB survive a restart")
+    func largeLimits() throws {
+        let limits = QueueLimits(
+            messagesMax: 100_000_000, bytesMax: 50 << 30, policy: .backpressure)
+        let anna = try offline("anna", limits)
+        #expect(pair.leader.rebuilt().show(anna)?.limits.bytesMax == 50 << 30)
+    }
+}
