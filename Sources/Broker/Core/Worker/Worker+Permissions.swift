@@ -272,7 +272,10 @@ extension Worker {
         if let permissions = access?.permissions, permissions === before?.permissions {
             return true
         }
-        session.pointee.flags.remove(.checksDelivery)
+        // Retained messages of a wide subscription may still arrive after it has been removed.
+        if access?.permissions?.format != .mosquitto {
+            session.pointee.flags.remove(.checksDelivery)
+        }
         if let access, let permissions = access.permissions,
             mustCheckDeliveries(permissions, access, session, index)
         {

@@ -73,11 +73,11 @@ public final class CompiledPermissions: Sendable {
         for rule in subscribeRules {
             for pattern in rule.filters {
                 guard let outer = pattern.filter(client, gap: rule.gap) else { continue }
-                if rule.isAllowing {
-                    if outer.withRawSpan({ FilterOverlap.overlaps(filter, $0) }) { return true }
-                } else if outer.withRawSpan({ FilterSubset.isSubset(filter, of: $0) }) {
-                    return false
+                let decides = outer.withRawSpan {
+                    rule.isAllowing
+                        ? FilterOverlap.overlaps(filter, $0) : FilterSubset.isSubset(filter, of: $0)
                 }
+                if decides { return rule.isAllowing }
             }
         }
         return false
