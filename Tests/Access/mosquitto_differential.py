@@ -30,7 +30,7 @@ from wire import frames, packet, text  # noqa: E402
 PATIENCE_SECONDS = 30
 USERS = ["ann", "bob", "site/dev", "two words", "pl+us", "a"]
 CLIENT_IDS = ["c1", "c2", "hall/1", "a", "b", "x#y", "ann", "100%"]
-LEVELS = ["a", "b", "ann", "c1", "", "100%", "%temp", "x y"]
+LEVELS = ["a", "b", "ann", "c1", "", "100%", "%temp", "x y", "$app"]
 # Every client may read SYNC, and the user "sync" may write it. See Run.settle.
 SYNC = "zz/sync"
 

@@ -142,6 +142,14 @@ struct OperatorFileTests {
         #expect(Self.publishes(try AccessFileDecoder.decode(Array(text.utf8), path: "f"), topic))
     }
 
+    @Test("denying publish to # covers topics that begin with $, and allowing it does not")
+    func dollarTopics() throws {
+        for text in ["default allow\ndeny publish #", "default deny\nallow publish #"] {
+            let table = try AccessFileDecoder.decode(Array(text.utf8), path: "f")
+            #expect(!Self.publishes(table, "$app/x"))
+        }
+    }
+
     @Test("tenant/user in rules and bans matches that user of that tenant")
     func qualifiedUsers() throws {
         let text = """

@@ -147,13 +147,17 @@ package final class AccessControl: Authenticator, Authoriser {
     // MARK: Revocation and bans
 
     /// The permissions of clients that may no longer be connected.
-    private static let banned = noAccess("access rules")
-    private static let revoked = noAccess("credentials revoked")
+    private static let banned = noAccess(
+        EventCause("the client is banned", "authentication.banFile"))
+    private static let revoked = noAccess(
+        EventCause(
+            "the user was removed, its password changed, or its login method was turned off",
+            "authentication.passwordFile", "authentication.order"))
 
-    private static func noAccess(_ reason: String) -> CompiledPermissions {
+    private static func noAccess(_ cause: EventCause) -> CompiledPermissions {
         CompiledPermissions(
             [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
-            disconnectReason: reason)
+            disconnectCause: cause)
     }
 
     /// Whether the credentials with which the client connected would still be accepted.

@@ -39,6 +39,7 @@ extension Worker {
         request.listener = peer.listener
         request.listenerTenant = peer.tenant
         request.certificate = peer.certificate
+        request.notLocalReason = peer.notLocalReason
     }
 
     /// An answer that took its time.
@@ -98,7 +99,15 @@ extension Worker {
             case .notAuthorized, .banned: .notAuthorizedClient
             default: .authError(reason: refusal.text)  // foreign enum: any code of an authenticator
             }
-        refuseConnect(session, index, code, .channel(event))
+        let option =
+            switch code {
+            case .banned: "authentication.banFile"
+            case .badUserNameOrPassword: "authentication.passwordFile"
+            case .serverBusy: "authentication.hashQueue"
+            default: "authentication.order"  // foreign enum: any code of an authenticator
+            }
+        refuseConnect(
+            session, index, code, .channel(event), because: EventCause(refusal.text, option))
     }
 
     /// AUTH of the client: the next step, or the start of a re-authentication [MQTT-4.12.1-1].

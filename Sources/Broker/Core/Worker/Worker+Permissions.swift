@@ -241,8 +241,9 @@ extension Worker {
 
     /// D07: the client may not be connected any more.
     func withdraw(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        let reason = session.pointee.access?.permissions?.disconnectReason ?? "access rules"
-        disconnect(session, index, .notAuthorized, .disconnect(.kicked(kicker: reason)))
+        disconnect(
+            session, index, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
+            because: session.pointee.access?.permissions?.disconnectCause)
     }
 
     /// True if by the rules that hold now the client may not be connected any more, and its turn in

@@ -24,11 +24,13 @@ public struct AuthenticationRequest: Sendable {
     /// Authentication method and data of MQTT 5, if the client named one.
     public var method: String?
     public var data: [UInt8] = []
+    /// Why the client does not count as local although its socket is: a proxy or a web page.
+    package var notLocalReason: String?
 
     public init() {}
 
-    /// Connected from this machine: over loopback or a Unix socket.
-    package var isLocal: Bool { address?.isLoopback ?? true }
+    /// Connected directly from this machine, over loopback or a Unix socket.
+    package var isLocal: Bool { notLocalReason == nil && (address?.isLoopback ?? true) }
 }
 
 extension IPAddress {

@@ -18,18 +18,21 @@ public final class CompiledPermissions: Sendable {
     /// True if no delivery can be refused.
     package let allowsEveryReceive: Bool
     package let format: AccessFormat
-    /// The reason that is logged when a connected client loses the permission to connect.
-    package let disconnectReason: String
+    /// What is logged when a connected client loses the permission to connect.
+    package let disconnectCause: EventCause
+
+    package static let deniedByRule = EventCause(
+        "a rule denies this client the permission to connect", "authorisation.file")
 
     package init(
         _ rules: [AccessRule], isDefaultAllow: Bool, format: AccessFormat = .apus,
-        disconnectReason: String = "access rules"
+        disconnectCause: EventCause = deniedByRule
     ) {
         self.format = format
-        self.disconnectReason = disconnectReason
+        self.disconnectCause = disconnectCause
         let publishRules = rules.filter { $0.actions.contains(.publish) }
         subscribeRules = rules.filter { $0.actions.contains(.subscribe) }
-        publishRows = AccessRows(publishRules)
+        publishRows = AccessRows(publishRules, deniesDollarTopics: format == .apus)
         receiveRows = AccessRows(subscribeRules.map(\.forDeliveries))
         self.isDefaultAllow = isDefaultAllow
         allowsConnect = rules.first { $0.actions.contains(.connect) }?.isAllowing ?? true
@@ -149,12 +152,15 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
         /// Bit qos, and bit 3 + qos for retained publishes.
         var kinds: UInt8
         var isAllowing: Bool
+        /// A leading wildcard matches topics that begin with `$` too.
+        var coversDollarTopics: Bool
     }
 
     private let rows: UnsafeMutableBufferPointer<Row>
     private let bytes: UnsafeMutableRawBufferPointer
 
-    init(_ rules: [AccessRule]) {
+    /// With `deniesDollarTopics`, a denial of `#` has no gap for topics such as `$app/x`.
+    init(_ rules: [AccessRule], deniesDollarTopics: Bool = false) {
         let filters = rules.flatMap(\.filters)
         rows = .allocate(capacity: filters.count)
         bytes = .allocate(byteCount: filters.reduce(0) { $0 + $1.bytes.count }, alignment: 1)
@@ -169,7 +175,8 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
                     at: index,
                     to: Row(
                         offset: Int32(offset), count: Int32(filter.bytes.count), kinds: kinds,
-                        isAllowing: rule.isAllowing))
+                        isAllowing: rule.isAllowing,
+                        coversDollarTopics: deniesDollarTopics && !rule.isAllowing))
                 for byte in filter.bytes {
                     bytes[offset] = byte
                     offset += 1
@@ -193,7 +200,9 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
                 _unsafeBytes: UnsafeRawBufferPointer(
                     rebasing: bytes[Int(row.offset)..<Int(row.offset &+ row.count)]))
             let gap: FilterPattern.Gap = row.isAllowing ? .nothing : .everythingBelow
-            if FilterPattern.matches(pattern, topic, client, gap: gap) { return row.isAllowing }
+            let isMatch = FilterPattern.matches(
+                pattern, topic, client, gap: gap, coversDollarTopics: row.coversDollarTopics)
+            if isMatch { return row.isAllowing }
         }
         return nil
     }

@@ -73,9 +73,10 @@ package struct FilterPattern: Equatable, Sendable {
 
     /// Whether the topic lies in a pattern, given as its bytes, as it reads for this client.
     static func matches(
-        _ pattern: RawSpan, _ topic: RawSpan, _ client: borrowing AccessIdentity, gap: Gap
+        _ pattern: RawSpan, _ topic: RawSpan, _ client: borrowing AccessIdentity, gap: Gap,
+        coversDollarTopics: Bool
     ) -> Bool {
-        if topic.byteCount > 0, byte(topic, 0) == UInt8(ascii: "$") {
+        if topic.byteCount > 0, byte(topic, 0) == UInt8(ascii: "$"), !coversDollarTopics {
             let first = byte(pattern, 0)
             if first == UInt8(ascii: "+") || first == UInt8(ascii: "#") { return false }
         }

@@ -17,7 +17,8 @@ package struct AnonymousAuthenticator: Authenticator {
     ) -> AuthenticationResult? {
         if request.method != nil { return .notMine }
         guard allowsRemote || request.isLocal else {
-            return .refused(.notAuthorized("anonymous clients are served on loopback only"))
+            let text = "anonymous clients are served on loopback only (authentication.anonymous)"
+            return .refused(.notAuthorized(text + (request.notLocalReason.map { ": " + $0 } ?? "")))
         }
         let username = takesUsername ? request.username ?? "" : ""
         return .accepted(rule.principal(username, request))
