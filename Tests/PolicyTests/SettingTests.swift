@@ -18,7 +18,7 @@ struct SettingTests {
         ("MaxTopicLevelLength", "1024", "0"), ("MaxTopicLevels", "128", "0"),
         ("MaxTopicLength", "1024", "65536"), ("MaxTopicAlias", "10", "65536"),
         ("MaxSharedGroupMembers", "10000", "0"), ("MaxTopicFiltersPerInbox", "10000", "0"),
-        ("MsgPubPerSec", "unlimited", "-1"), ("ReceivingMaximum", "200", "0"),
+        ("MsgPubPerSec", "unlimited", "-1"), ("ReceivingMaximum", "unlimited", "65536"),
         ("InBoundBandWidth", "unlimited", "-1"), ("OutBoundBandWidth", "unlimited", "-1"),
         ("MaxLastWillBytes", "262144000", "262144001"),
         ("MaxUserPayloadBytes", "8388608", "268435457"), ("MinSendPerSec", "8", "0"),
@@ -26,7 +26,7 @@ struct SettingTests {
         ("MaxTopicFiltersPerSub", "1000", "1001"), ("MaxGroupFanout", "100", "0"),
         ("MaxPersistentFanout", "2147483647", "0"), ("MaxPersistentFanoutBytes", "unlimited", "0"),
         ("MaxSessionExpirySeconds", "auto", "4294967296"), ("MinSessionExpirySeconds", "1", "0"),
-        ("MinKeepAliveSeconds", "1", "65535"), ("SessionInboxSize", "1000", "65536"),
+        ("MinKeepAliveSeconds", "1", "65535"), ("SessionInboxSize", "1000000", "1000000001"),
         ("QoS0DropOldest", "false", "x"), ("RetainMessageMatchLimit", "unlimited", "-1"),
     ]
 
