@@ -237,8 +237,14 @@ class Run:
             client.ping()
 
     def observations(self):
-        messages = {(index, "received", *message) for index, some in enumerate(self.received) for message in some}
-        return self.facts | {message for message in messages if message[2] != SYNC}
+        facts = set(self.facts)
+        for index, messages in enumerate(self.received):
+            # mosquitto 2.0 replays retained messages to shared subscriptions, against MQTT 5 section 4.8.2.
+            is_shared = self.actors[index].filters[0].startswith("$share")
+            for topic, payload in messages:
+                if topic != SYNC and not (is_shared and payload.startswith("retained")):
+                    facts.add((index, "received", topic, payload))
+        return facts
 
     def close(self):
         for client in [self.sync, *self.clients.values()]:
