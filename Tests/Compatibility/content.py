@@ -1,0 +1,95 @@
+"""Reads the stored content through the HTTP API and MQTT, and reduces it to counts and digests.
+
+Only the fields of the release are read, so a new field does not change a digest. No value depends on the date.
+"""
+
+import hashlib
+import json
+from urllib.parse import quote
+
+from client import Client
+
+# The user name with which a client reaches each tenant.
+USERS = {"default": "", "acme": "acme/pump"}
+SESSION_FIELDS = [
+    "clientID", "user", "online", "stored", "hasWill", "subscriptionCount", "queuedMessages", "queuedBytes",
+    "sessionExpiryInterval", "expiresAt",
+]
+SUBSCRIPTION_FIELDS = ["filter", "qos", "noLocal", "retainAsPublished"]
+RETAINED_FIELDS = ["topic", "qos", "publisher", "publishedAt", "expiresAt", "payload"]
+# These count all tenants, so they also show content outside USERS.
+TOTALS = ["apus_sessions_stored", "apus_subscriptions_stored", "apus_messages_stored", "apus_retained_topics"]
+MARKER = "end of the queue"
+
+
+def summary(items):
+    digest = hashlib.sha256(json.dumps(items, sort_keys=True).encode()).hexdigest()
+    return f"{len(items)} sha256:{digest[:16]}"
+
+
+def pick(item, fields):
+    return {field: item.get(field) for field in fields}
+
+
+def details(node, tenant, collection, key):
+    """Lists a collection in several pages, and returns the full form of each item, sorted by `key`."""
+    names, cursor = [], ""
+    while True:
+        page = node.json(f"/api/v1/{collection}?tenant={tenant}&limit=16{cursor}")
+        names += [item[key] for item in page["items"]]
+        if not page.get("cursor"):
+            break
+        cursor = f"&cursor={quote(page['cursor'], safe='')}"
+    return [node.json(f"/api/v1/{collection}/{quote(name, safe='')}?tenant={tenant}") for name in sorted(names)]
+
+
+def sessions(node, tenant):
+    return [
+        pick(session, SESSION_FIELDS)
+        | {"subscriptions": [pick(one, SUBSCRIPTION_FIELDS) for one in session["subscriptions"]]}
+        for session in details(node, tenant, "sessions", "clientID")
+    ]
+
+
+def retained_by_mqtt(node, tenant, count):
+    client = Client(node, "retained-reader", USERS[tenant], is_persistent=False)
+    client.subscribe("state/#")
+    messages = [client.receive() for _ in range(count)]
+    client.disconnect()
+    return sorted(messages, key=lambda message: message["topic"])
+
+
+def inspect(node):
+    """Reads sessions, subscriptions and retained messages without changing them."""
+    result = {name: node.metric(name) for name in TOTALS}
+    for tenant in USERS:
+        result[f"{tenant} sessions"] = summary([one for one in sessions(node, tenant) if one["stored"]])
+        retained = [pick(one, RETAINED_FIELDS) for one in details(node, tenant, "retained", "topic")]
+        result[f"{tenant} retained by HTTP"] = summary(retained)
+        result[f"{tenant} retained by MQTT"] = summary(retained_by_mqtt(node, tenant, len(retained)))
+    return result
+
+
+def publish_markers(node):
+    """Publishes one message for each subscription. It tests the stored route and marks the end of the queue."""
+    for tenant, user in USERS.items():
+        filters = [one["filter"] for session in sessions(node, tenant) for one in session["subscriptions"]]
+        client = Client(node, "marker-publisher", user, is_persistent=False)
+        for topic_filter in filters:
+            topic = topic_filter.removeprefix("$share/pool/").replace("+", "marker").replace("#", "marker")
+            client.publish(topic, MARKER)
+        client.disconnect()
+
+
+def drain(nodes):
+    """Resumes each session, on the nodes in turn, and receives its messages up to the marker."""
+    result = {}
+    for tenant, user in USERS.items():
+        for index, session in enumerate(one for one in sessions(nodes[0], tenant) if one["stored"]):
+            client = Client(nodes[index % len(nodes)], session["clientID"], user, is_persistent=True)
+            messages = []
+            while not (message := client.receive())["propertiesAndPayload"].endswith(MARKER):
+                messages.append(message)
+            client.disconnect()
+            result[f"{tenant} {session['clientID']}"] = summary(messages)
+    return result
