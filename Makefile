@@ -10,7 +10,7 @@ SWIFT_FILES = Package.swift Sources Tests Perf
 	bench-baselines clients mutants simulate simulate-coverage simulate-sessions simulate-cluster \
 	simulate-ranges simulate-groups simulate-gossip soak cluster-test any-node failover crashes \
 	power-cuts cluster-slice bad-input elections bench-targets cluster-soak cluster-costs \
-	differential fuzz-files
+	compatibility differential fuzz-files
 
 run: deps ## serve on loopback; ARGS="…" are passed on
 	$(SWIFT) run -c release apus serve $(ARGS)
@@ -64,6 +64,10 @@ differential: ## random ACL files must mean the same to mosquitto and Apus [ARGS
 	Packaging/install-deps.sh --mosquitto
 	$(SWIFT) build -c release --product apus
 	Tests/Access/mosquitto_differential.py $(ARGS)
+
+compatibility: deps ## released data must open, and the released interface must still exist
+	$(SWIFT) build -c release --product apus
+	Tests/Compatibility/released.py .build/release/apus
 
 sanitize: deps ## AddressSanitizer, then ThreadSanitizer, over everything up to Broker
 	ASAN_OPTIONS=detect_leaks=0 $(CORE) test --sanitize=address --build-path .build-address \
