@@ -143,7 +143,7 @@ final class GeneratorProcess: Sendable {
                 reason: "the scenario left no whole run (status \(status))")
         }
         if status == Self.faultStatus { state.withLock { $0.hasFoundFault = true } }
-        record.head.options = scenario
+        record.head.options = Redaction.arguments(scenario)
         return record
     }
 

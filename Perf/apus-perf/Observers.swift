@@ -30,7 +30,7 @@ final class Observers: RunObserver {
     func head(_ head: RunHead) {
         var head = head
         if let name { head.name = name }
-        head.options = Array(CommandLine.arguments.dropFirst())
+        head.options = Redaction.arguments(Array(CommandLine.arguments.dropFirst()))
         head.commit = SourceCommit.ofThisProgram()
         if let pid = head.broker.pid { head.broker.describe(process: pid) }
         head.startedAt = ISO8601DateFormatter().string(from: Date())

@@ -1,4 +1,5 @@
 import Base
+import Glibc
 import PerfReport
 
 /// Where the memory of processes lies, as the kernel names it: heap, other anonymous memory,
@@ -14,7 +15,7 @@ package enum MemoryOwners {
             for (owner, bytes) in parse(text) { owners[owner, default: 0] += bytes }
         }
         if let text = ProcFile.text("/proc/net/sockstat"), let pages = socketPages(text) {
-            owners["sockets of this machine (kernel)"] = pages * 4096
+            owners["sockets of this machine (kernel)"] = pages * sysconf(Int32(_SC_PAGESIZE))
         }
         return owners
     }

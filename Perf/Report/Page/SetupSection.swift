@@ -70,7 +70,10 @@ enum SetupSection {
                 ("seed", head.seed.map(String.init)),
                 ("warm-up", head.warmUpSeconds.map { FigureText.time($0) }),
                 ("measured", run.end.map { FigureText.time($0.durationSeconds) }),
-                ("apus-perf options", head.options.map(quoted).joined(separator: " ")),
+                (
+                    "apus-perf options",
+                    Redaction.arguments(head.options).map(quoted).joined(separator: " ")
+                ),
                 ("apus-perf commit", head.commit), ("kernel", machine.kernel),
                 ("processor", machine.cpuModel), ("processors", "\(machine.cpuCount)"),
                 ("processor governor", machine.cpuGovernor),

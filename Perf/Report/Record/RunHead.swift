@@ -17,7 +17,7 @@ package struct RunHead: Sendable, Equatable, Codable {
     package var machine = MachineFacts()
     /// Of the checkout that the generator was built from; `-dirty` at its end with changes.
     package var commit: String?
-    /// The command line of apus-perf, without the program's name.
+    /// The command line of apus-perf, without the program's name and without its password.
     package var options: [String] = []
     /// `3.1`, `3.1.1` or `5.0`.
     package var protocolVersion = ""
