@@ -14,11 +14,48 @@ package enum Directory {
         }
     }
 
-    /// Does nothing if it exists. Only its owner may enter a new one.
-    package static func create(_ path: String) throws(FileError) {
-        let code = apus_directory_create(path, 0o700)
+    /// Creates a directory and its missing parents, durably. Does nothing if it exists. Only its
+    /// owner may enter a new one.
+    package static func create(_ path: String) throws(FileError) { try create(path, mode: 0o700) }
+
+    private static func create(_ path: String, mode: UInt32) throws(FileError) {
+        let parent = parent(of: path)
+        var code = apus_directory_create(path, mode)
+        if code == -ENOENT, !path.isEmpty, parent != path {
+            try create(parent, mode: 0o755)
+            code = apus_directory_create(path, mode)
+        }
         if code == -EEXIST { return }
         try check(code, path, "create")
+        do {
+            try sync(parent)
+        } catch {
+            // A parent may be writable without being readable.
+            guard error.cause == .readOnly else { throw error }
+        }
+    }
+
+    private static func parent(of path: String) -> String {
+        let parent = path.split(separator: "/").dropLast().joined(separator: "/")
+        return path.hasPrefix("/") ? "/" + parent : parent.isEmpty ? "." : parent
+    }
+
+    /// Creates a private directory whose path is `prefix` and a random suffix; returns the path.
+    package static func createUnique(prefix: String) throws(FileError) -> String {
+        var template = Array((prefix + "XXXXXX").utf8CString)
+        guard mkdtemp(&template) != nil else {
+            throw FileError(path: prefix, doing: "create", code: apus_file_error())
+        }
+        return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
+
+    /// Where a relative path leads from the working directory; nil for an absolute path.
+    static func absolute(_ path: String) -> String? {
+        guard !path.hasPrefix("/"), let directory = getcwd(nil, 0) else { return nil }
+        defer { free(directory) }
+        let start = String(cString: directory)
+        let rest = path.hasPrefix("./") ? path.dropFirst(2) : path[...]
+        return (start == "/" ? "" : start) + "/" + rest
     }
 
     /// Names in byte order.

@@ -27,7 +27,9 @@ package struct FileError: Error, Equatable, CustomStringConvertible {
         switch code {
         case ENOSPC, EDQUOT: cause = .full
         case EROFS, EACCES, EPERM: cause = .readOnly
-        case ENOENT: cause = .missing
+        case ENOENT:
+            cause = .missing
+            if let absolute = Directory.absolute(path) { problem += " (tried \(absolute))" }
         default: break
         }
     }

@@ -37,6 +37,8 @@ struct RocksSettings: ~Copyable {
     private func setTables(_ limits: RocksOptions) {
         let tables: OpaquePointer = rocksdb_block_based_options_create()
         rocksdb_block_based_options_set_block_cache(tables, cache)
+        // RocksDB 9 would write version 6, which 7.8 reports as corruption after a rollback.
+        rocksdb_block_based_options_set_format_version(tables, 5)
         // In parts: a whole filter may be larger than its part of the cache, and then is read and
         // checked anew for every key.
         rocksdb_block_based_options_set_cache_index_and_filter_blocks(tables, 1)
@@ -62,9 +64,10 @@ struct RocksSettings: ~Copyable {
     }
 
     func open(_ path: String) throws(StoreError) -> OpaquePointer {
-        let logs = Self.memoryFolder + "/apus-\(Checksum.crc32c(Array(path.utf8)))"
-        if (try? Directory.create(logs)) != nil { rocksdb_options_set_db_log_dir(options, logs) }
-        defer { Self.forget(logs) }
+        let logs = try? Directory.createUnique(prefix: Self.memoryFolder + "/apus-")
+        // The options outlive this call, and may still name the directory of an earlier one.
+        rocksdb_options_set_db_log_dir(options, logs ?? "")
+        defer { logs.map(Self.forget) }
         guard let database = try RocksProblem.check(path, { rocksdb_open(options, path, $0) })
         else { throw StoreError(.inputOutput, path, "cannot be opened") }
         return database
