@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <malloc.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <sched.h>
@@ -153,6 +155,22 @@ int apus_resolve(const char *name, struct sockaddr_storage *addresses, int limit
 }
 
 const char *apus_resolve_error(int result) { return gai_strerror(result); }
+
+int apus_interface_addresses(struct sockaddr_storage *addresses, int limit) {
+    struct ifaddrs *found = NULL;
+    if (getifaddrs(&found) < 0) return -errno;
+    int count = 0;
+    for (struct ifaddrs *next = found; next && count < limit; next = next->ifa_next) {
+        if (next->ifa_addr == NULL || !(next->ifa_flags & IFF_UP)) continue;
+        int family = next->ifa_addr->sa_family;
+        if (family != AF_INET && family != AF_INET6) continue;
+        size_t size = family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+        memset(&addresses[count], 0, sizeof *addresses);
+        memcpy(&addresses[count++], next->ifa_addr, size);
+    }
+    freeifaddrs(found);
+    return count;
+}
 
 static inline uint64_t read_clock(clockid_t clock) {
     struct timespec time;

@@ -4,6 +4,12 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+// Since Linux 6.15; the headers of liburing 2.3 lack them.
+#define APUS_FEAT_NO_IOWAIT (1U << 17)
+#define APUS_ENTER_NO_IOWAIT (1U << 7)
 
 static int give_buffers(struct apus_uring *uring) {
     size_t size = uring->buffer_count * sizeof(struct io_uring_buf);
@@ -53,10 +59,39 @@ void apus_uring_close(struct apus_uring *uring) {
     uring->memory = NULL;
 }
 
+void apus_uring_limit_receives(struct apus_uring *uring, uint32_t bytes) {
+    // A kernel without the limit refuses the request before it looks at the descriptor.
+    uring->receive_limit = bytes;
+    apus_uring_receive(uring, -1, 0);
+    struct apus_completion completion;
+    bool is_supported = io_uring_submit_and_wait(&uring->ring, 1) == 1
+        && apus_uring_next(uring, &completion) && completion.result == -EBADF;
+    if (!is_supported) uring->receive_limit = 0;
+}
+
+// Submits and waits like io_uring_submit_and_wait_timeout, but the kernel accounts the wait as idle
+// time instead of iowait. liburing 2.3 has no way to pass that flag.
+static int wait_as_idle(struct io_uring *ring, int64_t nanoseconds) {
+    struct io_uring_sq *queue = &ring->sq;
+    queue->sqe_head = queue->sqe_tail;
+    io_uring_smp_store_release(queue->ktail, queue->sqe_tail);
+    struct __kernel_timespec time = {
+        .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
+    struct io_uring_getevents_arg argument = {
+        .ts = nanoseconds < 0 ? 0 : (uint64_t)(uintptr_t)&time};
+    long result = syscall(
+        SYS_io_uring_enter, ring->ring_fd, queue->sqe_tail - *queue->khead, 1,
+        IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | APUS_ENTER_NO_IOWAIT, &argument,
+        sizeof argument);
+    return result < 0 ? -errno : 0;
+}
+
 int apus_uring_wait(struct apus_uring *uring, int64_t nanoseconds) {
     int result;
     if (nanoseconds == 0) {
         result = io_uring_submit_and_get_events(&uring->ring);
+    } else if (uring->ring.features & APUS_FEAT_NO_IOWAIT) {
+        result = wait_as_idle(&uring->ring, nanoseconds);
     } else if (nanoseconds < 0) {
         result = io_uring_submit_and_wait(&uring->ring, 1);
     } else {

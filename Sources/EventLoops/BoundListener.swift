@@ -127,6 +127,9 @@ package struct BoundListener {
     }
 
     private mutating func bindUnix(_ path: String, copies: Int) throws(LoopError) {
+        guard !System.isOtherThanSocket(path) else {
+            throw .cannotListen(on: path, reason: "the path exists and is not a socket")
+        }
         removeStale(path)
         let descriptor = apus_socket(AF_UNIX)
         guard descriptor >= 0 else { throw failure(path, descriptor) }

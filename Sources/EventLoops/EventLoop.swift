@@ -22,6 +22,8 @@ package final class EventLoop {
         case connection = 1
         /// Accepting goes on; the token is the listener's number.
         case accept = 2
+        /// Client certificates are rechecked; the token is the next connection's index.
+        case certificates = 3
     }
 
     /// A listener of this loop.
@@ -57,22 +59,28 @@ package final class EventLoop {
     let state: UnsafeMutablePointer<LoopState>
 
     /// On the thread that runs it. Its copies of the `listeners` become the loop's own.
-    package init(
+    package convenience init(
         worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, poller kind: PollerKind,
         listeners bound: [BoundListener]
     ) throws(LoopError) {
         options.check()
+        self.init(
+            worker: worker, fabric: fabric, options: options, opened: try Poller(kind, options),
+            listeners: bound)
+    }
+
+    /// Takes over a poller that this thread has opened.
+    init(
+        worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, opened poller: Poller,
+        listeners bound: [BoundListener]
+    ) {
+        self.poller = poller
         self.worker = worker
         self.options = options
         self.fabric = fabric
         handle = fabric.handles[Int(worker.rawValue)]
         let own = bound.map { $0.listener(forCopy: Int(worker.rawValue)) }
         tls = TLSEngine(options.tls)
-        switch kind {
-        case .epoll, .automatic:
-            poller = .epoll(try EpollPoller(eventsPerTurn: options.eventsPerTurn))
-        case .uring: poller = .uring(try UringPoller(options: options))
-        }
         readBuffer = .allocate(byteCount: options.readSize, alignment: 16)
         state = .allocate(capacity: 1)
         state.initialize(
@@ -204,6 +212,7 @@ package final class EventLoop {
             }
         }
         if wishes.contains(.open) { openListeners() }
+        if wishes.contains(.recheck) { recheckCertificates(from: 0) }
         if wishes.contains(.drain), !isDraining {
             isDraining = true
             closeListeners { !$0.isAlwaysOpen }
@@ -253,6 +262,7 @@ package final class EventLoop {
             case .handler: handler?.fired(due.token)
             case .connection: connectionDeadline(ConnectionID(rawValue: due.token))
             case .accept: resumeAccepting(Int(due.token))
+            case .certificates: recheckCertificates(from: Int32(due.token))
             case nil: invariant(false, "timer of unknown kind \(due.kind)")
             }
         }

@@ -11,23 +11,44 @@ package enum HostLookup {
     /// More addresses of one name are not looked at.
     package static let addressesMax = 64
 
-    /// From where this machine talks to others: the address that its route to the world begins at,
-    /// or loopback where there is none. Asks the kernel only.
+    /// Whether the kernel has IPv6; it has none after booting with `ipv6.disable=1`.
+    package static var hasIPv6: Bool {
+        let descriptor = apus_socket(AF_INET6)
+        if descriptor >= 0 { System.close(descriptor) }
+        return descriptor != -EAFNOSUPPORT
+    }
+
+    /// An address for documentation, which only the default route leads to.
+    package static func remoteAddress(isIPv6: Bool) -> IPAddress {
+        isIPv6 ? IPAddress(high: 0x2001_0DB8 << 32, low: 1) : IPAddress(v4: 0xC000_0201)
+    }
+
+    /// The source address of the default route, or loopback where there is none.
     package static func ownAddress(isIPv6: Bool) -> IPAddress {
-        // Addresses for documentation: nothing is sent there.
-        let world = isIPv6 ? IPAddress(high: 0x2001_0DB8 << 32, low: 1) : IPAddress(v4: 0xC000_0201)
-        let descriptor = apus_datagram_socket(isIPv6 ? AF_INET6 : AF_INET)
-        guard descriptor >= 0 else { return isIPv6 ? .v6Loopback : .v4Loopback }
+        sourceAddress(to: remoteAddress(isIPv6: isIPv6)) ?? (isIPv6 ? .v6Loopback : .v4Loopback)
+    }
+
+    /// The address from which this machine would talk to `peer`; nil without a route. Reads the
+    /// kernel's routing table and sends nothing.
+    package static func sourceAddress(to peer: IPAddress) -> IPAddress? {
+        let descriptor = apus_datagram_socket(peer.isV4 ? AF_INET : AF_INET6)
+        guard descriptor >= 0 else { return nil }
         defer { System.close(descriptor) }
         var storage = sockaddr_storage()
         var size: UInt32 = 0
-        let result = PeerAddress(world, port: 9).withKernelForm {
-            apus_connect(descriptor, $0, $1)
-        }
-        guard result == 0, apus_local_address(descriptor, &storage, &size) == 0 else {
-            return isIPv6 ? .v6Loopback : .v4Loopback
-        }
+        let result = PeerAddress(peer, port: 9).withKernelForm { apus_connect(descriptor, $0, $1) }
+        guard result == 0, apus_local_address(descriptor, &storage, &size) == 0 else { return nil }
         return PeerAddress(storage).address
+    }
+
+    /// Interface addresses beyond this number are not looked at.
+    private static let interfacesMax = 4_096
+
+    /// The addresses of the network interfaces that are up.
+    package static var interfaceAddresses: [IPAddress] {
+        var found = [sockaddr_storage](repeating: sockaddr_storage(), count: interfacesMax)
+        let count = apus_interface_addresses(&found, Int32(interfacesMax))
+        return found.prefix(Int(max(count, 0))).map { PeerAddress($0).address }
     }
 
     /// The addresses of `name`, each once. Waits for name servers: for threads of a

@@ -7,8 +7,8 @@ import CLinux
 /// threads as `LoopOptions.workers`.
 package final class LoopGroup {
     /// The poller that serves, and why it is not the one that was wished for, if so.
-    package let pollerKind: PollerKind
-    package let pollerReason: String?
+    package private(set) var pollerKind: PollerKind
+    package private(set) var pollerReason: String?
     /// One per loop, for outside threads.
     package var handles: [LoopHandle] { fabric.handles }
     /// Where each listener is bound, in the order of the options (the port that the kernel chose).
@@ -43,13 +43,21 @@ package final class LoopGroup {
         }
         self.bound = bound
         addresses = bound.map(\.address)
+        let agreement = PollerAgreement(pollerKind, options)
         for worker in 0..<options.loops {
             let start = LoopStart(
                 worker: WorkerIndex(UInt16(worker)), fabric: fabric, options: options,
-                poller: pollerKind, listeners: worker < options.workers ? bound : [],
+                poller: agreement, listeners: worker < options.workers ? bound : [],
                 makeHandler: makeHandler)
             threads.append(try start.startThread())
         }
+        guard let failure = agreement.awaitFailure() else { return }
+        guard agreement.allowsFallback else {
+            for listener in bound { listener.close() }
+            join()
+            throw failure
+        }
+        (pollerKind, pollerReason) = (.epoll, failure.description)
     }
 
     /// From now on connections are accepted, where `LoopOptions.opensLater` is set.
@@ -88,12 +96,12 @@ private final class LoopStart: @unchecked Sendable {
     let worker: WorkerIndex
     let fabric: MailFabric
     let options: LoopOptions
-    let poller: PollerKind
+    let poller: PollerAgreement
     let listeners: [BoundListener]
     let makeHandler: @Sendable (EventLoop) -> any LoopHandler
 
     init(
-        worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, poller: PollerKind,
+        worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, poller: PollerAgreement,
         listeners: [BoundListener],
         makeHandler: @escaping @Sendable (EventLoop) -> any LoopHandler
     ) {
@@ -130,22 +138,10 @@ private final class LoopStart: @unchecked Sendable {
             let position = Int(worker.rawValue) % LoopGroup.processorCount
             _ = apus_pin_thread(apus_allowed_cpu(Int32(position)))
         }
-        let loop = openLoop()
+        guard let opened = poller.open(for: worker) else { return }
+        let loop = EventLoop(
+            worker: worker, fabric: fabric, options: options, opened: opened, listeners: listeners)
         loop.attach(makeHandler(loop))
         loop.run()
-    }
-
-    /// The probe has found that the poller works; should it fail now for this thread (memory),
-    /// epoll serves.
-    private func openLoop() -> EventLoop {
-        for kind in [poller, .epoll] {
-            if let loop = try? EventLoop(
-                worker: worker, fabric: fabric, options: options, poller: kind,
-                listeners: listeners)
-            {
-                return loop
-            }
-        }
-        invariantFailed("no poller can be opened on loop \(worker.rawValue)")
     }
 }

@@ -28,6 +28,7 @@ package final class LoopHandle: @unchecked Sendable {
         static let stop = Wishes(rawValue: 2)
         static let mail = Wishes(rawValue: 4)
         static let open = Wishes(rawValue: 8)
+        static let recheck = Wishes(rawValue: 16)
     }
 
     init(worker: WorkerIndex) throws(LoopError) {
@@ -65,6 +66,9 @@ package final class LoopHandle: @unchecked Sendable {
 
     /// Tells the loop that its listeners are open.
     func requestOpen() { wish(.open) }
+
+    /// Asks the loop to close connections whose certificates its listeners no longer accept.
+    package func requestCertificateRecheck() { wish(.recheck) }
 
     /// Asks the loop to end: every connection is closed.
     package func requestStop() { wish(.stop) }

@@ -79,6 +79,15 @@ enum Poller {
         }
     }
 
+    /// Opens one for the calling thread.
+    init(_ kind: PollerKind, _ options: LoopOptions) throws(LoopError) {
+        switch kind {
+        case .epoll, .automatic:
+            self = .epoll(try EpollPoller(eventsPerTurn: options.eventsPerTurn))
+        case .uring: self = .uring(try UringPoller(options: options))
+        }
+    }
+
     var kind: PollerKind {
         switch self {
         case .epoll: .epoll

@@ -44,4 +44,14 @@ package enum MainThread {
     /// Makes the calling thread like it. A program begins with the processors and the signals of
     /// the thread that executes it, and a loop may have one processor and no signal.
     package static func resemble() { apus_resemble_main_thread() }
+
+    /// A process that has executed /proc/self/exe is called `exe`. Gives it back the name of
+    /// `program`, by which monitors and hooks find it. Called on the main thread.
+    package static func restoreName(program: String) {
+        guard System.text(ofFile: "/proc/self/comm") == "exe\n",
+            let name = program.split(separator: "/").last
+        else { return }
+        // The kernel keeps 15 bytes.
+        apus_name_thread(String(decoding: name.utf8.prefix(15), as: UTF8.self))
+    }
 }

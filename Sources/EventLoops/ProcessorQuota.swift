@@ -6,13 +6,17 @@ import Base
 /// process's group and the root counts. Version 1: two files with the same numbers.
 package enum ProcessorQuota {
     /// Whole processors, rounded up; nil without a quota.
-    package static var ofThisProcess: Int? {
-        let groups = System.text(ofFile: "/proc/self/cgroup") ?? ""
-        let paths = ControlGroup.paths(to: "cpu.max", in: groups)
-        return smallest(in: paths.map { System.text(ofFile: $0) })
-            ?? version1(
-                quota: System.text(ofFile: "/sys/fs/cgroup/cpu/cpu.cfs_quota_us"),
-                period: System.text(ofFile: "/sys/fs/cgroup/cpu/cpu.cfs_period_us"))
+    package static var ofThisProcess: Int? { groupQuota { System.text(ofFile: $0) } }
+
+    /// `read` gives the content of a file of the kernel.
+    package static func groupQuota(read: (String) -> String?) -> Int? {
+        let groups = read("/proc/self/cgroup") ?? ""
+        if let quota = smallest(in: ControlGroup.paths(to: "cpu.max", in: groups).map(read)) {
+            return quota
+        }
+        return ControlGroup.paths(to: "cpu.cfs_", controller: "cpu", in: groups).compactMap {
+            version1(quota: read($0 + "quota_us"), period: read($0 + "period_us"))
+        }.min()
     }
 
     package static func smallest(in files: [String?]) -> Int? {

@@ -144,6 +144,12 @@ enum System {
         return apus_file_identity(path, &identity) == 0 ? identity : nil
     }
 
+    /// Whether something is at the path that is not a socket. A symbolic link is not one.
+    static func isOtherThanSocket(_ path: String) -> Bool {
+        var status = stat()
+        return lstat(path, &status) == 0 && Int32(status.st_mode) & S_IFMT != S_IFSOCK
+    }
+
     static func removeFile(_ path: String) { _ = unlink(path) }
 
     static var now: Instant { Instant(nanoseconds: apus_boot_clock()) }

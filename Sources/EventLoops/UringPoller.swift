@@ -32,11 +32,21 @@ struct UringPoller {
     static func probe() -> String? {
         var uring = apus_uring()
         let result = apus_uring_open(&uring, 4, 8, 2, 4096, 0)
-        guard result < 0 else {
-            apus_uring_close(&uring)
-            return nil
+        guard result == 0 else { return "io_uring: " + describeSetupFailure(-result) }
+        defer { apus_uring_close(&uring) }
+        // A seccomp filter may allow the set-up and refuse this call.
+        let entered = apus_uring_wait(&uring, 0)
+        return entered == 0 ? nil : "io_uring_enter: " + System.describe(-entered)
+    }
+
+    private static func describeSetupFailure(_ error: Int32) -> String {
+        let text = System.describe(error)
+        switch error {
+        case EINVAL, ENOSYS: return text + "; io_uring needs Linux 6.1 or newer"
+        case ENOMEM: return text + "; raise the limit of locked memory (ulimit -l)"
+        case EPERM: return text + "; a seccomp filter or kernel.io_uring_disabled forbids it"
+        default: return text
         }
-        return "io_uring: " + System.describe(-result)
     }
 
     init(options: LoopOptions) throws(LoopError) {
@@ -48,8 +58,10 @@ struct UringPoller {
             UInt32(options.uringBufferSize), UInt32(Self.headroom))
         guard result == 0 else {
             state.deallocate()
-            throw .pollerUnavailable(.uring, reason: System.describe(-result))
+            throw .pollerUnavailable(.uring, reason: Self.describeSetupFailure(-result))
         }
+        // Otherwise one connection can fill every provided buffer before its pause takes effect.
+        apus_uring_limit_receives(&state.pointee.uring, UInt32(options.readSize))
         messages = .allocate(capacity: Self.messagesMax)
         parts = .allocate(capacity: Self.partsMax)
     }

@@ -70,6 +70,8 @@ long apus_send_to(
 // apus_resolve_error has words for.
 int apus_resolve(const char *name, struct sockaddr_storage *addresses, int limit);
 const char *apus_resolve_error(int result);
+// The IP addresses of the interfaces that are up, at most `limit`. Returns how many.
+int apus_interface_addresses(struct sockaddr_storage *addresses, int limit);
 
 // Nanoseconds on the boot clock; nanoseconds since 1970; CPU nanoseconds of this thread.
 uint64_t apus_boot_clock(void);

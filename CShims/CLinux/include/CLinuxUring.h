@@ -11,6 +11,10 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#ifndef IORING_SETUP_DEFER_TASKRUN
+#error "Apus needs liburing 2.3 or newer (Debian 12, Ubuntu 24.04)"
+#endif
+
 // One ring with its provided receive buffers (group 0).
 struct apus_uring {
     struct io_uring ring;
@@ -21,6 +25,8 @@ struct apus_uring {
     uint32_t buffer_count;
     // Bytes kept free in front of each buffer, for the caller.
     uint32_t headroom;
+    // Bytes after which a multishot receive ends by itself; 0 for no limit.
+    uint32_t receive_limit;
 };
 
 struct apus_completion {
@@ -39,6 +45,9 @@ int apus_uring_open(
     struct apus_uring *uring, uint32_t entries, uint32_t completions,
     uint32_t buffer_count, uint32_t buffer_size, uint32_t headroom);
 void apus_uring_close(struct apus_uring *uring);
+
+// Sets `receive_limit` if the kernel supports it. Call it before the first request.
+void apus_uring_limit_receives(struct apus_uring *uring, uint32_t bytes);
 
 // Submits what was prepared and waits for a completion, at most `nanoseconds` (negative: for
 // ever; zero: only collects what is there). Returns 0 or minus errno.
@@ -96,6 +105,8 @@ static inline void apus_uring_receive(struct apus_uring *uring, int descriptor, 
     entry->flags |= IOSQE_BUFFER_SELECT;
     entry->buf_group = 0;
     entry->ioprio |= IORING_RECV_MULTISHOT;
+    // Newer headers call this member of the union `optlen`.
+    entry->file_index = uring->receive_limit;
     entry->user_data = token;
 }
 

@@ -29,6 +29,13 @@ package final class Latch: @unchecked Sendable {
         pthread_mutex_unlock(mutex)
     }
 
+    /// Whether it has happened, without waiting.
+    package var hasOpened: Bool {
+        pthread_mutex_lock(mutex)
+        defer { pthread_mutex_unlock(mutex) }
+        return isOpen
+    }
+
     /// Returns once it has happened.
     package func wait() {
         pthread_mutex_lock(mutex)

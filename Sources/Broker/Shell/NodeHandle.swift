@@ -31,6 +31,11 @@ package struct NodeHandle: Sendable {
     /// How often the $SYS topics are published from now on; zero turns them off.
     package func setSysTopics(interval: Duration) { sysTopics?.set(interval: interval) }
 
+    /// Disconnects clients whose certificates the reloaded CAs and CRLs refuse.
+    package func recheckCertificates() {
+        for handle in handles { handle.requestCertificateRecheck() }
+    }
+
     /// Asks every loop for a turn.
     package func wake() { for handle in handles { _ = handle.post([]) } }
 

@@ -26,14 +26,7 @@ package struct PeerCertificate: Equatable, Sendable {
 
     /// Nil if OpenSSL cannot encode the certificate it has just verified: out of memory.
     init?(_ certificate: OpaquePointer) {
-        let count = i2d_X509(certificate, nil)
-        guard count > 0 else { return nil }
-        var der = [UInt8](repeating: 0, count: Int(count))
-        let written = der.withUnsafeMutableBufferPointer { buffer in
-            var target = buffer.baseAddress
-            return i2d_X509(certificate, &target)
-        }
-        guard written == count else { return nil }
+        guard let der = Self.der(of: certificate) else { return nil }
         self.der = der
         fingerprint = Self.hexadecimal(Digest.sha256(der))
         let subjectName = X509_get_subject_name(certificate)
@@ -48,6 +41,17 @@ package struct PeerCertificate: Equatable, Sendable {
         emails = names.emails
         uris = names.uris
         addresses = names.addresses
+    }
+
+    static func der(of certificate: OpaquePointer) -> [UInt8]? {
+        let count = i2d_X509(certificate, nil)
+        guard count > 0 else { return nil }
+        var der = [UInt8](repeating: 0, count: Int(count))
+        let written = der.withUnsafeMutableBufferPointer { buffer in
+            var target = buffer.baseAddress
+            return i2d_X509(certificate, &target)
+        }
+        return written == count ? der : nil
     }
 
     static func hexadecimal(_ bytes: [UInt8]) -> String {

@@ -67,6 +67,34 @@ enum TLSCallbacks {
         return nil
     }
 
+    /// Adds the client's intermediate certificates to a new session ticket.
+    static let issueTicket: @convention(c) (OpaquePointer?, UnsafeMutableRawPointer?) -> Int32 = {
+        connection, _ in
+        connection.map(IntermediateChain.store) == true ? 1 : 0
+    }
+
+    /// Decides whether a decrypted ticket resumes its session. OpenSSL itself verifies no
+    /// certificate at a resumption. A ticket that is ignored leads to a full handshake.
+    static let acceptTicket:
+        @convention(c) (
+            OpaquePointer?, OpaquePointer?, UnsafePointer<UInt8>?, Int, Int32,
+            UnsafeMutableRawPointer?
+        ) -> Int32 = { connection, session, _, _, status, argument in
+            guard status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW else {
+                return SSL_TICKET_RETURN_IGNORE_RENEW
+            }
+            if let trust = context(argument)?.trust, let peer = SSL_SESSION_get0_peer(session),
+                trust.refusal(of: peer, IntermediateChain(session: session), checksTime: true)
+                    != nil
+            {
+                return SSL_TICKET_RETURN_IGNORE_RENEW
+            }
+            // A TLS 1.3 client may use each ticket only once (RFC 8446, C.4).
+            let renews =
+                status == SSL_TICKET_SUCCESS_RENEW || SSL_version(connection) >= TLS1_3_VERSION
+            return renews ? SSL_TICKET_RETURN_USE_RENEW : SSL_TICKET_RETURN_USE
+        }
+
     /// Seals and opens session tickets.
     static let ticketKey:
         @convention(c) (

@@ -5,12 +5,12 @@ import COpenSSL
 /// makes a new one, and connections keep theirs until they end.
 ///
 /// ```
-///  SSL_CTX 0   first certificate: clients that name no server, or an unknown one
-///  SSL_CTX 1   second certificate ...    chosen in the handshake by the name the client wants
+///  SSL_CTX 0   certificates of the first name: for clients that name no server, or an unknown one
+///  SSL_CTX 1   those of another name ...    chosen in the handshake by the name the client wants
 /// ```
 /// Safe to share between loops: OpenSSL counts references to contexts itself and only reads them.
 package final class TLSContext: @unchecked Sendable {
-    /// One per certificate; one in all for a client.
+    /// One per set of certificates that serves a name; one in all for a client.
     let contexts: [OpaquePointer]
     let names: TLSNameTable
     /// Length-prefixed application protocols in order of preference.
@@ -18,23 +18,32 @@ package final class TLSContext: @unchecked Sendable {
     let ticketKeys: TLSTicketKeys?
     /// In place of certificates.
     let sharedKeys: TLSSharedKeys?
+    /// Nil if clients show no certificates.
+    let trust: ClientTrust?
+    /// See `TLSServerOptions.handshakesMax`.
+    let handshakesMax: Int?
     let refusesUnknownNames: Bool
     let isServer: Bool
     /// What an operator should know although it is no error: certificates that have run out.
     package let warnings: [String]
-    /// When the certificates run out.
+    /// When the certificates and revocation lists expire.
     package let expiries: [Expiry]
 
-    /// The end of one certificate's validity.
+    /// The end of the validity of one certificate or revocation list.
     package struct Expiry: Equatable, Sendable {
         package var path: String
+        /// What expires, as a word for messages.
+        package var subject: String
         package var at: WallTime
+        /// Days before `at` from which the operator is told.
+        package var noticeDays: Int
     }
 
     private init(
         contexts: [OpaquePointer], names: TLSNameTable, protocols: [String],
         ticketKeys: TLSTicketKeys?, refusesUnknownNames: Bool, isServer: Bool,
-        warnings: [String], expiries: [Expiry], sharedKeys: TLSSharedKeys? = nil
+        warnings: [String], expiries: [Expiry], sharedKeys: TLSSharedKeys? = nil,
+        trust: ClientTrust? = nil, handshakesMax: Int? = nil
     ) {
         self.contexts = contexts
         self.names = names
@@ -45,6 +54,8 @@ package final class TLSContext: @unchecked Sendable {
         self.warnings = warnings
         self.expiries = expiries
         self.sharedKeys = sharedKeys
+        self.trust = trust
+        self.handshakesMax = handshakesMax
     }
 
     deinit {
@@ -68,7 +79,8 @@ package final class TLSContext: @unchecked Sendable {
             let result = TLSContext(
                 contexts: contexts, names: loader.names, protocols: options.protocols,
                 ticketKeys: ticketKeys, refusesUnknownNames: options.refusesUnknownNames,
-                isServer: true, warnings: loader.warnings, expiries: loader.expiries)
+                isServer: true, warnings: loader.warnings, expiries: loader.expiries,
+                trust: loader.trust, handshakesMax: options.handshakesMax)
             result.installCallbacks()
             return result
         } catch {
@@ -137,6 +149,8 @@ package final class TLSContext: @unchecked Sendable {
         for context in contexts {
             apus_tls_on_server_name(context, TLSCallbacks.serverName, me)
             apus_tls_on_ticket_key(context, TLSCallbacks.ticketKey)
+            SSL_CTX_set_session_ticket_cb(
+                context, TLSCallbacks.issueTicket, TLSCallbacks.acceptTicket, me)
             SSL_CTX_set_ex_data(context, TLSCallbacks.contextIndex, me)
             if !protocols.isEmpty {
                 SSL_CTX_set_alpn_select_cb(context, TLSCallbacks.selectProtocol, me)

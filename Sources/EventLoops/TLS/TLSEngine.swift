@@ -51,6 +51,9 @@ package final class TLSEngine {
     private let gathered: UnsafeMutableRawPointer
     private var gatheredCount = 0
     private let limits: TLSLimits
+    /// Handshakes under way for each listener with a limit of its own. A listener is known by its
+    /// ticket keys, which outlive a reload.
+    private var listenerHandshakes: [ObjectIdentifier: Int] = [:]
     package private(set) var counters = TLSCounters()
 
     package init(_ limits: TLSLimits) {
@@ -106,14 +109,21 @@ package final class TLSEngine {
         let most =
             limits.handshakesMax
             + (context.sharedKeys == nil ? 0 : limits.sharedKeyHandshakesMax)
-        guard counters.handshaking < most,
+        let listener = Self.limitedListener(of: context)
+        let ownCount = listener.flatMap { listenerHandshakes[$0] } ?? 0
+        guard counters.handshaking < most, ownCount < context.handshakesMax ?? .max,
             let ssl = apus_tls_session(context.contexts[0], pipe)
         else { return false }
         if context.isServer { SSL_set_accept_state(ssl) } else { SSL_set_connect_state(ssl) }
         session.pointee.ssl = ssl
         session.pointee.phase = .handshaking
         counters.handshaking += 1
+        if let listener { listenerHandshakes[listener] = ownCount + 1 }
         return true
+    }
+
+    private static func limitedListener(of context: TLSContext) -> ObjectIdentifier? {
+        context.handshakesMax == nil ? nil : context.ticketKeys.map { ObjectIdentifier($0) }
     }
 
     /// Frees a session.
@@ -132,6 +142,8 @@ package final class TLSEngine {
     private func leaveHandshake(_ slot: Int32) {
         guard sessions[pointer: slot].pointee.phase == .handshaking else { return }
         counters.handshaking -= 1
+        let context = sessions[pointer: slot].pointee.context.takeUnretainedValue()
+        if let listener = Self.limitedListener(of: context) { listenerHandshakes[listener]? -= 1 }
     }
 
     // MARK: Input
@@ -378,6 +390,27 @@ package final class TLSEngine {
         else { return nil }
         defer { X509_free(certificate) }
         return PeerCertificate(certificate)
+    }
+
+    /// The result of checking an established session against a reloaded context.
+    package enum Recheck: Equatable {
+        /// The client showed no certificate, or CAs and CRLs are the same as at the handshake.
+        case notNeeded
+        case accepted
+        case refused(String)
+    }
+
+    /// Verifies the client's certificate against the CAs and CRLs of `current`. Dates do not count:
+    /// a CRL that is renewed late must not disconnect every client.
+    package func recheck(_ slot: Int32, against current: TLSContext) -> Recheck {
+        let session = sessions[pointer: slot].pointee
+        guard let trust = current.trust, let ssl = session.ssl,
+            trust.digest != session.context.takeUnretainedValue().trust?.digest,
+            let certificate = SSL_get0_peer_certificate(ssl)
+        else { return .notNeeded }
+        let chain = IntermediateChain(connection: ssl)
+        let refusal = trust.refusal(of: certificate, chain, checksTime: false)
+        return refusal.map { .refused("certificate refused after a reload: " + $0) } ?? .accepted
     }
 
     /// What lets a client's next handshake with the same server be short: take it after bytes of

@@ -1,21 +1,93 @@
 import Base
 import COpenSSL
 
-/// Reading PEM files with errors that an operator can act on.
-enum TLSFile {
+/// A PEM file, read once. Its errors name the file and a remedy.
+struct TLSFile {
     /// Bytes of one file: certificates and keys are small, revocation lists may be long.
     static let bytesMax = 16 << 20
 
-    static func read(_ path: String, _ remedy: String) throws(TLSError) -> [UInt8] {
+    let path: String
+    let bytes: [UInt8]
+    private let remedy: String
+
+    init(_ path: String, remedy: String) throws(TLSError) {
+        self.path = path
+        self.remedy = remedy
         do throws(FileError) {
-            return try FileBytes.read(path, limit: bytesMax)
+            bytes = try FileBytes.read(path, limit: Self.bytesMax)
         } catch {
             throw TLSError(file: path, problem: error.problem, remedy: remedy)
         }
     }
 
+    /// All certificates, in order; the caller frees them.
+    func certificates() throws(TLSError) -> [OpaquePointer] {
+        try blocks("CERTIFICATE", named: "certificate", free: { X509_free($0) }) {
+            PEM_read_bio_X509($0, nil, nil, nil)
+        }
+    }
+
+    /// All revocation lists; the caller frees them.
+    func revocationLists() throws(TLSError) -> [OpaquePointer] {
+        try blocks("X509 CRL", named: "revocation list", free: { X509_CRL_free($0) }) {
+            PEM_read_bio_X509_CRL($0, nil, nil, nil)
+        }
+    }
+
+    /// The private key; the caller frees it.
+    func key(password: String?) throws(TLSError) -> OpaquePointer {
+        let key = withMemory { memory in
+            (password ?? "").withCString {
+                // Without a callback OpenSSL takes the user argument for the password.
+                PEM_read_bio_PrivateKey(memory, nil, nil, UnsafeMutableRawPointer(mutating: $0))
+            }
+        }
+        if let key { return key }
+        guard String(decoding: bytes, as: UTF8.self).contains("ENCRYPTED") else {
+            throw TLSError(file: path, problem: "no PEM private key in it", remedy: remedy)
+        }
+        throw TLSError(
+            file: path,
+            problem: "the key is encrypted" + (password == nil ? "" : " with another password"),
+            remedy: "put its password into the listener's keyPasswordFile")
+    }
+
+    /// Every block with this label, or an error: a CA or a CRL is never dropped silently.
+    private func blocks(
+        _ label: String, named name: String, free: (OpaquePointer) -> Void,
+        read: (OpaquePointer?) -> OpaquePointer?
+    ) throws(TLSError) -> [OpaquePointer] {
+        var blocks: [OpaquePointer] = []
+        let isAtEnd = withMemory { memory in
+            while let next = read(memory) { blocks.append(next) }
+            return apus_tls_error_reason(ERR_peek_last_error()) == PEM_R_NO_START_LINE
+        }
+        // OpenSSL skips a block whose BEGIN line is damaged or indented, and the block after a
+        // missing END line.
+        let expected = max(
+            lineCount("-----BEGIN \(label)-----"), lineCount("-----END \(label)-----"))
+        let isComplete = bytes.isEmpty || (isAtEnd && blocks.count >= expected)
+        guard isComplete else {
+            blocks.forEach(free)
+            throw TLSError(
+                file: path,
+                problem: "a PEM \(name) in it is damaged (\(blocks.count) could be read)",
+                remedy: "repair or remove it")
+        }
+        guard !blocks.isEmpty else {
+            throw TLSError(file: path, problem: "no PEM \(name) in it", remedy: remedy)
+        }
+        return blocks
+    }
+
+    private func lineCount(_ marker: String) -> Int {
+        bytes.split(separator: UInt8(ascii: "\n")).count { line in
+            line.drop { $0 <= UInt8(ascii: " ") }.starts(with: marker.utf8)
+        }
+    }
+
     /// Calls `body` with a BIO over the bytes.
-    private static func withMemory<R>(_ bytes: [UInt8], _ body: (OpaquePointer?) -> R) -> R {
+    private func withMemory<R>(_ body: (OpaquePointer?) -> R) -> R {
         bytes.withUnsafeBytes { buffer in
             let memory = apus_tls_memory(buffer.baseAddress, Int32(buffer.count))
             defer {
@@ -25,59 +97,17 @@ enum TLSFile {
             return body(memory)
         }
     }
+}
 
-    /// All certificates of a file, in order; the caller frees them.
-    static func certificates(_ path: String, _ remedy: String) throws(TLSError) -> [OpaquePointer] {
-        let bytes = try read(path, remedy)
-        let certificates = withMemory(bytes) { memory in
-            var certificates: [OpaquePointer] = []
-            while let next = PEM_read_bio_X509(memory, nil, nil, nil) { certificates.append(next) }
-            return certificates
-        }
-        guard !certificates.isEmpty else {
-            throw TLSError(file: path, problem: "no PEM certificate in it", remedy: remedy)
-        }
-        return certificates
-    }
-
-    /// The private key of a file; the caller frees it.
-    static func key(_ files: TLSCertificateFiles) throws(TLSError) -> OpaquePointer {
-        let remedy = "give the PEM private key of \(files.chain)"
-        let bytes = try read(files.key, remedy)
-        let password = Array((files.keyPassword ?? "").utf8CString)
-        let key = withMemory(bytes) { memory in
-            password.withUnsafeBufferPointer { password in
-                // Without a callback OpenSSL takes the user argument for the password.
-                PEM_read_bio_PrivateKey(
-                    memory, nil, nil, UnsafeMutableRawPointer(mutating: password.baseAddress))
-            }
-        }
-        guard let key else {
-            let isEncrypted = String(decoding: bytes, as: UTF8.self).contains("ENCRYPTED")
-            throw TLSError(
-                file: files.key,
-                problem: isEncrypted
-                    ? "the key is encrypted and the password does not open it"
-                    : "no PEM private key in it",
-                remedy: isEncrypted ? "give the right key password" : remedy)
-        }
-        return key
-    }
-
-    /// Adds a file's revocation lists to a store.
-    static func addRevocationLists(_ path: String, to store: OpaquePointer) throws(TLSError) {
-        let remedy = "give a PEM revocation list of the clients' authority"
-        let bytes = try read(path, remedy)
-        let count = withMemory(bytes) { memory in
-            var count = 0
-            while let list = PEM_read_bio_X509_CRL(memory, nil, nil, nil) {
-                if X509_STORE_add_crl(store, list) == 1 { count += 1 }
-                X509_CRL_free(list)
-            }
-            return count
-        }
-        guard count > 0 else {
-            throw TLSError(file: path, problem: "no PEM revocation list in it", remedy: remedy)
-        }
+extension WallTime {
+    /// A date of a certificate or a revocation list.
+    init?(_ time: UnsafePointer<ASN1_TIME>?) {
+        var days: Int32 = 0
+        var seconds: Int32 = 0
+        // A missing first time stands for now.
+        guard let time, ASN1_TIME_diff(&days, &seconds, nil, time) == 1 else { return nil }
+        let left = Int64(days) * 86_400 + Int64(seconds)
+        let end = Int64(clamping: System.wallTime.milliseconds) + left * 1_000
+        self.init(milliseconds: UInt64(Swift.max(end, 0)))
     }
 }

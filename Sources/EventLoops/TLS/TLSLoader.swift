@@ -1,5 +1,4 @@
 import Base
-import CLinux
 import COpenSSL
 
 /// Builds OpenSSL's contexts from files, checking everything that can be checked before the first
@@ -8,6 +7,7 @@ struct TLSLoader {
     private(set) var names = TLSNameTable()
     private(set) var warnings: [String] = []
     private(set) var expiries: [TLSContext.Expiry] = []
+    private(set) var trust: ClientTrust?
     /// Made so far; freed by `discard` if a later step fails.
     private var contexts: [OpaquePointer] = []
 
@@ -18,18 +18,44 @@ struct TLSLoader {
 
     // MARK: Servers
 
+    /// One context for each set of certificates that serves a name; the first is the default.
     mutating func servers(_ options: TLSServerOptions) throws(TLSError) -> [OpaquePointer] {
-        let trust = try Trust(options)
-        defer { trust?.free() }
-        for (index, files) in options.certificates.enumerated() {
+        trust = try ClientTrust.load(options)
+        var identities: [TLSIdentity] = []
+        for files in options.certificates { identities.append(try TLSIdentity.load(files)) }
+        warnings = identities.flatMap(\.warnings) + (trust?.warnings ?? [])
+        expiries = identities.compactMap(\.expiry) + (trust?.expiries ?? [])
+        for group in group(identities) {
             let context = try make(TLS_server_method(), options.minimumVersion)
             try setCiphers(context, options)
-            try useCertificate(context, files, nameIndex: index)
-            trust?.apply(to: context, options)
+            for index in group { try identities[index].install(in: context) }
+            trust?.install(in: context)
             setLimits(context, options)
-            setSessionScope(context, options)
+            // A session is resumed only under the CAs and CRLs that it was verified against.
+            SSL_CTX_set_session_id_context(context, trust?.digest ?? Digest.sha256([UInt8]()), 32)
         }
         return contexts
+    }
+
+    /// Gives each name the first certificate of every key type that lists it, and enters the names
+    /// in `names`. Returns the distinct groups, as indices into `identities`.
+    private mutating func group(_ identities: [TLSIdentity]) -> [[Int]] {
+        let listed = identities.map(\.names)
+        var members: [String: [Int]] = [:]
+        for (index, identity) in identities.enumerated() {
+            for name in listed[index] {
+                let types = members[name, default: []].map { identities[$0].keyType }
+                if !types.contains(identity.keyType) { members[name, default: []].append(index) }
+            }
+        }
+        var groups: [[Int]] = []
+        for name in listed.joined() {
+            let group = members[name, default: []]
+            let index = groups.firstIndex(of: group) ?? groups.count
+            if index == groups.count { groups.append(group) }
+            names.add(name, index: index)
+        }
+        return groups
     }
 
     private mutating func make(
@@ -85,82 +111,6 @@ struct TLSLoader {
         SSL_CTX_set_num_tickets(context, 1)
     }
 
-    /// A session is resumed only where the same authorities and revocation lists hold: a ticket
-    /// says nothing about a certificate that was revoked since.
-    private func setSessionScope(_ context: OpaquePointer, _ options: TLSServerOptions) {
-        var scope: [UInt8] = Array(options.clientCertificates.rawValue.utf8)
-        let files = [options.clientAuthorities].compactMap { $0 } + options.revocationLists
-        for file in files { scope += (try? TLSFile.read(file, "")) ?? [] }
-        SSL_CTX_set_session_id_context(context, Digest.sha256(scope), 32)
-    }
-
-    // MARK: Certificates
-
-    private mutating func useCertificate(
-        _ context: OpaquePointer, _ files: TLSCertificateFiles, nameIndex: Int
-    ) throws(TLSError) {
-        let remedy = "give a PEM file with the certificate first, then its chain"
-        let certificates = try TLSFile.certificates(files.chain, remedy)
-        defer { for certificate in certificates { X509_free(certificate) } }
-        guard SSL_CTX_use_certificate(context, certificates[0]) == 1 else {
-            throw Self.failure(files.chain, Self.opensslReason(), remedy)
-        }
-        for certificate in certificates.dropFirst()
-        where apus_tls_add_chain_certificate(context, certificate) == 0 {
-            throw Self.failure(files.chain, Self.opensslReason(), remedy)
-        }
-        let key = try TLSFile.key(files)
-        defer { EVP_PKEY_free(key) }
-        guard X509_check_private_key(certificates[0], key) == 1 else {
-            throw Self.failure(
-                files.key, "the key does not belong to the first certificate of \(files.chain)",
-                "give the key that the certificate was made for")
-        }
-        guard SSL_CTX_use_PrivateKey(context, key) == 1 else {
-            throw Self.failure(files.key, Self.opensslReason(), "give another key")
-        }
-        addNames(certificates[0], index: nameIndex)
-        checkDates(certificates[0], files)
-        checkPermissions(files)
-    }
-
-    private mutating func addNames(_ certificate: OpaquePointer, index: Int) {
-        let alternatives = AlternativeNames(certificate)
-        for name in alternatives.dns { names.add(name, index: index) }
-        // Without alternative names the common name is what old clients look at.
-        if alternatives.dns.isEmpty, let peer = PeerCertificate(certificate),
-            let name = peer.commonName
-        {
-            names.add(name, index: index)
-        }
-    }
-
-    private mutating func checkDates(_ certificate: OpaquePointer, _ files: TLSCertificateFiles) {
-        var days: Int32 = 0
-        var seconds: Int32 = 0
-        // From now, which is what a missing first time stands for.
-        if ASN1_TIME_diff(&days, &seconds, nil, X509_get0_notAfter(certificate)) == 1 {
-            let left = Int64(days) * 86_400 + Int64(seconds)
-            let end = Int64(clamping: System.wallTime.milliseconds) + left * 1_000
-            expiries.append(
-                TLSContext.Expiry(
-                    path: files.chain, at: WallTime(milliseconds: UInt64(max(end, 0)))))
-        }
-        if X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0 {
-            warnings.append("\(files.chain): the certificate has run out; renew it and reload")
-        }
-        if X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0 {
-            warnings.append("\(files.chain): the certificate is not valid yet; check the clock")
-        }
-    }
-
-    private mutating func checkPermissions(_ files: TLSCertificateFiles) {
-        var status = stat()
-        if stat(files.key, &status) == 0, status.st_mode & 0o004 != 0 {
-            warnings.append("\(files.key): everybody may read the private key; chmod 600 it")
-        }
-    }
-
     // MARK: Clients
 
     mutating func client(_ options: TLSClientOptions) throws(TLSError) -> OpaquePointer {
@@ -169,11 +119,14 @@ struct TLSLoader {
             _ = apus_tls_set_version_max(context, Self.number(maximum))
         }
         if let certificate = options.certificate {
-            try useCertificate(context, certificate, nameIndex: 0)
+            let identity = try TLSIdentity.load(certificate)
+            try identity.install(in: context)
+            warnings = identity.warnings
         }
         if let authorities = options.authorities {
-            let trusted = try TLSFile.certificates(
-                authorities, "give the PEM certificates of the server's authorities")
+            let trusted = try TLSFile(
+                authorities, remedy: "give the PEM certificates of the server's authorities"
+            ).certificates()
             for certificate in trusted {
                 X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate)
                 X509_free(certificate)
@@ -227,65 +180,5 @@ struct TLSLoader {
             return "OpenSSL refuses it"
         }
         return "OpenSSL refuses it: " + String(cString: text)
-    }
-}
-
-/// Who may have signed clients' certificates, shared by all contexts of a listener.
-private struct Trust {
-    let store: OpaquePointer
-    let authorities: [OpaquePointer]
-
-    /// Nil if the listener asks for no certificates.
-    init?(_ options: TLSServerOptions) throws(TLSError) {
-        guard options.clientCertificates != .none else {
-            guard options.clientAuthorities == nil, options.revocationLists.isEmpty else {
-                throw TLSLoader.failure(
-                    "authorities for clients' certificates are given, but none are asked for",
-                    "set client certificates to optional or required")
-            }
-            return nil
-        }
-        guard let file = options.clientAuthorities else {
-            throw TLSLoader.failure(
-                "clients' certificates are asked for, but nobody is trusted to sign them",
-                "give a file of authorities")
-        }
-        guard let store = X509_STORE_new() else {
-            throw TLSLoader.failure("OpenSSL gives no certificate store", "free memory")
-        }
-        self.store = store
-        do {
-            authorities = try TLSFile.certificates(
-                file, "give the PEM certificates of the clients' authorities")
-        } catch {
-            X509_STORE_free(store)
-            throw error
-        }
-        for authority in authorities { X509_STORE_add_cert(store, authority) }
-        do {
-            for list in options.revocationLists {
-                try TLSFile.addRevocationLists(list, to: store)
-            }
-        } catch {
-            free()
-            throw error
-        }
-        if !options.revocationLists.isEmpty {
-            X509_STORE_set_flags(store, UInt(X509_V_FLAG_CRL_CHECK))
-        }
-    }
-
-    func apply(to context: OpaquePointer, _ options: TLSServerOptions) {
-        var mode = SSL_VERIFY_PEER
-        if options.clientCertificates == .required { mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT }
-        SSL_CTX_set_verify(context, mode, nil)
-        X509_STORE_up_ref(store)
-        SSL_CTX_set_cert_store(context, store)
-        for authority in authorities { SSL_CTX_add_client_CA(context, authority) }
-    }
-
-    func free() {
-        for authority in authorities { X509_free(authority) }
-        X509_STORE_free(store)
     }
 }

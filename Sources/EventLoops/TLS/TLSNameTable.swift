@@ -27,7 +27,7 @@ struct TLSNameTable: Equatable {
         return wildcards[String(name[dot...])]
     }
 
-    private static func normalized(_ name: String) -> String {
+    static func normalized(_ name: String) -> String {
         let lower = name.lowercased()
         return lower.hasSuffix(".") ? String(lower.dropLast()) : lower
     }

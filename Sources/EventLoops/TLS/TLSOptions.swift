@@ -43,8 +43,8 @@ package struct TLSServerOptions: Hashable, Sendable {
     package var clientCertificates = ClientCertificates.none
     /// PEM: who may have signed clients' certificates.
     package var clientAuthorities: String?
-    /// PEM: certificates that were revoked. If given, each issuer of a client needs one that has
-    /// not run out.
+    /// PEM: certificates that were revoked. If any is given, each issuer of a client's own
+    /// certificate needs one. None may have expired.
     package var revocationLists: [String] = []
     /// Certificates between a client's own and the authority's.
     package var chainDepthMax = 4
@@ -53,6 +53,8 @@ package struct TLSServerOptions: Hashable, Sendable {
     /// Whether a client that names a server unknown here is refused instead of served with the
     /// first certificate.
     package var refusesUnknownNames = false
+    /// Concurrent handshakes of this listener on one loop; nil leaves it to `TLSLimits`.
+    package var handshakesMax: Int?
 
     package init(certificates: [TLSCertificateFiles], protocols: [String] = ["mqtt"]) {
         self.certificates = certificates

@@ -45,7 +45,10 @@ extension EventLoop {
         if takeAnswer(record) { markDirtyUnlessSending(record, table.id(of: index)) }
         switch event {
         case .none, .closed: break
-        case .established: enterSealed(index)
+        case .established:
+            // A reload may have come during the handshake.
+            if case .refused = recheckCertificate(index) { return bytes.count }
+            enterSealed(index)
         case .failed(let reason):
             // The alert is sent, and the peer is given time to read it.
             record.pointee.flags.insert(.lingers)

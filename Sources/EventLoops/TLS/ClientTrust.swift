@@ -1,0 +1,196 @@
+import Base
+import COpenSSL
+
+/// Decides which client certificates a listener accepts: its CAs and their revocation lists (CRLs).
+///
+/// ```
+///  root CA --- its CRL may revoke ---> issuing CA --- its CRL may revoke ---> client
+///              optional                               required once any CRL is given
+/// ```
+/// Immutable, and shared by all loops. One rule applies to a handshake, to the resumption of a
+/// session, and to an open connection after a reload.
+final class ClientTrust {
+    /// Identifies the contents of the CA and CRL files.
+    private(set) var digest: [UInt8] = []
+    private(set) var warnings: [String] = []
+    private(set) var expiries: [TLSContext.Expiry] = []
+
+    private let store: OpaquePointer
+    private let isRequired: Bool
+    private var authorities: [OpaquePointer] = []
+    private var lists: [OpaquePointer] = []
+
+    /// Days before a CRL's `nextUpdate` from which its expiry is reported.
+    private static let listNoticeDays = 7
+
+    private init(store: OpaquePointer, isRequired: Bool) {
+        self.store = store
+        self.isRequired = isRequired
+    }
+
+    deinit {
+        for authority in authorities { X509_free(authority) }
+        for list in lists { X509_CRL_free(list) }
+        X509_STORE_free(store)
+    }
+
+    // MARK: Loading
+
+    /// Nil if the listener asks for no certificates.
+    static func load(_ options: TLSServerOptions) throws(TLSError) -> ClientTrust? {
+        guard let path = try authoritiesPath(options) else { return nil }
+        guard let store = X509_STORE_new() else {
+            throw TLSLoader.failure("OpenSSL gives no certificate store", "free memory")
+        }
+        let trust = ClientTrust(store: store, isRequired: options.clientCertificates == .required)
+        trust.digest = Array(options.clientCertificates.rawValue.utf8)
+        try trust.addAuthorities(path)
+        for path in options.revocationLists { try trust.addLists(path) }
+        return trust
+    }
+
+    private static func authoritiesPath(_ options: TLSServerOptions) throws(TLSError) -> String? {
+        guard options.clientCertificates != .none else {
+            guard options.clientAuthorities == nil, options.revocationLists.isEmpty else {
+                throw TLSLoader.failure(
+                    "authorities for clients' certificates are given, but none are asked for",
+                    "set clientCertificate to optional or required")
+            }
+            return nil
+        }
+        guard let path = options.clientAuthorities else {
+            throw TLSLoader.failure(
+                "clients' certificates are asked for, but nobody is trusted to sign them",
+                "give a file of authorities")
+        }
+        return path
+    }
+
+    private func addAuthorities(_ path: String) throws(TLSError) {
+        let file = try TLSFile(path, remedy: "give the PEM certificates of the clients' CAs")
+        digest = Digest.sha256(digest + file.bytes)
+        authorities = try file.certificates()
+        for authority in authorities {
+            // `X509_V_FLAG_PARTIAL_CHAIN` would end every chain at its lowest CA in the file, and
+            // the CAs above that one could no longer be revoked.
+            if X509_check_ca(authority) != 0, !hasIssuerInFile(authority) {
+                X509_add1_trust_object(authority, OBJ_nid2obj(NID_client_auth))
+            }
+            X509_STORE_add_cert(store, authority)
+        }
+    }
+
+    /// A self-signed certificate is its own issuer.
+    private func hasIssuerInFile(_ authority: OpaquePointer) -> Bool {
+        authorities.contains { X509_check_issued($0, authority) == X509_V_OK }
+    }
+
+    private func addLists(_ path: String) throws(TLSError) {
+        let file = try TLSFile(path, remedy: "give a PEM revocation list of the clients' CA")
+        digest = Digest.sha256(digest + file.bytes)
+        let added = try file.revocationLists()
+        lists += added
+        for list in added {
+            X509_STORE_add_crl(store, list)
+            checkDates(of: list, path)
+        }
+        X509_STORE_set_flags(store, UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
+    }
+
+    private func checkDates(of list: OpaquePointer, _ path: String) {
+        let effect = "so all clients of its CA are refused"
+        if X509_cmp_current_time(X509_CRL_get0_lastUpdate(list)) > 0 {
+            warnings.append("\(path): the CRL is not valid yet, \(effect); check the clock")
+        }
+        guard let end = X509_CRL_get0_nextUpdate(list) else { return }
+        if X509_cmp_current_time(end) < 0 {
+            warnings.append("\(path): the CRL has expired, \(effect); renew it and reload")
+        }
+        guard let time = WallTime(end) else { return }
+        expiries.append(
+            TLSContext.Expiry(
+                path: path, subject: "CRL", at: time, noticeDays: Self.listNoticeDays))
+    }
+
+    /// The caller keeps this object alive for as long as `context` is used.
+    func install(in context: OpaquePointer) {
+        let mode = isRequired ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_PEER
+        SSL_CTX_set_verify(context, mode, nil)
+        X509_STORE_up_ref(store)
+        SSL_CTX_set_cert_store(context, store)
+        for authority in authorities { SSL_CTX_add_client_CA(context, authority) }
+        SSL_CTX_set_cert_verify_callback(
+            context,
+            { verification, argument in
+                guard let verification, let argument else { return 0 }
+                let trust = Unmanaged<ClientTrust>.fromOpaque(argument).takeUnretainedValue()
+                return trust.verify(verification, checksTime: true) ? 1 : 0
+            }, Unmanaged.passUnretained(self).toOpaque())
+    }
+
+    // MARK: Verifying
+
+    /// Why the certificate of an earlier handshake is refused now; nil if it is accepted.
+    func refusal(
+        of certificate: OpaquePointer, _ chain: IntermediateChain, checksTime: Bool
+    ) -> String? {
+        guard let verification = X509_STORE_CTX_new() else { return "out of memory" }
+        defer {
+            X509_STORE_CTX_free(verification)
+            ERR_clear_error()
+        }
+        guard X509_STORE_CTX_init(verification, store, certificate, chain.stack) == 1,
+            X509_STORE_CTX_set_default(verification, "ssl_client") == 1
+        else { return "out of memory" }
+        if !checksTime { X509_STORE_CTX_set_flags(verification, UInt(X509_V_FLAG_NO_CHECK_TIME)) }
+        let isAccepted = withExtendedLifetime(chain) {
+            verify(verification, checksTime: checksTime)
+        }
+        if isAccepted { return nil }
+        let error = Int(X509_STORE_CTX_get_error(verification))
+        return X509_verify_cert_error_string(error).map { String(cString: $0) } ?? "not verified"
+    }
+
+    private func verify(_ verification: OpaquePointer, checksTime: Bool) -> Bool {
+        X509_STORE_CTX_set_verify_cb(verification) { isValid, verification in
+            guard isValid == 0, ClientTrust.isTolerated(verification) else { return isValid }
+            X509_STORE_CTX_set_error(verification, X509_V_OK)
+            return 1
+        }
+        guard X509_verify_cert(verification) == 1 else { return false }
+        // A tolerated error must not make the rest of the handshake look failed.
+        ERR_clear_error()
+        let chain = IntermediateChain.certificates(in: X509_STORE_CTX_get0_chain(verification))
+        guard let anchor = chain.last, let error = error(ofAnchor: anchor, checksTime: checksTime)
+        else { return true }
+        X509_STORE_CTX_set_error(verification, error)
+        return false
+    }
+
+    /// Whether the current error only says that the CRL above a CA cannot be consulted.
+    private static func isTolerated(_ verification: OpaquePointer?) -> Bool {
+        let depth = X509_STORE_CTX_get_error_depth(verification)
+        let error = X509_STORE_CTX_get_error(verification)
+        // Only the CA that issued the client's own certificate needs a CRL.
+        guard depth > 0 else { return false }
+        if error == X509_V_ERR_UNABLE_TO_GET_CRL { return true }
+        // The key that signed the CRL above an intermediate anchor is not in the file.
+        let chain = IntermediateChain.certificates(in: X509_STORE_CTX_get0_chain(verification))
+        let signerErrors = [X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER, X509_V_ERR_CRL_SIGNATURE_FAILURE]
+        return Int(depth) == chain.count - 1 && signerErrors.contains(error)
+            && X509_check_issued(chain.last, chain.last) != X509_V_OK
+    }
+
+    /// OpenSSL checks neither the dates nor the revocation of an anchor that is not self-signed.
+    private func error(ofAnchor anchor: OpaquePointer, checksTime: Bool) -> Int32? {
+        if lists.contains(where: { X509_CRL_get0_by_cert($0, nil, anchor) == 1 }) {
+            return X509_V_ERR_CERT_REVOKED
+        }
+        guard checksTime else { return nil }
+        if X509_cmp_current_time(X509_get0_notAfter(anchor)) < 0 {
+            return X509_V_ERR_CERT_HAS_EXPIRED
+        }
+        let isEarly = X509_cmp_current_time(X509_get0_notBefore(anchor)) > 0
+        return isEarly ? X509_V_ERR_CERT_NOT_YET_VALID : nil
+    }
+}

@@ -1,0 +1,79 @@
+import Base
+import CLinux
+import COpenSSL
+
+/// One of our own certificates with its chain and private key. Lives while contexts are built.
+final class TLSIdentity {
+    private static let remedy = "give a PEM file with the certificate first, then its chain"
+    /// Days before the end of a certificate from which its expiry is reported.
+    private static let noticeDays = 30
+
+    private let files: TLSCertificateFiles
+    /// Never empty; our own certificate is the first.
+    private let certificates: [OpaquePointer]
+    private var key: OpaquePointer?
+
+    private init(_ files: TLSCertificateFiles, _ certificates: [OpaquePointer]) {
+        self.files = files
+        self.certificates = certificates
+    }
+
+    deinit {
+        for certificate in certificates { X509_free(certificate) }
+        EVP_PKEY_free(key)
+    }
+
+    static func load(_ files: TLSCertificateFiles) throws(TLSError) -> TLSIdentity {
+        let identity = TLSIdentity(files, try TLSFile(files.chain, remedy: remedy).certificates())
+        identity.key = try TLSFile(files.key, remedy: "give the PEM private key of \(files.chain)")
+            .key(password: files.keyPassword)
+        guard X509_check_private_key(identity.certificates[0], identity.key) == 1 else {
+            throw TLSLoader.failure(
+                files.key, "the key does not belong to the first certificate of \(files.chain)",
+                "give the key that the certificate was made for")
+        }
+        return identity
+    }
+
+    /// RSA, EC and so on. A context holds one certificate of each type.
+    var keyType: Int32 { EVP_PKEY_get_base_id(key) }
+
+    /// The DNS names, or else the common name, which old clients look at. Never empty.
+    var names: [String] {
+        let names = AlternativeNames(certificates[0]).dns
+        let found = names.isEmpty ? [PeerCertificate(certificates[0])?.commonName ?? ""] : names
+        return found.map(TLSNameTable.normalized)
+    }
+
+    func install(in context: OpaquePointer) throws(TLSError) {
+        guard SSL_CTX_use_certificate(context, certificates[0]) == 1,
+            certificates.dropFirst().allSatisfy({ apus_tls_add_chain_certificate(context, $0) != 0 }
+            )
+        else { throw TLSLoader.failure(files.chain, TLSLoader.opensslReason(), Self.remedy) }
+        guard SSL_CTX_use_PrivateKey(context, key) == 1 else {
+            throw TLSLoader.failure(files.key, TLSLoader.opensslReason(), "give another key")
+        }
+    }
+
+    var expiry: TLSContext.Expiry? {
+        WallTime(X509_get0_notAfter(certificates[0])).map {
+            TLSContext.Expiry(
+                path: files.chain, subject: "certificate", at: $0, noticeDays: Self.noticeDays)
+        }
+    }
+
+    var warnings: [String] {
+        var warnings: [String] = []
+        if X509_cmp_current_time(X509_get0_notAfter(certificates[0])) < 0 {
+            warnings.append("\(files.chain): the certificate has expired; renew it and reload")
+        }
+        if X509_cmp_current_time(X509_get0_notBefore(certificates[0])) > 0 {
+            warnings.append("\(files.chain): the certificate is not valid yet; check the clock")
+        }
+        var status = stat()
+        if stat(files.key, &status) == 0, status.st_mode & 0o004 != 0 {
+            warnings.append("\(files.key): everybody may read the private key; chmod 600 it")
+        }
+        return warnings
+    }
+}
