@@ -10,8 +10,15 @@ package enum AdminLimits {
     /// Bytes and number of header fields of one request.
     package static let headerBytesMax = 16 << 10
     package static let headerFieldsMax = 100
-    /// Bytes of a request's path and query.
+    /// Bytes of a request's path and query, without a page cursor.
     package static let targetBytesMax = 8 << 10
+    /// Bytes of a page cursor, which holds up to two topics of 64 KiB in base64.
+    package static let cursorBytesMax = 176 << 10
+    /// Bytes that the HTTP decoder takes for target and header fields together.
+    package static let headBytesMax = targetBytesMax + cursorBytesMax + headerBytesMax
+    /// Requests with a body above `largeBodyBytes` at once; further ones are answered 503.
+    package static let largeBodiesMax = 8
+    package static let largeBodyBytes = 1 << 20
     /// From the end of a request's head to the end of its answer.
     package static let requestTime = Duration.seconds(15)
     /// Without a complete head for so long, a connection is closed.
@@ -29,6 +36,4 @@ package enum AdminLimits {
     package static let questionsPerPage = 64
     /// Nesting of a JSON document.
     package static let jsonDepthMax = 16
-    /// Keys in one file.
-    package static let keysMax = 10_000
 }

@@ -47,7 +47,7 @@ struct AdminRequest: Sendable {
         }
     }
 
-    /// The body as a JSON object with no members but these.
+    /// The body as a JSON object with no members but these. A member that is null is left out.
     func object(_ names: Set<String>) throws(Problem) -> JSONValue {
         // A browser sends this type to another origin only after asking, and is told no.
         let type = contentType?.split(separator: ";").first.map {
@@ -70,7 +70,7 @@ struct AdminRequest: Sendable {
         for member in members where !names.contains(member.name) {
             throw .badRequest("memberUnknown", "there is no member '\(member.name)' here")
         }
-        return document
+        return .object(members.filter { $0.value != .null })
     }
 }
 

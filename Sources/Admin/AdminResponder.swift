@@ -8,15 +8,16 @@ import NIOCore
 struct AdminResponder: Sendable {
     let door: QueryDoor
     let state: AdminState
-    let requestTime: Duration
-    let healthTime: Duration
+    let options: AdminOptions
+    let refusals: RefusalLog
+
     /// Without keys only this machine is served, and only under its own names.
-    let isLocal: Bool
+    private var needsNoKey: Bool { state.keyTable.isEmpty && options.address.isLocal }
 
     func respond(
         _ request: Request, _ writer: consuming ResponseWriter, _ channel: any Channel
     ) async throws {
-        let deadline = NIODeadline.now() + .nanoseconds(requestTime.nanoseconds)
+        let deadline = NIODeadline.now() + .nanoseconds(options.requestTime.nanoseconds)
         // Whatever hangs, a client that sends its body by the byte included, ends here.
         let guillotine = channel.eventLoop.scheduleTask(
             deadline: deadline + .nanoseconds(AdminLimits.lingerTime.nanoseconds)
@@ -28,8 +29,13 @@ struct AdminResponder: Sendable {
             try await writer.writeInformationalHead(HTTPResponse(status: .continue))
         }
         let client = DoorClient(
-            door: door, eventLoop: channel.eventLoop, deadline: deadline, healthTime: healthTime)
-        var answer = await answer(to: request, client)
+            door: door, eventLoop: channel.eventLoop, deadline: deadline,
+            healthTime: options.healthTime)
+        let connection = try await channel.eventLoop.submit {
+            try channel.pipeline.syncOperations.handler(type: PreambleHandler.self).origin
+        }.get()
+        let origin = RequestOrigin(connection, request.headers, options)
+        var answer = await answer(to: request, from: origin, client)
         if request.method == .head { answer.body = [] }
         try await writer.write(
             response: head(of: answer),
@@ -60,57 +66,81 @@ struct AdminResponder: Sendable {
         return response
     }
 
-    private func answer(to request: Request, _ client: DoorClient) async -> HTTPAnswer {
+    private func answer(to request: Request, from origin: RequestOrigin, _ client: DoorClient) async
+        -> HTTPAnswer
+    {
         do throws(Problem) {
-            return try await perform(request, client)
+            return try await perform(request, from: origin, client)
         } catch {
             return error.answer
         }
     }
 
     private func perform(
-        _ request: Request, _ client: DoorClient
+        _ request: Request, from origin: RequestOrigin, _ client: DoorClient
     ) async throws(Problem) -> HTTPAnswer {
+        try checkHeaderSize(request)
         let target = try RequestTarget(request.head.path ?? "")
         let method = request.method == .head ? "GET" : request.method.rawValue
         switch RouteTable.match(method, target.segments) {
         case .nothing:
-            throw Problem(.notFound, "pathUnknown", "there is no such path").endingConnection
+            throw Problem(
+                .notFound, "pathUnknown", "unknown path; /api/v1/openapi.json lists all paths"
+            ).endingConnection
         case .otherMethods(let methods):
             var problem = Problem(
                 .methodNotAllowed, "methodNotAllowed", "the path has no such method")
             problem.headers.append((name: .allow, value: methods.joined(separator: ", ")))
             throw problem.endingConnection
         case .route(let route, let parameters):
-            try checkHost(request)
+            if !origin.isFromTrustedProxy { try checkHost(request) }
             guard !route.isOpen else {
                 return try await route.handle(
                     AdminRequest(
                         target: target, body: [], contentType: nil, client: client, admin: state))
             }
-            try authorise(request)
+            try authorise(request, route, origin)
             guard state.begin() else { throw Problem.busy.endingConnection }
             defer { state.end() }
+            var isLarge = false
+            defer { if isLarge { state.endLargeBody() } }
+            let body = try await body(of: request, isLarge: &isLarge)
             return try await route.handle(
                 AdminRequest(
-                    target: target, parameters: parameters, body: try await body(of: request),
+                    target: target, parameters: parameters, body: body,
                     contentType: request.headers[.contentType], client: client, admin: state))
         }
     }
 
+    /// The HTTP decoder allows more, because it counts a long page cursor with the header fields.
+    private func checkHeaderSize(_ request: Request) throws(Problem) {
+        let byteCount = request.headers.reduce(request.head.authority?.utf8.count ?? 0) {
+            $0 + $1.name.rawName.utf8.count + $1.value.utf8.count
+        }
+        guard byteCount > AdminLimits.headerBytesMax else { return }
+        throw Problem.badRequest(
+            "headerTooLarge", "the header fields exceed \(AdminLimits.headerBytesMax) bytes"
+        ).endingConnection
+    }
+
     // MARK: Who asks
 
-    private func authorise(_ request: Request) throws(Problem) {
+    private func authorise(
+        _ request: Request, _ route: Route, _ origin: RequestOrigin
+    ) throws(Problem) {
+        if needsNoKey, !origin.isProxied { return }
         let keys = state.keyTable
-        // Without keys the port is bound to this machine: `AdminServer` sees to that.
-        if keys.isEmpty, isLocal { return }
         let bearer = request.headers[.authorization].flatMap { value -> String? in
             let parts = value.split(separator: " ", maxSplits: 1)
             return parts.count == 2 && parts[0].lowercased() == "bearer" ? String(parts[1]) : nil
         }
         if let key = bearer ?? request.headers[.apiKey], keys.name(of: key) != nil { return }
-        var problem = Problem(
-            .unauthorized, "keyInvalid", "an API key is needed: Authorization: Bearer KEY")
+        refusals.note(route, origin)
+        let detail =
+            needsNoKey
+            ? "a request through a proxy needs an API key, and the node has no admin.apiKeyFile"
+            : "an API key is needed: Authorization: Bearer KEY"
+        var problem = Problem(.unauthorized, "keyInvalid", "\(detail) (client: \(origin.text))")
         problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
         throw problem.endingConnection
     }
@@ -118,7 +148,7 @@ struct AdminResponder: Sendable {
     /// Without keys a page in a browser of this machine could reach the port under a name of its
     /// own choosing that leads here, or send what needs no answer under the port's own name.
     private func checkHost(_ request: Request) throws(Problem) {
-        guard state.keyTable.isEmpty, isLocal else { return }
+        guard needsNoKey else { return }
         if request.method != .get, request.method != .head, request.headers[.origin] != nil {
             throw Problem(
                 .forbidden, "originForbidden", "web pages may not change anything without a key"
@@ -140,17 +170,27 @@ struct AdminResponder: Sendable {
         request.headers[.contentLength].flatMap { Int($0) } ?? 0
     }
 
-    private func body(of request: Request) async throws(Problem) -> [UInt8] {
+    /// `isLarge` is set once the request counts among `AdminLimits.largeBodiesMax`.
+    private func body(of request: Request, isLarge: inout Bool) async throws(Problem) -> [UInt8] {
         let bodyBytesMax = state.bodyBytesMax
         let tooLarge = Problem(
             .contentTooLarge, "bodyTooLarge", "a body has at most \(bodyBytesMax) bytes"
         ).endingConnection
         guard announcedCount(request) <= bodyBytesMax else { throw tooLarge }
+        var bytes: [UInt8] = []
         do {
-            let buffer = try await request.body.collect(upTo: bodyBytesMax)
-            return Array(buffer.readableBytesView)
-        } catch is NIOTooManyBytesError {
-            throw tooLarge
+            for try await part in request.body {
+                let byteCount = bytes.count + part.readableBytes
+                guard byteCount <= bodyBytesMax else { throw tooLarge }
+                if !isLarge, byteCount > AdminLimits.largeBodyBytes {
+                    guard state.beginLargeBody() else { throw Problem.busy.endingConnection }
+                    isLarge = true
+                }
+                bytes += part.readableBytesView
+            }
+            return bytes
+        } catch let problem as Problem {
+            throw problem
         } catch {
             throw Problem.badRequest("bodyIncomplete", "the body did not come").endingConnection
         }

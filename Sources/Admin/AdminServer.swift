@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Foundation
 import HTTPTypes
 import HummingbirdCore
 import Logging
@@ -14,8 +15,16 @@ package struct AdminOptions: Sendable {
     package var idleTime = AdminLimits.idleTime
     package var healthTime = AdminLimits.healthTime
     package var connectionsMax = AdminLimits.connectionsMax
+    /// Every connection starts with a PROXY header.
+    package var proxyProtocol = false
+    /// Proxies whose PROXY header or `X-Forwarded-For` names the client.
+    package var trustedNetworks: [IPNetwork] = []
+    /// Takes a log line for a request without a valid key, on any thread.
+    package var logRefusal: @Sendable (String) -> Void = { _ in }
 
     package init(address: ListenAddress) { self.address = address }
+
+    func trusts(_ peer: IPAddress) -> Bool { trustedNetworks.contains { $0.contains(peer) } }
 }
 
 /// Why the port cannot be served.
@@ -35,12 +44,15 @@ package enum AdminError: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// The HTTP port of a node: health, metrics and the API, on one thread of its own and Swift's pool.
+/// The HTTP port of a node: health, metrics and the API, on one NIO thread and Swift's pool.
 ///
 /// Made and stopped by the thread that starts the node. Touches no loop: everything goes through
 /// the node's query door. Bounded by `AdminLimits`.
 package final class AdminServer {
-    private let group: MultiThreadedEventLoopGroup
+    /// Never shut down: requests that outlive `stop` still schedule work on it.
+    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+
+    private let connections: OpenConnections
     private let task: Task<Void, Never>
     /// The server has closed what it had open.
     private let ended: EventLoopPromise<Void>
@@ -54,16 +66,17 @@ package final class AdminServer {
     package init(
         _ options: AdminOptions, door: QueryDoor, state: AdminState
     ) throws(AdminError) {
-        let isLocal = options.address.isLocal
-        if !isLocal, state.keyTable.isEmpty { throw .needsKeys("\(options.address)") }
+        if !options.address.isLocal, state.keyTable.isEmpty {
+            throw .needsKeys("\(options.address)")
+        }
         let responder = AdminResponder(
-            door: door, state: state, requestTime: options.requestTime,
-            healthTime: options.healthTime, isLocal: isLocal)
-        group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-        let started = group.next().makePromise(of: String?.self)
-        let ended = group.next().makePromise(of: Void.self)
+            door: door, state: state, options: options, refusals: RefusalLog(options.logRefusal))
+        let started = Self.group.next().makePromise(of: String?.self)
+        let ended = Self.group.next().makePromise(of: Void.self)
         self.ended = ended
-        let service = Self.service(options, responder, group, started)
+        let connections = OpenConnections()
+        self.connections = connections
+        let service = Self.service(options, responder, connections, started)
         task = Task {
             do {
                 try await service.run()
@@ -76,15 +89,21 @@ package final class AdminServer {
         do {
             address = try started.futureResult.wait() ?? "\(options.address)"
         } catch {
-            Self.end(task, ended, group)
-            throw .cannotListen("\(options.address)", "\(error)")
+            Self.end(task, ended, connections)
+            throw .cannotListen("\(options.address)", Self.reason(error))
         }
     }
 
+    private static func reason(_ error: any Error) -> String {
+        if error is UnixDomainSocketPathWrongType { return "the path exists and is not a socket" }
+        guard let code = (error as? IOError)?.errnoCode else { return "\(error)" }
+        return "\(String(cString: strerror(code))) (errno \(code))"
+    }
+
     private static func service(
-        _ options: AdminOptions, _ responder: AdminResponder, _ group: any EventLoopGroup,
+        _ options: AdminOptions, _ responder: AdminResponder, _ connections: OpenConnections,
         _ started: EventLoopPromise<String?>
-    ) -> Server<HTTP1Channel> {
+    ) -> Server<ClientChannel> {
         var logger = Logger(label: "admin") { _ in SwiftLogNoOpLogHandler() }
         logger.logLevel = .critical
         let bind: BindAddress =
@@ -99,11 +118,12 @@ package final class AdminServer {
             configuration: HTTP1Channel.Configuration(
                 idleTimeout: .nanoseconds(options.idleTime.nanoseconds),
                 httpDecoderConfiguration: .init(
-                    maxHeaderFieldSize: AdminLimits.headerBytesMax,
-                    maxHeaderListSize: AdminLimits.headerBytesMax,
+                    maxHeaderFieldSize: AdminLimits.headBytesMax,
+                    maxHeaderListSize: AdminLimits.headBytesMax,
                     maxHeaderFieldCount: AdminLimits.headerFieldsMax)))
         return Server(
-            childChannelSetup: channel,
+            childChannelSetup: ClientChannel(
+                http: channel, options: options, connections: connections),
             configuration: ServerConfiguration(
                 address: bind, backlog: AdminLimits.backlog,
                 availableConnectionsDelegate: MaximumAvailableConnections(
@@ -120,11 +140,11 @@ package final class AdminServer {
     }
 
     /// Closes the port and every connection to it.
-    package func stop() { Self.end(task, ended, group) }
+    package func stop() { Self.end(task, ended, connections) }
 
     private static func end(
         _ task: Task<Void, Never>, _ ended: EventLoopPromise<Void>,
-        _ group: MultiThreadedEventLoopGroup
+        _ connections: OpenConnections
     ) {
         task.cancel()
         // A client that neither reads nor leaves does not hold the process up.
@@ -132,6 +152,6 @@ package final class AdminServer {
             ended.succeed()
         }
         try? ended.futureResult.wait()
-        try? group.syncShutdownGracefully()
+        connections.closeAll()
     }
 }

@@ -9,6 +9,7 @@ package final class AdminState: Sendable {
     private struct Counts {
         var requests = 0
         var open = 0
+        var largeBodies = 0
     }
 
     package let version: String
@@ -54,6 +55,17 @@ package final class AdminState: Sendable {
     }
 
     func end() { counts.withLock { $0.open -= 1 } }
+
+    /// Counts a request whose body is large; false if as many are open as may be.
+    func beginLargeBody() -> Bool {
+        counts.withLock { counts in
+            guard counts.largeBodies < AdminLimits.largeBodiesMax else { return false }
+            counts.largeBodies += 1
+            return true
+        }
+    }
+
+    func endLargeBody() { counts.withLock { $0.largeBodies -= 1 } }
 
     /// What a loop says of itself now, or has last said if it is silent: without it, sums of
     /// counters would fall and rise again. Nil if it has never spoken.

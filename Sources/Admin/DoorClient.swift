@@ -38,7 +38,7 @@ struct DoorClient: Sendable {
         _ request: DoorRequest, _ target: QueryDoor.Target = .any(0)
     ) async throws(Problem) -> DoorAnswer {
         let answer = await ask(request, target)
-        if case .refused(let refusal) = answer { throw Problem(refusal) }
+        if case .refused(let refusal) = answer { throw Problem(refusal, of: request) }
         return answer
     }
 
@@ -81,7 +81,7 @@ extension Problem {
         switch refusal {
         case .malformed:
             self.init(.badRequest, code, "the request or its cursor could not be understood")
-        case .notFound: self.init(.notFound, code, "there is no such thing")
+        case .notFound: self.init(.notFound, code, "not found")
         case .moved:
             self.init(.conflict, code, "the session's connection has changed meanwhile: try again")
         case .busy: self = .busy
@@ -96,10 +96,10 @@ extension Problem {
         case .stopped: self.init(.serviceUnavailable, code, "the node is stopping")
         case .starting: self.init(.serviceUnavailable, code, "the node is starting")
         case .nodeAlive:
-            self.init(.conflict, code, "the node lives: it may leave, and cannot be removed")
+            self.init(.conflict, code, "the node is alive; use `node leave`, not `node evict`")
         case .nodeDead:
             self.init(
-                .conflict, code, "the node does not live: it may be removed, and cannot leave")
+                .conflict, code, "the node is down; use `node evict`, not `node leave`")
         case .nodeLast: self.init(.conflict, code, "no other living node would be left to serve")
         case .clusterExists:
             self.init(
@@ -110,7 +110,9 @@ extension Problem {
                 .conflict, code,
                 "a range has no majority without the node: start it again, or, if its disk is "
                     + "lost, give up what only it had with POST /api/v1/cluster/recover")
-        case .tenantUnknown: self.init(.notFound, code, "there is no such tenant")
+        case .tenantUnknown:
+            self.init(
+                .notFound, code, "the tenant is not configured, and tenancy.unknown is refuse")
         case .topicInvalid:
             self.init(
                 .unprocessableContent, code,
@@ -121,12 +123,24 @@ extension Problem {
             self.init(.unprocessableContent, code, "a property of the message is not allowed")
         case .payloadFormatInvalid:
             self.init(.unprocessableContent, code, "the payload is not UTF-8")
-        case .qosNotSupported, .retainNotSupported, .wildcardsNotSupported, .sharesNotSupported,
-            .subscriptionIDsNotSupported:
-            self.init(.unprocessableContent, code, "the tenant's settings do not allow it")
-        case .quotaExceeded:
-            self.init(.tooManyRequests, code, "a quota of the tenant or the session is used up")
+        case .qosNotSupported: self = .forbidden(code, by: "MaximumQoS")
+        case .retainNotSupported: self = .forbidden(code, by: "RetainEnabled")
+        case .wildcardsNotSupported: self = .forbidden(code, by: "WildcardSubscriptionEnabled")
+        case .sharesNotSupported: self = .forbidden(code, by: "SharedSubscriptionEnabled")
+        case .subscriptionIDsNotSupported:
+            self = .forbidden(code, by: "SubscriptionIdentifierEnabled")
+        case .quotaExceeded: self = .quota("a quota of the tenant or the session is used up")
+        case .sessionFiltersFull:
+            self = .quota("the session has as many subscriptions as MaxTopicFiltersPerInbox allows")
+        case .groupFull:
+            self = .quota("the shared group has as many members as MaxSharedGroupMembers allows")
+        case .storageFull:
+            self = .quota("too little storage is left (limits.diskReserve or limits.memory)")
         case .tooLarge: self.init(.contentTooLarge, code, "the message is too large")
         }
+    }
+
+    private static func forbidden(_ code: String, by setting: String) -> Problem {
+        Problem(.unprocessableContent, code, "the tenant's setting \(setting) does not allow it")
     }
 }

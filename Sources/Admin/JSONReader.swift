@@ -13,6 +13,8 @@ package struct JSONReader {
 
     package static func decode(_ bytes: [UInt8]) throws(JSONError) -> JSONValue {
         var decoder = JSONReader(bytes)
+        // RFC 8259, 8.1 lets a parser ignore a byte order mark.
+        if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { decoder.offset = 3 }
         decoder.skipSpace()
         let value = try decoder.value(depth: 0)
         decoder.skipSpace()

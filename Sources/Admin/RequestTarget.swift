@@ -12,7 +12,11 @@ struct RequestTarget: Equatable {
     }
 
     init(_ target: String) throws(Problem) {
-        guard target.utf8.count <= AdminLimits.targetBytesMax else {
+        let pairs = target.drop { $0 != "?" }.dropFirst().split(separator: "&")
+        let cursorBytes = pairs.first { $0.hasPrefix("cursor=") }?.utf8.count ?? 0
+        guard target.utf8.count - cursorBytes <= AdminLimits.targetBytesMax,
+            cursorBytes <= AdminLimits.cursorBytesMax
+        else {
             throw Problem(.uriTooLong, "targetTooLong", "the path and query are too long")
         }
         guard target.hasPrefix("/") else {

@@ -12,15 +12,18 @@ final class AdminPorts {
 
     /// `keys` were read beforehand, so that a broken file stops the start before anything serves.
     init(
-        _ configuration: Configuration, door: QueryDoor, keys: APIKeyTable
+        _ configuration: Configuration, door: QueryDoor, keys: APIKeyTable, log: ProcessLog
     ) throws(AdminError) {
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax)
         for listener in configuration.listeners where listener.kind == .http {
+            var options = AdminOptions(address: listener.address)
+            options.proxyProtocol = listener.proxyProtocol
+            options.trustedNetworks = listener.trustedNetworks
+            options.logRefusal = { log.write(.notice, $0) }
             do throws(AdminError) {
-                let server = try AdminServer(
-                    AdminOptions(address: listener.address), door: door, state: state)
+                let server = try AdminServer(options, door: door, state: state)
                 servers.append(server)
                 listeners.append((listener.name, server.address))
             } catch {

@@ -12,12 +12,39 @@ struct CheckCommand: ParsableCommand {
 
     func run() throws {
         let outcome = options.load()
-        let errors =
+        var errors =
             outcome.errors.map(\.description) + Self.fileErrors(outcome.configuration)
-        for warning in outcome.warnings { Terminal.complain("warning: \(warning)") }
+        if outcome.errors.isEmpty,
+            case .wrong(let reason)? = Self.locationFailure(outcome.configuration)
+        {
+            errors.append(reason)
+        }
+        let warnings = outcome.warnings.map(\.description) + Self.warnings(outcome.configuration)
+        for warning in warnings { Terminal.complain("warning: \(warning)") }
         for error in errors { Terminal.complain("error: \(error)") }
         if !errors.isEmpty { throw ExitCode.failure }
         print("The configuration is sound.")
+    }
+
+    /// What `apus serve` accepts, and warns about in its log.
+    private static func warnings(_ configuration: Configuration) -> [String] {
+        var warnings = PolicyFiles.warnings(configuration) + AccessSummary.warnings(configuration)
+        if let certificates = try? CertificateStore(configuration.listeners) {
+            warnings += certificates.warnings + certificates.expiryNotices(Clocks.wall)
+        }
+        if case .pending(let reason)? = locationFailure(configuration) {
+            warnings.append("on this machine the node would wait: " + reason)
+        }
+        return warnings
+    }
+
+    private static func locationFailure(_ configuration: Configuration) -> NodeLocator.Failure? {
+        do {
+            _ = try NodeLocator(configuration).locate()
+            return nil
+        } catch {
+            return error
+        }
     }
 
     /// Faults of files that the configuration names: all that `apus serve` reads before it serves.

@@ -27,11 +27,13 @@ enum ServeExit {
 enum Serve {
     /// `reload` reads all sources of options again, for SIGHUP.
     static func run(
-        _ configuration: Configuration, readyFile: String?,
+        _ written: Configuration, readyFile: String?,
         reload: @escaping @Sendable () -> ConfigurationDecoder.Outcome
     ) throws {
-        // Before the first thread: all inherit it.
+        // Before the first thread: all inherit them.
         ProcessSignal.block()
+        MainThread.restoreName(program: CommandLine.arguments[0])
+        let configuration = NodeAddress.fittingWildcards(written)
         let log = ProcessLog(configuration.log)
         defer { log.flush() }
         let descriptorLimit = DescriptorLimit.raise()
@@ -45,46 +47,56 @@ enum Serve {
         let keys = try attempt(log, ServeExit.configuration) { () throws(PolicyFileError) in
             try APIKeyTable.read(configuration.admin.apiKeyFile)
         }
+        for warning in access.warnings + keys.warnings.messages { log.write(.warning, warning) }
         var options = NodeOptions(
             configuration, access: access, certificates: certificates,
             random: SecureRandom.uint64())
         options.sinks = [eventLog(configuration.log, log)]
         options.sysTopics = sysTopics(configuration)
-        try belong(&options, configuration, log)
         // It answers from here on: a node may wait long for others of its cluster.
         let door = QueryDoor()
         options.door = door
         let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
-            try AdminPorts(configuration, door: door, keys: keys)
+            try AdminPorts(configuration, door: door, keys: keys, log: log)
         }
         defer { admin.stop() }
-        let notice: @Sendable (String) -> Void = { text in
+        options.notice = { text in
             log.write(.notice, text)
             door.note(obstacle: text)
         }
-        options.notice = notice
-        let startWatch = StartWatch(log)
-        try attempt(log, ServeExit.machine) { () throws(StoreError) in
-            try options.openStore(
-                configuration, process: getpid(), notice: notice,
-                boot: { Clocks.boot })
-        }
-        let node = try attempt(log, ServeExit.machine) { () throws(LoopError) in
-            try Node(options)
-        }
+        let systemd = SystemdLink(ProcessInfo.processInfo.environment, pid: getpid())
+        let startWatch = StartWatch(log, systemd) { door.obstacle }
+        let node = try start(&options, configuration, log)
         startWatch.end()
         let report = NodeReport(node, options, admin)
         StartLines.write(
             log, configuration, report, certificates.warnings, node.pollerReason, descriptorLimit)
-        let systemd = SystemdLink(ProcessInfo.processInfo.environment, pid: report.pid)
         ServeControl(
-            configuration, node.handle, access, admin, certificates, log, systemd, options.sinks,
-            reload
+            written, node.handle, access, admin, certificates, log, systemd, options.sinks, reload
         ).start()
         if let readyFile { try tell(readyFile, report, node, log) }
         systemd.ready()
         node.join()
         log.write(.notice, "stopped")
+    }
+
+    /// Waits for names and for other nodes as long as need be, then starts the loops.
+    private static func start(
+        _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
+    ) throws -> Node {
+        let notice = options.notice
+        let location = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in
+            // A wrong key file ends the start before any wait.
+            _ = try NodeOptions.links(configuration)
+            return try NodeAddress.locate(configuration, log, notice: notice)
+        }
+        options.listedAs = location.listedAs
+        try belong(&options, location.configuration, log)
+        try attempt(log, ServeExit.machine) { () throws(StoreError) in
+            try options.openStore(
+                location.configuration, process: getpid(), notice: notice, boot: { Clocks.boot })
+        }
+        return try attempt(log, ServeExit.machine) { () throws(LoopError) in try Node(options) }
     }
 
     /// How the node knows others, and what it does when they go on without it.

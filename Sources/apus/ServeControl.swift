@@ -55,12 +55,17 @@ final class ServeControl: @unchecked Sendable {
         // Three looks in the time that systemd grants: one may be late.
         let interval = systemd.watchdogTime.map { $0 / 3 } ?? .seconds(3_600)
         reportCertificates()
+        var nextWatch = Clocks.boot + interval
         while true {
-            switch ProcessSignal.next(within: interval) {
-            case nil: watch()
+            let now = Clocks.boot
+            switch ProcessSignal.next(within: now < nextWatch ? nextWatch - now : .zero) {
+            case nil: break
             case .reload: reload()
             case .terminate: return drain()
             }
+            guard Clocks.boot >= nextWatch else { continue }
+            watch()
+            nextWatch = Clocks.boot + interval
         }
     }
 
@@ -115,6 +120,7 @@ final class ServeControl: @unchecked Sendable {
         let fresh = outcome.configuration
         do throws(TLSError) {
             try certificates.reload(fresh.listeners)
+            node.recheckCertificates()
             for warning in certificates.warnings { log.write(.warning, warning) }
             report(.reloaded(subject: "certificates"))
             reportCertificates()
@@ -123,12 +129,14 @@ final class ServeControl: @unchecked Sendable {
         }
         do throws(PolicyFileError) {
             try access.reload(fresh)
-            // Loops that sleep would judge their sessions by the old rules until they wake.
-            node.wake()
+            for warning in access.warnings { log.write(.warning, warning) }
             report(.reloaded(subject: "users, rules and tenants"))
         } catch {
             report(.reloadFailed(subject: "users, rules and tenants", reason: "\(error)"))
         }
+        // Loops that sleep would judge their sessions by the old rules until they wake. Removed
+        // users and new bans take effect even if another file is broken.
+        node.wake()
         do throws(PolicyFileError) {
             try admin.reload(fresh)
             report(.reloaded(subject: "API keys"))

@@ -21,9 +21,12 @@ enum StartLines {
         }
         // The cluster loop opens it, so that it is not among those that are reported.
         for listener in configuration.listeners where listener.kind == .gossip {
-            log.write(.notice, line(listener.name, listener.address.description, listener))
+            log.write(.notice, line(listener.name, listener.endpoint.description, listener))
         }
-        warn(log, configuration, certificateWarnings)
+        for line in AccessSummary.lines(configuration) { log.write(.notice, line) }
+        for warning in certificateWarnings + AccessSummary.warnings(configuration) {
+            log.write(.warning, warning)
+        }
         let facts = HostReader.read(
             directory: configuration.dataDirectory, descriptorLimit: descriptorLimit)
         for finding in Preflight.findings(facts, configuration) {
@@ -65,31 +68,5 @@ enum StartLines {
         if listener?.proxyProtocol == true { text += ", behind a PROXY header" }
         if let tenant = listener?.tenant, !tenant.isEmpty { text += ", tenant \(tenant)" }
         return text
-    }
-
-    private static func warn(
-        _ log: ProcessLog, _ configuration: Configuration, _ certificateWarnings: [String]
-    ) {
-        for warning in certificateWarnings { log.write(.warning, warning) }
-        let authentication = configuration.authentication
-        let open = configuration.listeners.filter {
-            $0.kind.isForClients && !$0.address.isLocal
-        }
-        guard !open.isEmpty, authentication.order.contains(.anonymous) else { return }
-        let names = open.map(\.name).joined(separator: ", ")
-        switch authentication.anonymous {
-        case .everywhere:
-            log.write(
-                .warning,
-                "anyone who reaches listener \(names) may connect without a password "
-                    + "(authentication.anonymous: everywhere)")
-        case .loopback where authentication.order == [.anonymous]:
-            log.write(
-                .warning,
-                "listener \(names) can be reached from elsewhere, but clients are served without a "
-                    + "password on loopback alone: set authentication.passwordFile, or "
-                    + "authentication.anonymous to everywhere")
-        case .loopback: break
-        }
     }
 }

@@ -1,11 +1,12 @@
 import Base
 import Foundation
+import Policy
 
 /// Tells systemd how the node does, over the datagram socket that it names in NOTIFY_SOCKET.
 /// Without one, nothing happens.
 ///
 /// ```
-///   READY=1 -> WATCHDOG=1 ... -> RELOADING=1, READY=1 ... -> STOPPING=1
+///   EXTEND_TIMEOUT_USEC ... -> READY=1 -> WATCHDOG=1 ... -> RELOADING=1, READY=1 ... -> STOPPING=1
 /// ```
 struct SystemdLink: Sendable {
     private let path: String?
@@ -27,6 +28,16 @@ struct SystemdLink: Sendable {
     func ready() { send("READY=1\n") }
     func stopping() { send("STOPPING=1\n") }
     func alive() { send("WATCHDOG=1\n") }
+
+    /// The start goes on for at least `span`. The watchdog is already running if the node has
+    /// restarted itself.
+    func starting(_ status: String, for span: Duration) {
+        send(
+            "EXTEND_TIMEOUT_USEC=\(span.nanoseconds / 1_000)\nWATCHDOG=1\n"
+                + "STATUS=\(status.escapedForLog)\n")
+    }
+
+    func clearStatus() { send("STATUS=\n") }
 
     func reloading() {
         var now = timespec()

@@ -156,7 +156,10 @@ struct ServeTests {
         let node = try serve(
             Self.anyPort,
             environment: ["NOTIFY_SOCKET": socket.path, "WATCHDOG_USEC": "300000"])
-        #expect(socket.receive() == "READY=1\n")
+        var first = socket.receive()
+        // A slow start reports its status before.
+        while first.contains("STATUS=") { first = socket.receive() }
+        #expect(first == "READY=1\n")
         #expect(socket.receive() == "WATCHDOG=1\n")
         #expect(socket.receive() == "WATCHDOG=1\n")
         node.send(signal: SIGTERM)
@@ -164,6 +167,35 @@ struct ServeTests {
         while last == "WATCHDOG=1\n" { last = socket.receive() }
         #expect(last == "STOPPING=1\n")
         #expect(node.waitForExit() == 0)
+    }
+
+    @Test("a node that waits for its peers extends systemd's start timeout, and says why")
+    func systemdWaits() throws {
+        let socket = try NotifySocket(directory.file("notify"))
+        let (own, other) = ("unix:" + directory.file("own"), "unix:" + directory.file("other"))
+        let node = try serve(
+            Self.anyPort + [
+                "--set", "listeners.links=" + own, "--set", "cluster.nodes=\(own),\(other)",
+            ],
+            environment: ["NOTIFY_SOCKET": socket.path])
+        var message = socket.receive()
+        while message.hasSuffix("STATUS=starting\n") { message = socket.receive() }
+        #expect(message.hasPrefix("EXTEND_TIMEOUT_USEC=") && message.contains("STATUS=waiting for"))
+        #expect(node.terminate() == 0)
+    }
+
+    @Test("reloads do not hold back systemd's watchdog")
+    func watchdogDuringReloads() throws {
+        let socket = try NotifySocket(directory.file("notify"))
+        let node = try serve(
+            Self.anyPort, environment: ["NOTIFY_SOCKET": socket.path, "WATCHDOG_USEC": "1500000"])
+        let isAlive = Patience.waits {
+            let message = socket.receive()
+            if message == "READY=1\n" { node.send(signal: SIGHUP) }
+            return message == "WATCHDOG=1\n"
+        }
+        #expect(isAlive)
+        #expect(node.terminate() == 0)
     }
 
     @Test("what is wrong with the configuration ends it with 1, what the machine refuses with 2")

@@ -62,7 +62,9 @@ enum ClusterEndpoint {
     }
 
     private static func node(of request: AdminRequest) throws(Problem) -> NodeID {
-        guard let id = UInt64(request.parameters[0]) else { throw Problem(.notFound) }
+        guard let id = UInt64(request.parameters[0]) else {
+            throw .notFound("node '\(request.parameters[0])'")
+        }
         return NodeID(id)
     }
 }

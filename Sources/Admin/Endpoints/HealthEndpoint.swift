@@ -66,6 +66,9 @@ enum HealthEndpoint {
         for obstacle in obstacles.sorted() {
             reasons.append(("incomplete", "waiting for \(obstacle)"))
         }
+        if !door.isListening {
+            reasons.append(("starting", "the listeners for clients are not open yet"))
+        }
         return reasons
     }
 }

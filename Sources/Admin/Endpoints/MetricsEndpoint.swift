@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Foundation
 import Policy
 
 /// Everything that the loops count, in Prometheus' text format.
@@ -167,6 +168,6 @@ enum ProcessFacts {
         guard let text = try? FileBytes.read("/proc/self/statm") else { return nil }
         let fields = String(decoding: text, as: UTF8.self).split(separator: " ")
         guard fields.count > 1, let pages = Int(fields[1]) else { return nil }
-        return pages * 4_096
+        return pages * sysconf(Int32(_SC_PAGESIZE))
     }
 }

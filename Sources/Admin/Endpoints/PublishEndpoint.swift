@@ -25,7 +25,7 @@ enum PublishEndpoint {
         switch outcome {
         case .delivered: return .json(["outcome": "delivered"])
         case .noMatchingSubscribers: return .json(["outcome": "noMatchingSubscribers"])
-        case .refused(let code): throw Problem(code)
+        case .refused(let code): throw Problem(code, isRetained: publish.message.retain)
         }
     }
 }
@@ -117,9 +117,16 @@ extension [UInt8] {
 
 extension Problem {
     /// A publish that was refused with a reason code of MQTT.
-    init(_ code: ReasonCode) {
+    init(_ code: ReasonCode, isRetained: Bool) {
         if code == .quotaExceeded {
-            self.init(DoorRefusal.quotaExceeded)
+            let retained =
+                "a quota on retained messages is used up (TotalRetainTopics, "
+                + "TotalRetainMessageSpaceBytes, TotalRetainedMessagesPerSeconds or "
+                + "TotalRetainedBytesPerSecond), or "
+            self = .quota(
+                (isRetained ? retained : "")
+                    + "a receiver's queue is full (SessionInboxSize, SessionQueueBytes, "
+                    + "TotalPersistentSessionSpaceBytes or limits.queuedBytes)")
         } else if code == .implementationSpecificError {
             self.init(DoorRefusal.unavailable)
         } else {

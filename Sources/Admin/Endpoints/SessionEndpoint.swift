@@ -71,7 +71,7 @@ enum SessionEndpoint {
 
     static func name(_ request: AdminRequest) throws(Problem) -> DoorSessionName {
         let clientID = Array(request.parameters[0].utf8)
-        guard clientID.count <= 0xFFFF else { throw Problem(.notFound) }
+        guard clientID.count <= 0xFFFF else { throw .notFound("session") }
         return DoorSessionName(tenant: try request.tenant(), clientID: clientID)
     }
 

@@ -23,7 +23,7 @@ enum SubscriptionEndpoint {
                     DoorConnectionName(session: name, token: owner.token), wanted),
                 .place(owner.place))
         } else {
-            throw Problem(.notFound)
+            throw .notFound(session: name)
         }
         guard case .subscribed(let qos, let isNew) = answer else { throw Problem(.unavailable) }
         var granted = wanted
@@ -49,7 +49,7 @@ enum SubscriptionEndpoint {
                     DoorConnectionName(session: name, token: owner.token), filter: filter),
                 .place(owner.place))
         } else {
-            throw Problem(.notFound)
+            throw .notFound(session: name)
         }
         return .nothing
     }

@@ -40,6 +40,17 @@ package enum ListenAddress: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// Nil for a Unix socket.
+    package var ipAddress: IPAddress? {
+        guard case .ip(let address, _) = self else { return nil }
+        return address
+    }
+
+    /// `::` or `0.0.0.0`: every address of the machine, and none that others can connect to.
+    package var isWildcard: Bool {
+        ipAddress == IPAddress(high: 0, low: 0) || ipAddress == IPAddress(v4: 0)
+    }
+
     /// Reachable from this machine alone.
     package var isLocal: Bool {
         switch self {

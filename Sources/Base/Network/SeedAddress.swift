@@ -4,7 +4,7 @@ package enum SeedAddress: Equatable, Sendable, CustomStringConvertible {
     case address(ListenAddress)
     case name(String, port: UInt16)
 
-    /// Reads what `ListenAddress` does, and `broker-0.example.org:7947`.
+    /// Reads what `ListenAddress` does, and `broker-0.example.org:7947`, also with a final dot.
     package init?(_ text: String) {
         if let address = ListenAddress(text) {
             self = .address(address)
@@ -13,9 +13,10 @@ package enum SeedAddress: Equatable, Sendable, CustomStringConvertible {
         guard let colon = text.lastIndex(of: ":") else { return nil }
         let (name, digits) = (text[..<colon], text[text.index(after: colon)...])
         // Labels of letters, digits, hyphens and underscores; digits and dots alone are no name.
+        let labels = name.hasSuffix(".") ? name.dropLast() : name
         let isName =
-            name.utf8.count <= 253 && name.contains(where: \.isLetter)
-            && name.split(separator: ".", omittingEmptySubsequences: false).allSatisfy { label in
+            labels.utf8.count <= 253 && labels.contains(where: \.isLetter)
+            && labels.split(separator: ".", omittingEmptySubsequences: false).allSatisfy { label in
                 (1...63).contains(label.utf8.count)
                     && label.allSatisfy {
                         $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-" || $0 == "_")
@@ -26,6 +27,28 @@ package enum SeedAddress: Equatable, Sendable, CustomStringConvertible {
         }
         self = .name(String(name), port: port)
     }
+
+    /// The same for all spellings of a name: lower case, without a final dot.
+    package var canonical: String {
+        guard case .name(let name, let port) = self else { return description }
+        return (name.hasSuffix(".") ? name.dropLast() : name[...]).lowercased() + ":\(port)"
+    }
+
+    /// Nil for a name.
+    package var literal: ListenAddress? {
+        guard case .address(let address) = self else { return nil }
+        return address
+    }
+
+    /// Nil for a Unix socket.
+    package var port: UInt16? {
+        switch self {
+        case .address(.ip(_, let port)), .name(_, let port): port
+        case .address(.unix): nil
+        }
+    }
+
+    package var isWildcard: Bool { literal?.isWildcard == true }
 
     package var description: String {
         switch self {

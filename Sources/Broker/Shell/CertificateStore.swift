@@ -5,7 +5,8 @@ import Policy
 /// The TLS contexts of all sealed listeners, made from their files at start and anew at a reload.
 ///
 /// A reload replaces all of them or, if one file is broken, none. Connections keep the context
-/// that they began with. Used by the thread that starts and reloads the node.
+/// that they began with; see `NodeHandle.recheckCertificates`.
+/// Used by the thread that starts and reloads the node.
 package final class CertificateStore {
     private struct Entry {
         var listener: ListenerConfiguration
@@ -13,9 +14,6 @@ package final class CertificateStore {
         /// Outlives the context, so that clients resume after a reload.
         let ticketKeys: TLSTicketKeys
     }
-
-    /// Days before the end of a certificate from which on its expiry is told.
-    package static let noticeDays = 30
 
     private var entries: [Entry] = []
     private var expiries: [TLSContext.Expiry] = []
@@ -43,18 +41,29 @@ package final class CertificateStore {
         entries.first { $0.listener.name == listener }?.contexts
     }
 
-    /// One event for each certificate that runs out soon, or has: negative days then.
+    /// One event for each certificate or CRL that expires soon, or has: negative days then.
     package func expiring(_ now: WallTime) -> [NodeEvent] {
-        expiries.compactMap { expiry in
-            let left = Int64(clamping: expiry.at.milliseconds) - Int64(clamping: now.milliseconds)
-            let days = Int((Double(left) / 86_400_000).rounded(.down))
-            guard days <= Self.noticeDays else { return nil }
-            return .certificateExpiring(path: expiry.path, days: days)
+        due(now).map { .certificateExpiring(path: $0.expiry.path, days: $0.days) }
+    }
+
+    /// One sentence for each certificate or CRL that is still valid and expires soon.
+    package func expiryNotices(_ now: WallTime) -> [String] {
+        due(now).filter { $0.days >= 0 }.map { expiry, days in
+            "\(expiry.path): the \(expiry.subject) expires "
+                + (days == 0 ? "within a day" : "in less than \(days + 1) days")
         }
     }
 
-    /// Reads the files anew. Of a listener's options only those of files count: what else has
-    /// changed waits for a restart, and so do new listeners.
+    private func due(_ now: WallTime) -> [(expiry: TLSContext.Expiry, days: Int)] {
+        expiries.compactMap { expiry in
+            let left = Int64(clamping: expiry.at.milliseconds) - Int64(clamping: now.milliseconds)
+            let days = Int((Double(left) / 86_400_000).rounded(.down))
+            return days <= expiry.noticeDays ? (expiry, days) : nil
+        }
+    }
+
+    /// Reads the files again. Only a listener's files and ciphers are taken over: its other
+    /// options wait for a restart, and so do new listeners.
     package func reload(_ listeners: [ListenerConfiguration]) throws(TLSError) {
         var fresh: [TLSContext] = []
         var changed = entries
@@ -66,6 +75,9 @@ package final class CertificateStore {
                 changed[index].listener.keys = said.keys
                 changed[index].listener.authorities = said.authorities
                 changed[index].listener.revocationLists = said.revocationLists
+                changed[index].listener.keyPasswordFile = said.keyPasswordFile
+                changed[index].listener.ciphers = said.ciphers
+                changed[index].listener.cipherSuites = said.cipherSuites
             }
             fresh.append(
                 try TLSContext.server(

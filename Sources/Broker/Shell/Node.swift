@@ -79,6 +79,8 @@ package struct NodeOptions: Sendable {
     /// The nodes that found the cluster together, this one among them, and where they listen; this
     /// one alone where the others join later; empty for a node that is to stay alone.
     package var founders: [NodeID: ListenAddress] = [:]
+    /// This node's entry in `cluster.nodes`, if that is not the address that it advertises.
+    package var listedAs: SeedAddress?
     /// Nodes whose word counts in each range of a new cluster; the others follow.
     package var votersMax = 3
     /// Nodes that have its routes and retained messages; the others ask.
@@ -173,6 +175,8 @@ package final class Node {
             handles: group.handles, beats: beats, limits: options.limits, load: options.load,
             sysTopics: options.sysPublisher)
         if store != nil { try open(after: readiness, options) }
+        door.noteListening()
+        door.completeInit()
     }
 
     /// Lets clients in once the ranges answer.
@@ -182,7 +186,6 @@ package final class Node {
         }
         readiness.wait()
         try group.open()
-        door.completeInit()
     }
 
     /// Waits until the loops have ended, and for what is still to be written.

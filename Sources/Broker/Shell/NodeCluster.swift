@@ -38,22 +38,17 @@ extension NodeOptions {
             node: NodeID(0), epoch: LivenessEpoch(1), cluster: .none, listener: listener, peers: [:]
         )
         links.name = listening.name
-        links.options.address = configuration.nodeAddress
+        links.options.address = configuration.nodeEndpoint?.literal
         links.tls = tls
         return links
     }
 
     /// The id of a node that founds a cluster: the same for all that have the same list.
-    static func founder(_ configuration: Configuration) -> NodeID? {
-        guard let own = configuration.nodeAddress, configuration.cluster.nodes.contains(own) else {
-            return nil
-        }
-        return id(of: own)
-    }
-
-    private static func id(of address: ListenAddress) -> NodeID {
-        let digest = Digest.sha256(Array("apus node \(address)".utf8))
-        return newID(digest.prefix(8).reduce(0) { $0 << 8 | UInt64($1) })
+    func founderID(_ configuration: Configuration) -> NodeID? {
+        guard let own = listedAs ?? configuration.nodeEndpoint,
+            configuration.cluster.nodes.contains(own)
+        else { return nil }
+        return FounderList.id(of: own)
     }
 
     /// Never 0, and of 53 bits: as many as programs that read JSON can count with.
@@ -61,8 +56,8 @@ extension NodeOptions {
 
     /// The same for founders that would begin the same ranges: others are refused as a foreign
     /// cluster. The usual number of voters goes without saying.
-    package static func clusterID(_ nodes: [ListenAddress], votersMax: Int) -> ClusterID {
-        let list = nodes.map(\.description).sorted().joined(separator: " ")
+    package static func clusterID(_ nodes: [SeedAddress], votersMax: Int) -> ClusterID {
+        let list = nodes.map(\.canonical).sorted().joined(separator: " ")
         let voters = votersMax == 3 ? "" : " voters \(votersMax)"
         let digest = Digest.sha256(Array("apus cluster \(list)\(voters)".utf8))
         func part(_ range: Range<Int>) -> UInt64 {
@@ -110,13 +105,15 @@ extension NodeOptions {
             plan.cluster = directory.identity.cluster
             plan.peers = known.filter { $0.key != plan.node }.mapValues { ListenerAddress($0) }
             try greet(seeds, &plan, directory, notice)
-            let listed = seeds + configuration.nodes.map { SeedAddress.address($0) }
+            let listed = seeds + configuration.nodes
             if !listed.isEmpty { search = SeedSearch(listed) }
             return false
         }
         if !configuration.nodes.isEmpty {
             door?.refuseInit()
-            try found(configuration.nodes, &plan, directory, notice)
+            let list = FounderList(
+                nodes: configuration.nodes, ownID: plan.node, ownAddress: address)
+            try found(list, &plan, directory, notice)
             return true
         }
         if !configuration.join.isEmpty, try join(seeds, &plan, directory, notice) { return false }
@@ -134,24 +131,46 @@ extension NodeOptions {
     /// Waits until every node of the list agrees that there is a cluster, if this one does not know
     /// it yet from its disk.
     private mutating func found(
-        _ nodes: [ListenAddress], _ plan: inout ClusterLinks, _ directory: DataDirectory,
+        _ list: FounderList, _ plan: inout ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void
     ) throws(StoreError) {
-        founders = Dictionary(uniqueKeysWithValues: nodes.map { (Self.id(of: $0), $0) })
-        guard founders[plan.node] != nil else {
+        guard list.nodes.map(FounderList.id).contains(plan.node) else {
             throw StoreError(
                 .foreign, directory.path,
                 "belongs to another node than the one that listeners.links names")
         }
-        plan.cluster = Self.clusterID(nodes, votersMax: votersMax)
-        plan.peers = founders.filter { $0.key != plan.node }.mapValues { ListenerAddress($0) }
-        let stage = try foundingStage(directory, plan.cluster)
-        guard stage != .founded else { return }
-        plan.epoch = directory.identity.epoch
-        let outcome: FoundingShell.Outcome
+        plan.cluster = Self.clusterID(list.nodes, votersMax: votersMax)
+        while true {
+            let stage = try foundingStage(directory, plan.cluster)
+            let addresses = list.awaitAddresses(notice: notice)
+            founders = addresses
+            plan.peers = addresses.filter { $0.key != list.ownID }.mapValues { ListenerAddress($0) }
+            guard stage != .founded else { return }
+            plan.epoch = directory.identity.epoch
+            let outcome = try Self.meetFounders(plan, stage, directory, notice) {
+                list.hasMoved(from: addresses)
+            }
+            switch outcome {
+            // The others have met this life on other loops.
+            case .begin: return try directory.renewEpoch()
+            case .outdated: try directory.renewEpoch()
+            case .refused:
+                throw StoreError(
+                    .foreign, directory.path,
+                    "is empty, and the cluster knows this node with data: it must not vote again; "
+                        + "remove the old node there, and let this one in with cluster.join")
+            case .failed(let problem): throw StoreError(.inputOutput, directory.path, problem)
+            }
+        }
+    }
+
+    private static func meetFounders(
+        _ plan: ClusterLinks, _ stage: FoundingStage, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void, isOutdated: () -> Bool
+    ) throws(StoreError) -> FoundingShell.Outcome {
+        let (cluster, peers) = (plan.cluster, plan.peers)
         do {
-            let (cluster, peers) = (plan.cluster, plan.peers)
-            outcome = try FoundingShell.found(
+            return try FoundingShell.found(
                 plan, stage: stage,
                 kinds: (MessageKind.linked.rawValue, MessageKind.founding.rawValue),
                 consent: {
@@ -167,21 +186,10 @@ extension NodeOptions {
                         peers[node].map { "\($0.text) (\(problem))" }
                     }.sorted()
                     notice("waiting for \(names.joined(separator: ", ")) to found the cluster")
-                })
+                }, isOutdated: isOutdated)
         } catch {
             throw StoreError(.inputOutput, directory.path, "\(error)")
         }
-        switch outcome {
-        case .begin: break
-        case .refused:
-            throw StoreError(
-                .foreign, directory.path,
-                "is empty, and the cluster knows this node with data: it must not vote again; "
-                    + "remove the old node there, and let this one in with cluster.join")
-        case .failed(let problem): throw StoreError(.inputOutput, directory.path, problem)
-        }
-        // The others have met this life on other loops.
-        try directory.renewEpoch()
     }
 
     private func foundingStage(

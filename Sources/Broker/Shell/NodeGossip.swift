@@ -26,6 +26,9 @@ extension NodeOptions {
         if case .ip(let ip, _)? = ListenAddress(configuration.cluster.address), own != nil {
             options.advertised = MemberAddress(ip, port: options.listen.port)
         }
+        if options.listen.isWildcard {
+            options.advertisedHost = configuration.nodeEndpoint?.literal?.ipAddress
+        }
         if !configuration.cluster.keyFile.isEmpty {
             let secret = try secret(configuration.cluster.keyFile)
             let key = KeyedDigest.hmacSHA256(key: secret, Array("apus gossip".utf8))

@@ -22,12 +22,17 @@ extension NodeOptions {
         loops.pinsThreads =
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
         if !configuration.gathersEvents { loops.gatherMax = .zero }
-        loops.tls.handshakesMax = served.map(\.handshakes).max() ?? loops.tls.handshakesMax
+        // Each listener has its own limit.
+        loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }
         loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime
         limits = NodeLimitStore(
             NodeLimits(
                 configuration, memory: ProcessMemory.available,
                 descriptorLimit: DescriptorLimit.current))
+        // The limit is then the control group's, which the kernel's socket buffers count against.
+        if configuration.limits.memory == 0 {
+            measureMemory = { ProcessMemory.resident.map { $0 + ProcessMemory.socketBuffers } }
+        }
         listeners = served.map { Listener($0, tls: certificates.context(of: $0.name)) }
         tenants = access.tenants
         authenticator = access
@@ -47,7 +52,7 @@ extension NodeOptions {
         guard configuration.storage == .disk else { return }
         let directory = try DataDirectory(
             configuration.dataDirectory,
-            newNode: Self.founder(configuration) ?? Self.newID(seed), process: process)
+            newNode: founderID(configuration) ?? Self.newID(seed), process: process)
         let begins = try enterCluster(directory, configuration.cluster, notice: notice)
         let workers = loops.workers
         let rangesPerStore = rangesPerStore
@@ -115,10 +120,11 @@ extension PollerKind {
 
 extension TLSServerOptions {
     /// The TLS of a listener of kind `tls` or `wss`.
-    init(_ listener: ListenerConfiguration) {
+    init(_ listener: ListenerConfiguration) throws(TLSError) {
+        let password = try Self.password(in: listener.keyPasswordFile)
         self.init(
             certificates: zip(listener.certificates, listener.keys).map {
-                TLSCertificateFiles(chain: $0, key: $1)
+                TLSCertificateFiles(chain: $0, key: $1, keyPassword: password)
             },
             protocols: listener.kind.isWebSocket ? ["http/1.1"] : ["mqtt"])
         minimumVersion =
@@ -134,6 +140,22 @@ extension TLSServerOptions {
             }
         clientAuthorities = listener.authorities.isEmpty ? nil : listener.authorities
         revocationLists = listener.revocationLists
+        ciphers = listener.ciphers.isEmpty ? nil : listener.ciphers.joined(separator: ":")
+        cipherSuites =
+            listener.cipherSuites.isEmpty ? nil : listener.cipherSuites.joined(separator: ":")
+        handshakesMax = listener.handshakes
+    }
+
+    /// The first line of the file; nil without a file.
+    private static func password(in path: String) throws(TLSError) -> String? {
+        if path.isEmpty { return nil }
+        do throws(FileError) {
+            let bytes = try FileBytes.read(path, limit: 4_096)
+            return String(decoding: bytes.prefix { !"\r\n".utf8.contains($0) }, as: UTF8.self)
+        } catch {
+            throw TLSError(
+                file: path, problem: error.problem, remedy: "give a file with the keys' password")
+        }
     }
 }
 

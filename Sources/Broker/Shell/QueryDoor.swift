@@ -39,6 +39,7 @@ package final class QueryDoor: Sendable {
         /// Loops that have a worker.
         var workers = 0
         var isClosed = false
+        var isListening = false
         var obstacle = ""
         /// The node has no cluster, as far as its start has found out.
         var mayInit = true
@@ -75,6 +76,11 @@ package final class QueryDoor: Sendable {
     package var obstacle: String { table.withLock { $0.obstacle } }
 
     package func note(obstacle: String) { table.withLock { $0.obstacle = obstacle } }
+
+    /// Whether the listeners for clients accept connections. The loops answer requests earlier.
+    package var isListening: Bool { table.withLock { $0.isListening } }
+
+    func noteListening() { table.withLock { $0.isListening = true } }
 
     /// Requests without an answer.
     package var openCount: Int { table.withLock { $0.open.count } }

@@ -27,7 +27,7 @@ struct ClusterNodeTests {
             configuration.listeners = [
                 ListenerConfiguration(name: "links", kind: .links, address: address(place ?? name))
             ]
-            configuration.cluster.nodes = nodes.map(address)
+            configuration.cluster.nodes = nodes.map { .address(address($0)) }
             configuration.cluster.join = join.map { .address(address($0)) }
         } change: { options in
             options.seed = UInt64(Checksum.crc32c(Array(name.utf8))) << 20
@@ -237,7 +237,7 @@ struct ClusterNodeTests {
 
     @Test("founders that disagree on nodes or voters do not belong to one cluster")
     func foundersAgree() {
-        let nodes = ["10.0.0.1:7947", "10.0.0.2:7947"].compactMap { ListenAddress($0) }
+        let nodes = ["10.0.0.1:7947", "10.0.0.2:7947"].compactMap { SeedAddress($0) }
         let usual = NodeOptions.clusterID(nodes, votersMax: 3)
         // Nodes that have lost their data must still be known as founders.
         #expect(usual == ClusterID(high: 0x2AAB_4BC7_8021_92F5, low: 0x17D1_B042_699A_A249))

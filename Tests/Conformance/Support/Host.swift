@@ -129,7 +129,7 @@ struct Host: Sendable, CustomStringConvertible {
         configuration.listeners = [
             ListenerConfiguration(name: "links", kind: .links, address: links[number])
         ]
-        configuration.cluster.nodes = links
+        configuration.cluster.nodes = links.map { .address($0) }
         configuration.dataDirectory = "\(links[number])".dropFirst("unix:".count) + ".data"
         var options = options(.cluster)
         // Client ids that nodes assign are made of it.

@@ -67,6 +67,11 @@ package enum DoorRefusal: UInt8, CaseIterable, Sendable, Error {
     case nodeNeeded
     /// The node belongs to a cluster, or founds one with others.
     case clusterExists
+    /// Quotas that are known by name: the session's subscriptions, a shared group's members, and
+    /// the disk or memory of the nodes.
+    case sessionFiltersFull
+    case groupFull
+    case storageFull
 }
 
 /// How a publish ended.

@@ -191,6 +191,8 @@ extension Worker {
         switch outcome {
         case .success: answerDoor(ticket, .published(.delivered))
         case .noMatchingSubscribers: answerDoor(ticket, .published(.noMatchingSubscribers))
+        case .refused(.quotaExceeded) where nodeLoad.isDiskFull:
+            answerDoor(ticket, .refused(.storageFull))
         case .refused, .queueFull: answerDoor(ticket, .published(.refused(outcome.reasonCode)))
         case .unknown: answerDoor(ticket, .refused(.unknown))
         }

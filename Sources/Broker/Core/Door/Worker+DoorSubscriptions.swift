@@ -150,7 +150,7 @@ extension Worker {
         switch item.outcome {
         case .changed: break
         case .replaced: change.isNew = false
-        case .quotaExceeded: return answerDoor(change.ticket, .refused(.quotaExceeded))
+        case .quotaExceeded: return answerDoor(change.ticket, .refused(.sessionFiltersFull))
         case .absent: return answerDoor(change.ticket, .refused(.notFound))
         case .busy:
             if now >= change.deadline || !isRetried(.storedChange(change)) {
@@ -188,7 +188,7 @@ extension Worker {
         guard code?.isDone == true else {
             carryOutLater(change.intents)
             return answerDoor(
-                change.ticket, .refused(code == .groupFull ? .quotaExceeded : .unknown))
+                change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
         }
         complete(IntentTask(change.intents, isOwn: true))
         answerChanged(change)
@@ -268,7 +268,11 @@ extension Worker {
                 ticket,
                 task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
         } else if entry.code == .quotaExceeded {
-            answerDoor(ticket, .refused(.quotaExceeded))
+            let isFull = find(task.session).map {
+                $0.pointee.filters.count
+                    >= tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
+            }
+            answerDoor(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
         } else if entry.code == .noSubscriptionExisted {
             answerDoor(ticket, .refused(.notFound))
         } else {

@@ -4,7 +4,8 @@ import Base
 package enum LinkEvent: Equatable, Sendable {
     /// The link to this life of the node is open.
     case reachable(NodeID, LivenessEpoch)
-    /// It is not, and will be tried again; told once until it is open again.
+    /// It is not, and will be tried again; told once until it is open again, and once more if a
+    /// wrong key shows later.
     case unreachable(NodeID, LinkFailure)
     /// What was sent to the node and not confirmed is dropped and may not have arrived: the node
     /// was removed, has forgotten us, or is a new process. Told before the first block of a new
@@ -24,6 +25,8 @@ package enum LinkEvent: Equatable, Sendable {
 package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// In words of the system or of TLS.
     case broken(String)
+    /// The TLS handshake failed, in these words.
+    case handshake(String)
     /// Nothing was heard for `LinkOptions.silenceMax`, or no greeting came.
     case silent
     /// Bytes that no node sends.
@@ -32,11 +35,19 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// We closed it: a new address, a new life, a newer connection.
     case replaced
 
+    private static let keyHint = "check that both nodes have the same cluster.keyFile"
+
+    /// Whether the likely cause is a key that differs, or that only one node has.
+    var suggestsWrongKey: Bool {
+        if case .handshake = self { true } else { self == .damaged }
+    }
+
     package var description: String {
         switch self {
         case .broken(let reason): reason
+        case .handshake(let reason): reason + "; " + Self.keyHint
         case .silent: "nothing heard in time"
-        case .damaged: "damaged bytes"
+        case .damaged: "damaged bytes; " + Self.keyHint
         case .refused(let verdict): "refused: \(verdict)"
         case .replaced: "replaced by a newer link"
         }

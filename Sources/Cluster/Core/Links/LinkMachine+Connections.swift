@@ -151,7 +151,10 @@ extension LinkMachine {
         peer.pointee.retryAt = now + pause(peer.pointee.failures, failure)
         peer.pointee.failures += 1
         due(peer.pointee.retryAt)
-        guard peer.pointee.isReachable != false else { return }
+        // A peer that starts later is first unreachable for another reason.
+        let isNewCause = failure.suggestsWrongKey && !peer.pointee.hasReportedWrongKey
+        guard peer.pointee.isReachable != false || isNewCause else { return }
+        if isNewCause { peer.pointee.hasReportedWrongKey = true }
         peer.pointee.isReachable = false
         events.append(.unreachable(peer.pointee.node, failure))
     }
@@ -307,6 +310,7 @@ extension LinkMachine {
         counters.opened += 1
         peer.pointee.refusal = nil
         peer.pointee.isReachable = true
+        peer.pointee.hasReportedWrongKey = false
         markDirty(index)
         events.append(.reachable(sender.place.node, sender.incarnation))
     }

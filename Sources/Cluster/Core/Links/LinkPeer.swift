@@ -19,6 +19,8 @@ struct LinkPeer: ~Copyable {
     var failures = 0
     /// What the owner was told; nil before the first attempt has ended.
     var isReachable: Bool?
+    /// A failure that suggests a wrong key has been reported since it was last reachable.
+    var hasReportedWrongKey = false
     /// The verdict that the owner was told last.
     var refusal: LinkVerdict?
     var queue: LinkQueue

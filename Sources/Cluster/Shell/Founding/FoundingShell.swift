@@ -12,11 +12,13 @@ package final class FoundingShell: LoopHandler, LinkOwner {
         case refused
         /// The disk did not take this node's consent.
         case failed(String)
+        /// The addresses of the other nodes have changed: the caller starts again.
+        case outdated
     }
 
     /// For the thread that waits.
     private final class Result: @unchecked Sendable {
-        // Safe to share: written by the loop before the latch opens, and read behind it.
+        // Safe to share: written by the loop before the latch opens, read after the loop has ended.
         var outcome: Outcome?
         let gate = Latch()
     }
@@ -25,6 +27,7 @@ package final class FoundingShell: LoopHandler, LinkOwner {
     private static let tick = Duration.milliseconds(100)
     /// How often the missing nodes are told of.
     private static let noticeTicks = 50
+    private static let lookupInterval = Duration.seconds(2)
 
     private unowned(unsafe) let loop: EventLoop
     private let plan: ClusterLinks
@@ -56,11 +59,11 @@ package final class FoundingShell: LoopHandler, LinkOwner {
     /// Waits until all nodes of the list agree. `consent` writes to disk that this node belongs
     /// to the cluster and returns what went wrong; `notice` hears now and then who is missing, and
     /// why. Both are called on the loop's thread. `kinds`: numbers of the frames of links and of
-    /// this.
+    /// this. `isOutdated` is asked now and then on the calling thread, and may block.
     package static func found(
         _ plan: ClusterLinks, stage: FoundingStage, kinds: (linked: UInt8, founding: UInt8),
         consent: @escaping @Sendable () -> String?,
-        notice: @escaping @Sendable ([NodeID: String]) -> Void
+        notice: @escaping @Sendable ([NodeID: String]) -> Void, isOutdated: () -> Bool = { false }
     ) throws(LoopError) -> Outcome {
         var options = LoopOptions(poller: .epoll, workers: 1)
         options.pinsThreads = false
@@ -73,10 +76,10 @@ package final class FoundingShell: LoopHandler, LinkOwner {
                 loop: loop, plan: plan, kinds: kinds, stage: stage, result: result,
                 consent: consent, notice: notice)
         }
-        result.gate.wait()
+        while !ThreadPause.wait(for: result.gate, within: lookupInterval), !isOutdated() {}
         group.stop()
         group.join()
-        return result.outcome ?? .refused
+        return result.outcome ?? .outdated
     }
 
     package func started(_ loop: EventLoop) {

@@ -60,7 +60,8 @@ package final class Gossip {
         let own =
             address.isWildcard
             ? HostLookup.ownAddress(isIPv6: !address.address.isV4) : address.address
-        membership.address = options.advertised ?? MemberAddress(own, port: address.port)
+        membership.address =
+            options.advertised ?? MemberAddress(options.advertisedHost ?? own, port: address.port)
         advertised = membership.address
         machine = MembershipMachine(
             options: membership, now: loop.now, seed: SecureRandom.uint64())

@@ -11,6 +11,8 @@ package struct GossipOptions: Sendable {
     /// How others reach this node, if that is not where it listens. For a node that listens on
     /// every address, unless told, the one from which the machine talks to others.
     package var advertised: MemberAddress?
+    /// The same with the port that gossip binds; `advertised` takes precedence.
+    package var advertisedHost: IPAddress?
     /// `host`, `host:port`, `address:port`, `[address]:port`. Names are looked up again and again.
     package var seeds: [String] = []
     /// The first seals, all are accepted.

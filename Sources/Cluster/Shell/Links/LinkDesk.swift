@@ -153,6 +153,7 @@ package final class LinkDesk {
 
     package func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {
         guard let slot = slot(of: connection) else { return }
+        if case .handshake(let reason) = failure { return machine.closed(slot, .handshake(reason)) }
         machine.closed(slot, .broken(failure.description))
     }
 

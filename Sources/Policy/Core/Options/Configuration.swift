@@ -73,10 +73,11 @@ package struct Configuration: Equatable, Sendable {
 
     package init() {}
 
-    /// Where other nodes reach this one; nil for a node that is to stay alone.
-    package var nodeAddress: ListenAddress? {
+    /// Where other nodes reach this one, as configured: possibly a name or a wildcard, which
+    /// `NodeLocator` replaces by an address. Nil for a node that is to stay alone.
+    package var nodeEndpoint: SeedAddress? {
         guard let listening = listeners.first(where: { $0.kind == .links }) else { return nil }
-        return ListenAddress(cluster.address) ?? listening.address
+        return SeedAddress(cluster.address) ?? listening.endpoint
     }
 
     /// Which stores sync to disk before they acknowledge.
@@ -91,7 +92,7 @@ package struct Configuration: Equatable, Sendable {
     package struct Cluster: Equatable, Sendable {
         /// Where each node that founds the cluster listens for links, this one included; empty for
         /// a node alone.
-        package var nodes: [ListenAddress] = []
+        package var nodes: [SeedAddress] = []
         /// Nodes of a running cluster, which are asked to let this one in.
         package var join: [SeedAddress] = []
         /// Where others reach this node; empty if that is what `listeners.links` says.

@@ -317,8 +317,9 @@ extension ConfigurationDecoder {
         warnIfCleared("authentication.banFile", authentication.banFile, "nobody is banned")
         checkTenants(configuration.tenancy)
         checkKeys(configuration)
-        checkCluster(configuration)
-        checkVoters(configuration.cluster.voters)
+        for (option, problem) in ClusterRules.problems(configuration) {
+            fail(origin(option), problem)
+        }
     }
 
     /// A template variable inside quotes also leaves `""` when it is unset.
@@ -326,74 +327,6 @@ extension ConfigurationDecoder {
         guard value.isEmpty, let mark = outcome.origins[path] else { return }
         outcome.warnings.append(
             OptionError(mark, "\(path): is empty, so \(effect); remove it if that is intended"))
-    }
-
-    /// One more than an odd number would not let one more fail: see `Placement`.
-    private mutating func checkVoters(_ count: Int) {
-        guard count % 2 == 0 else { return }
-        fail(
-            origin("cluster.voters"),
-            "cluster.voters: say an odd number; \(count) would give \(count - 1)")
-    }
-
-    private mutating func checkCluster(_ configuration: Configuration) {
-        let cluster = configuration.cluster
-        let isNamed = !cluster.nodes.isEmpty
-        let mark = origin(isNamed ? "cluster.nodes" : "cluster.join")
-        if isNamed, !cluster.join.isEmpty {
-            fail(mark, "cluster.join: a node founds a cluster with cluster.nodes, or joins one")
-        }
-        if isNamed,
-            cluster.nodes.count < 2
-                || Set(cluster.nodes.map(\.description)).count < cluster.nodes.count
-        {
-            fail(mark, "cluster.nodes: name two nodes or more, each once")
-        }
-        guard let own = configuration.nodeAddress else {
-            if isNamed || !cluster.join.isEmpty {
-                fail(mark, "listeners.links: is needed, for the other nodes")
-            }
-            return
-        }
-        checkReach(of: own, configuration)
-        if !cluster.join.isEmpty, cluster.join.allSatisfy({ $0 == .address(own) }) {
-            fail(
-                mark,
-                "cluster.join: names this node alone; leave it out where the cluster begins, and "
-                    + "name another node elsewhere")
-        }
-        if isNamed, !cluster.nodes.contains(own) {
-            fail(
-                mark,
-                "listeners.links: is needed with this node's own address from cluster.nodes; or "
-                    + "say that address with cluster.address")
-        }
-        if configuration.storage != .disk {
-            fail(origin("storage"), "storage: a node of a cluster needs a disk")
-        }
-    }
-
-    /// Others must find the node, and nobody else may speak to it.
-    private mutating func checkReach(of own: ListenAddress, _ configuration: Configuration) {
-        let cluster = configuration.cluster
-        let mark = origin("listeners.links")
-        if case .ip(let ip, let port) = own, port == 0 || ip == IPAddress(high: 0, low: 0) {
-            fail(
-                mark,
-                "cluster.address: say where other nodes reach this one; \(own) does not tell them")
-        }
-        let isFar =
-            (cluster.nodes + [own]).contains { !$0.isLocal }
-            || cluster.join.contains { seed in
-                guard case .address(let address) = seed else { return true }
-                return !address.isLocal
-            }
-        if cluster.keyFile.isEmpty, !cluster.isInsecure, isFar {
-            fail(
-                mark,
-                "cluster.keyFile: is needed beyond this machine; make one with "
-                    + "'head -c 32 /dev/urandom > FILE' and give it to each node")
-        }
     }
 
     private func origin(_ path: String) -> OptionMark { outcome.origins[path] ?? .builtIn }
@@ -414,7 +347,13 @@ extension ConfigurationDecoder {
         } else if !listener.certificates.isEmpty {
             fail(mark, "\(path).certificates: a listener of kind \(listener.kind) has no TLS")
         }
-        if listener.proxyProtocol, listener.trustedNetworks.isEmpty {
+        let isForNodes = listener.kind == .links || listener.kind == .gossip
+        if !isForNodes, listener.endpoint.literal == nil {
+            fail(mark, "\(path).address: must be an IP address; only links and gossip take a name")
+        }
+        if isForNodes, listener.proxyProtocol {
+            fail(mark, "\(path).proxyProtocol: nodes connect directly and send no PROXY header")
+        } else if listener.proxyProtocol, listener.trustedNetworks.isEmpty {
             fail(mark, "\(path).trustedNetworks: say whom the PROXY protocol is believed")
         }
     }
@@ -437,7 +376,7 @@ extension ConfigurationDecoder {
         for listener in listeners {
             if case .ip(_, port: 0) = listener.address { continue }
             // Gossip speaks UDP too, but its port is its own all the same.
-            if let other = users.updateValue(listener.name, forKey: listener.address.description) {
+            if let other = users.updateValue(listener.name, forKey: listener.endpoint.canonical) {
                 fail(
                     origin("listeners.\(listener.name).address"),
                     "listeners.\(listener.name).address: listener '\(other)' is there already")

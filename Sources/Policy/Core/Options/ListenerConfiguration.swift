@@ -46,7 +46,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     /// Unique; `tcp`, `tls` and so on say the kind as well.
     package var name: String
     package var kind: Kind
-    package var address: ListenAddress
+    /// Only the listeners for other nodes may have a name.
+    package var endpoint: SeedAddress
     /// Empty for none.
     package var tenant = ""
     package var backlog = 4_096
@@ -64,6 +65,11 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var origins: [String] = []
     package var certificates: [String] = []
     package var keys: [String] = []
+    /// Empty for none.
+    package var keyPasswordFile = ""
+    // Empty for OpenSSL's defaults.
+    package var ciphers: [String] = []
+    package var cipherSuites: [String] = []
     package var clientCertificate = ClientCertificate.none
     package var authorities = ""
     package var revocationLists: [String] = []
@@ -73,7 +79,13 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package init(name: String, kind: Kind, address: ListenAddress? = nil) {
         self.name = name
         self.kind = kind
-        self.address = address ?? .ip(.v4Loopback, port: kind.standardPort)
+        endpoint = .address(address ?? .ip(.v4Loopback, port: kind.standardPort))
+    }
+
+    /// The address to bind. A name counts as a wildcard until `NodeLocator` has resolved it.
+    package var address: ListenAddress {
+        get { endpoint.literal ?? .ip(IPAddress(high: 0, low: 0), port: endpoint.port ?? 0) }
+        set { endpoint = .address(newValue) }
     }
 
     /// What is served if no source names a listener.

@@ -142,14 +142,14 @@ extension OptionRow {
     }
 
     static func address(
-        _ name: String, _ path: WritableKeyPath<Root, ListenAddress> & Sendable,
+        _ name: String, _ path: WritableKeyPath<Root, SeedAddress> & Sendable,
         _ change: OptionChange, _ reason: String
     ) -> OptionRow {
         scalar(
             name, "an address such as 127.0.0.1:1883, [::]:1883, :1883 or unix:/run/apus.sock",
             change, reason, read: { $0[keyPath: path].description }
         ) { root, text in
-            guard let address = ListenAddress(text) else { return false }
+            guard let address = SeedAddress(text) else { return false }
             root[keyPath: path] = address
             return true
         }

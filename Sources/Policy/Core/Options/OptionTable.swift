@@ -48,18 +48,19 @@ package enum OptionTable {
 
     private static let clusterRows: [OptionRow<Configuration>] = [
         .list(
-            "cluster.nodes", \.cluster.nodes, "addresses such as 10.0.0.1:7947", .restart,
+            "cluster.nodes", \.cluster.nodes, "addresses or names with a port", .restart,
             "The `links` listeners of all nodes that a new cluster starts with, the same on each.",
-            print: \.description, parse: { ListenAddress($0) }),
+            print: \.description, parse: { SeedAddress($0) }),
         .list(
             "cluster.join", \.cluster.join, "addresses or names with a port", .restart,
             "Seed nodes: the `links` listeners of one or more nodes of a running cluster that "
                 + "this node joins. A DNS name may have many addresses.",
             print: \.description, parse: { SeedAddress($0) }),
         .text(
-            "cluster.address", \.cluster.address, "an address such as 10.0.0.1:7947", .restart,
-            "The address advertised to other nodes, if it is not that of `listeners.links`."
-        ) { ListenAddress($0) != nil },
+            "cluster.address", \.cluster.address, "an address or a name with a port", .restart,
+            "The address advertised to other nodes. By default that of `listeners.links`; for a "
+                + "wildcard there, the node finds its own address."
+        ) { SeedAddress($0) != nil },
         .text(
             "cluster.clientAddress", \.cluster.clientAddress, "a host, perhaps with a port",
             .restart,
@@ -192,8 +193,9 @@ package enum OptionTable {
             "The protocol; a listener named like one of these needs no `kind`."
         ),
         .address(
-            "address", \.address, .restart,
-            "The address to listen on; loopback by default. Port 0 lets the kernel choose."),
+            "address", \.endpoint, .restart,
+            "The address to listen on; loopback by default. Port 0 lets the kernel choose. "
+                + "`links` and `gossip` also take a DNS name."),
         .text(
             "tenant", \.tenant, "a tenant's name", .restart,
             "The tenant of clients that neither user name nor certificate assigns to one."
@@ -241,11 +243,23 @@ package enum OptionTable {
     private static let secureRows: [OptionRow<ListenerConfiguration>] = [
         .list(
             "certificates", \.certificates, "paths", .reload,
-            "Certificate chains in PEM form; with several, the client's server name (SNI) chooses.",
+            "Certificate chains in PEM form; with several, the client's server name (SNI) chooses. "
+                + "One name may have both an ECDSA and an RSA certificate.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .list(
             "keys", \.keys, "paths", .reload,
             "Private keys of the certificates in PEM form, in the same order.",
+            print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+        .text(
+            "keyPasswordFile", \.keyPasswordFile, "a path", .reload,
+            "A file whose first line is the password of encrypted private keys."),
+        .list(
+            "ciphers", \.ciphers, "OpenSSL cipher names or patterns", .reload,
+            "Ciphers for TLS 1.2, in order of preference; by default those of OpenSSL.",
+            print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+        .list(
+            "cipherSuites", \.cipherSuites, "names such as TLS_AES_128_GCM_SHA256", .reload,
+            "Cipher suites for TLS 1.3, in order of preference; by default those of OpenSSL.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .choice(
             "clientCertificate", \.clientCertificate, .restart,
@@ -255,11 +269,12 @@ package enum OptionTable {
             "CA certificates that client certificates are verified against, in PEM form."),
         .list(
             "revocationLists", \.revocationLists, "paths", .reload,
-            "Certificate revocation lists (CRLs), in PEM form.", print: { $0 },
+            "Certificate revocation lists (CRLs), in PEM form. If any is given, each CA that "
+                + "issues client certificates needs one.", print: { $0 },
             parse: { $0.isEmpty ? nil : $0 }),
         .choice("minimumTLS", \.minimumTLS, .restart, "The oldest TLS version that is accepted."),
         .integer(
             "handshakes", \.handshakes, 1...1_000_000, .restart,
-            "Maximum concurrent TLS handshakes on one loop; further ones are refused."),
+            "Maximum concurrent TLS handshakes of the listener on one loop; more are refused."),
     ]
 }

@@ -1,0 +1,65 @@
+import Base
+import Broker
+import Policy
+
+/// Errors that name what was not found, or which quota is used up.
+extension Problem {
+    init(_ refusal: DoorRefusal, of request: DoorRequest) {
+        self.init(refusal)
+        if refusal == .notFound, let subject = Self.subject(of: request) {
+            self = .notFound(subject)
+        }
+        if refusal == .quotaExceeded, case .subscribeConnection = request {
+            detail =
+                "the tenant has used up TotalTransientSubscriptions or TotalSharedSubscriptions, "
+                + "or the group has MaxSharedGroupMembers"
+        }
+        if refusal == .sharesNotSupported, Self.changesStoredSession(request) {
+            detail =
+                "the API cannot change shared subscriptions of a persistent session; "
+                + "its client must send SUBSCRIBE or UNSUBSCRIBE"
+        }
+    }
+
+    static func notFound(_ subject: String) -> Problem {
+        Problem(.notFound, "notFound", "\(subject) not found")
+    }
+
+    static func notFound(session name: DoorSessionName) -> Problem { .notFound(subject(name)) }
+
+    static func quota(_ detail: String) -> Problem {
+        Problem(.tooManyRequests, "quotaExceeded", detail)
+    }
+
+    private static func changesStoredSession(_ request: DoorRequest) -> Bool {
+        if case .subscribe = request { return true }
+        if case .unsubscribe = request { return true }
+        return false
+    }
+
+    private static func subject(_ name: DoorSessionName) -> String {
+        "session '\(name.clientID.text)' of tenant '\(name.tenant)'"
+    }
+
+    private static func subject(of request: DoorRequest) -> String? {
+        switch request {
+        case .retainedShow(let tenant, let topic), .retainedClear(let tenant, let topic):
+            "retained message on '\(topic.text)' of tenant '\(tenant)'"
+        case .session(let name), .subscriptions(let name, _), .terminate(let name, _),
+            .subscribe(let name, _):
+            subject(name)
+        case .connection(let name), .connectionSubscriptions(let name, _), .disconnect(let name),
+            .subscribeConnection(let name, _):
+            subject(name.session)
+        case .unsubscribe(let name, let filter): "subscription '\(filter.text)' of " + subject(name)
+        case .unsubscribeConnection(let name, let filter):
+            "subscription '\(filter.text)' of " + subject(name.session)
+        case .nodeDrain(let node, _), .nodeLeave(let node), .nodeRemove(let node, _):
+            "node \(node.rawValue)"
+        case .publish, .retainedList, .storedSessions, .connectedSessions, .figures, .health,
+            .nodes,
+            .ranges, .clusterInit, .recover:
+            nil
+        }
+    }
+}

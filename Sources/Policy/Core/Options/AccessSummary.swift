@@ -1,0 +1,81 @@
+import Base
+
+/// Describes who may connect and what they may do, for the start-up log and `apus check`.
+package enum AccessSummary {
+    /// One line on authentication and one on authorisation.
+    package static func lines(_ configuration: Configuration) -> [String] {
+        let authentication = configuration.authentication
+        let methods = authentication.order.map { method in
+            switch method {
+            case .password: "password (\(authentication.passwordFile))"
+            case .certificate: "certificate"
+            case .anonymous: "anonymous (\(authentication.anonymous.rawValue))"
+            }
+        }
+        let bans = authentication.banFile.isEmpty ? "" : "; bans in \(authentication.banFile)"
+        let rules = configuration.authorisation
+        return [
+            "authentication: " + methods.joined(separator: ", ") + bans,
+            rules.file.isEmpty
+                ? "authorisation: none; every client may use every topic of its tenant"
+                : "authorisation: rules in \(rules.file) (\(rules.format.rawValue) format)",
+        ]
+    }
+
+    /// Listeners that refuse every client, admit everybody, or have options without effect.
+    package static func warnings(_ configuration: Configuration) -> [String] {
+        configuration.listeners.flatMap { listener in
+            [
+                admission(listener, configuration.authentication), unusedTLS(listener),
+                proxiedAPI(listener, configuration.admin),
+            ].compactMap { $0 }
+        }
+    }
+
+    private static func admission(
+        _ listener: ListenerConfiguration, _ authentication: Configuration.Authentication
+    ) -> String? {
+        guard listener.kind.isForClients else { return nil }
+        let order = authentication.order
+        let isPublic = !listener.address.isLocal || listener.proxyProtocol
+        if order.contains(.anonymous), authentication.anonymous == .everywhere {
+            guard isPublic, !listener.kind.usesTLS || listener.clientCertificate != .required
+            else { return nil }
+            return "anyone who reaches listener \(listener.name) may connect without a password "
+                + "(authentication.anonymous: everywhere)"
+        }
+        let asksCertificate = listener.kind.usesTLS && listener.clientCertificate != .none
+        if order.contains(.password) || (order.contains(.certificate) && asksCertificate)
+            || (order.contains(.anonymous) && !isPublic)
+        {
+            return nil
+        }
+        let clients = order.contains(.anonymous) ? "every client that is not local" : "every client"
+        let remedy =
+            asksCertificate
+            ? "add certificate to authentication.order"
+            : order.contains(.certificate)
+                ? "it asks for no client certificate, which authentication.order needs"
+                : "set authentication.passwordFile and authentication.order: [password], or "
+                    + "authentication.anonymous: everywhere"
+        return "listener \(listener.name) refuses \(clients): \(remedy)"
+    }
+
+    private static func unusedTLS(_ listener: ListenerConfiguration) -> String? {
+        guard !listener.kind.usesTLS,
+            listener.clientCertificate != .none || !listener.authorities.isEmpty
+                || !listener.revocationLists.isEmpty
+        else { return nil }
+        return "listener \(listener.name) is of kind \(listener.kind) and has no TLS, so it checks "
+            + "no client certificates"
+    }
+
+    private static func proxiedAPI(
+        _ listener: ListenerConfiguration, _ admin: Configuration.Admin
+    ) -> String? {
+        guard listener.kind == .http, !listener.trustedNetworks.isEmpty, admin.apiKeyFile.isEmpty
+        else { return nil }
+        return "listener \(listener.name) answers only /healthz and /readyz through its proxy: the "
+            + "API and /metrics need admin.apiKeyFile"
+    }
+}

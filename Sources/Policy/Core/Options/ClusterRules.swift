@@ -1,0 +1,85 @@
+import Base
+
+/// Finds contradictions among the options of a cluster, without resolving any name.
+enum ClusterRules {
+    /// `option` is the one whose origin the error cites.
+    typealias Problem = (option: String, text: String)
+
+    static func problems(_ configuration: Configuration) -> [Problem] {
+        let cluster = configuration.cluster
+        let list = cluster.nodes.isEmpty ? "cluster.join" : "cluster.nodes"
+        var problems = listProblems(cluster).map { Problem(list, $0) }
+        // One more than an odd number would not let one more fail: see `Placement`.
+        if cluster.voters % 2 == 0 {
+            let text = "say an odd number; \(cluster.voters) would give \(cluster.voters - 1)"
+            problems.append(("cluster.voters", "cluster.voters: " + text))
+        }
+        guard let own = configuration.nodeEndpoint else {
+            if cluster.nodes.isEmpty, cluster.join.isEmpty { return problems }
+            return problems + [(list, "listeners.links: is needed, for the other nodes")]
+        }
+        problems += reachProblems(own, cluster).map { Problem("listeners.links", $0) }
+        problems += membershipProblems(own, cluster).map { Problem(list, $0) }
+        if configuration.storage != .disk {
+            problems.append(("storage", "storage: a node of a cluster needs a disk"))
+        }
+        return problems
+    }
+
+    private static func listProblems(_ cluster: Configuration.Cluster) -> [String] {
+        guard !cluster.nodes.isEmpty else { return [] }
+        var problems: [String] = []
+        if !cluster.join.isEmpty {
+            problems.append(
+                "cluster.join: a node founds a cluster with cluster.nodes, or joins one")
+        }
+        if cluster.nodes.count < 2
+            || Set(cluster.nodes.map(\.canonical)).count < cluster.nodes.count
+        {
+            problems.append("cluster.nodes: name two nodes or more, each once")
+        }
+        if let wildcard = cluster.nodes.first(where: \.isWildcard) {
+            problems.append("cluster.nodes: \(wildcard) is a wildcard; give an address or a name")
+        }
+        return problems
+    }
+
+    /// Others must find the node, and nobody else may speak to it.
+    private static func reachProblems(
+        _ own: SeedAddress, _ cluster: Configuration.Cluster
+    ) -> [String] {
+        var problems: [String] = []
+        if own.port == 0 || (own.isWildcard && !cluster.address.isEmpty) {
+            problems.append(
+                "cluster.address: say where other nodes reach this one; \(own) does not tell them")
+        }
+        let isFar = (cluster.nodes + cluster.join + [own]).contains { $0.literal?.isLocal != true }
+        if cluster.keyFile.isEmpty, !cluster.isInsecure, isFar {
+            problems.append(
+                "cluster.keyFile: is needed beyond this machine; make one with "
+                    + "'head -c 32 /dev/urandom > FILE' and give it to each node")
+        }
+        return problems
+    }
+
+    private static func membershipProblems(
+        _ own: SeedAddress, _ cluster: Configuration.Cluster
+    ) -> [String] {
+        if !cluster.join.isEmpty, cluster.join.allSatisfy({ $0 == own }), own.literal != nil {
+            return [
+                "cluster.join: names this node alone; leave it out where the cluster begins, and "
+                    + "name another node elsewhere"
+            ]
+        }
+        // Whether a name or a wildcard matches shows only when the node starts.
+        let mayBeListed = cluster.nodes.contains { entry in
+            let needsLookup = own.isWildcard || own.literal == nil || entry.literal == nil
+            return entry == own || (needsLookup && entry.port == own.port)
+        }
+        guard !cluster.nodes.isEmpty, !mayBeListed else { return [] }
+        return [
+            "listeners.links: is needed with this node's own address from cluster.nodes; or "
+                + "say that address with cluster.address"
+        ]
+    }
+}

@@ -1,0 +1,44 @@
+import Policy
+import Testing
+
+@Suite("Warnings about listeners")
+struct AccessSummaryTests {
+    private func configuration(_ arguments: String) -> Configuration {
+        let options = OptionSources.commandLine(arguments.split(separator: " ").map(String.init))
+        let outcome = ConfigurationDecoder.decode(options.options)
+        #expect(outcome.errors.isEmpty, "\(outcome.errors)")
+        return outcome.configuration
+    }
+
+    private static let mutual =
+        "listeners.tls=:1 listeners.tls.certificates=a listeners.tls.keys=b "
+        + "listeners.tls.clientCertificate=required listeners.tls.authorities=c"
+
+    /// Options, and words of the only warning; empty for none.
+    static let cases: [(arguments: String, words: String)] = [
+        ("loops=1", ""), ("listeners.tcp=0.0.0.0:1", "refuses every client that is not local"),
+        ("listeners.tcp=:1 authentication.anonymous=everywhere", "anyone who reaches"),
+        ("listeners.tcp=:1 authentication.order=password authentication.passwordFile=p", ""),
+        ("listeners.tcp=127.0.0.1:1 authentication.order=certificate", "asks for no client"),
+        ("listeners.tcp.proxyProtocol=on listeners.tcp.trustedNetworks=::1", "refuses every"),
+        (mutual, "add certificate to authentication.order"),
+        (mutual + " authentication.order=certificate", ""),
+        ("listeners.tcp.clientCertificate=required", "has no TLS"),
+        ("listeners.http.trustedNetworks=127.0.0.1", "need admin.apiKeyFile"),
+    ]
+
+    @Test("a listener that cannot work as written is a warning", arguments: Self.cases)
+    func warnings(arguments: String, words: String) {
+        let warnings = AccessSummary.warnings(configuration(arguments))
+        #expect(warnings.map { $0.contains(words) } == (words.isEmpty ? [] : [true]), "\(warnings)")
+    }
+
+    @Test("the summary says when no rules are in force")
+    func summary() {
+        #expect(AccessSummary.lines(configuration("loops=1"))[1].hasPrefix("authorisation: none"))
+        #expect(
+            AccessSummary.lines(configuration("authorisation.file=acl")) == [
+                "authentication: anonymous (loopback)", "authorisation: rules in acl (apus format)",
+            ])
+    }
+}
