@@ -116,7 +116,7 @@ extension Problem {
         case .topicInvalid:
             self.init(
                 .unprocessableContent, code,
-                "the topic is empty, too long, has wildcards, or begins with $")
+                "the topic is empty, too long, has wildcards, or is below $SYS, $share or $oshare")
         case .filterInvalid:
             self.init(.unprocessableContent, code, "the topic filter is not allowed")
         case .propertyInvalid:

@@ -75,6 +75,15 @@ struct ProblemTests {
         #expect(try AdminRig().request("POST", "/api/v1/publish", json: body)?.status == 200)
     }
 
+    @Test("of the topics that start with $, only the reserved ones are refused")
+    func dollarTopics() throws {
+        let rig = try AdminRig()
+        for (topic, status) in [("$aws/things/a", 200), ("$SYS/a", 422), ("$share/g/a", 422)] {
+            let reply = rig.request("POST", "/api/v1/publish", json: #"{"topic":"\#(topic)"}"#)
+            #expect(reply?.status == status, "\(topic)")
+        }
+    }
+
     @Test("the retained list pages through topics of the greatest length")
     func longCursor() throws {
         let rig = try rig(["MaxTopicLength": "65535", "MaxTopicLevelLength": "65535"])

@@ -152,8 +152,7 @@ extension DoorMessage {
     /// the tenant's settings; nil if nothing is.
     func fault(_ settings: borrowing TenantSettings, isSystem: Bool) -> DoorRefusal? {
         if !isTopic(topic, settings.topicLimits) { return .topicInvalid }
-        // Names that begin with $ are the server's own.
-        if topic.first == 0x24, !isSystem { return .topicInvalid }
+        if ReservedTopics.contains(topic), !isSystem { return .topicInvalid }
         if Int(qos.rawValue) > settings.maximumQoS { return .qosNotSupported }
         if retain, !settings.retainEnabled { return .retainNotSupported }
         if payload.count > settings.packetBytesMax { return .tooLarge }
