@@ -174,9 +174,9 @@ struct RefusalTests {
         row("[refusal D02] a packet of servers, 5.0", .v5, [0xD0, 0], .disconnect(0x82), .closed),
         row("[refusal D02] a packet of servers, 3.1.1", .v311, [0xD0, 0], .closed),
         row(
-            "[refusal D03] too large, 5.0", .v5, [0x30, 0xFF, 0xFF, 0x7F], .disconnect(0x95),
+            "[refusal D03] too large, 5.0", .v5, [0x30, 0x80, 0x80, 0x80, 0x04], .disconnect(0x95),
             .closed),
-        row("[refusal D03] too large, 3.1.1", .v311, [0x30, 0xFF, 0xFF, 0x7F], .closed),
+        row("[refusal D03] too large, 3.1.1", .v311, [0x30, 0x80, 0x80, 0x80, 0x04], .closed),
         row(
             "[refusal D17] session expiry raised from 0", .v5, [0xE0, 7, 0, 5, 0x11, 0, 0, 0, 9],
             .disconnect(0x82), .closed),
@@ -361,11 +361,11 @@ struct RefusalTests {
         row(
             "[refusal S16] SUBSCRIBE with an identifier in use", .v5,
             Greeting.publish("a", qos: .exactlyOnce, packetID: 1)
-                + Greeting.subscribe("a", packetID: 1), .suback([0x91]), .pubrec(0x10)),
+                + Greeting.subscribe("a", packetID: 1), .pubrec(0x10), .suback([0x91])),
         row(
             "[refusal U07] UNSUBSCRIBE with an identifier in use", .v5,
             Greeting.publish("a", qos: .exactlyOnce, packetID: 1) + unsubscribe(["a"], .v5),
-            .unsuback([0x91]), .pubrec(0x10)),
+            .pubrec(0x10), .unsuback([0x91])),
         row(
             "[refusal P11] an identifier of an open QoS 2 exchange, 5.0", .v5,
             Greeting.publish("a", qos: .exactlyOnce, packetID: 1)
