@@ -155,11 +155,11 @@ final class ClientTrust {
         X509_STORE_CTX_set_verify_cb(verification) { isValid, verification in
             guard isValid == 0, ClientTrust.isTolerated(verification) else { return isValid }
             X509_STORE_CTX_set_error(verification, X509_V_OK)
+            // Otherwise it would be reported as the reason for a later failure.
+            ERR_clear_error()
             return 1
         }
         guard X509_verify_cert(verification) == 1 else { return false }
-        // A tolerated error must not make the rest of the handshake look failed.
-        ERR_clear_error()
         let chain = IntermediateChain.certificates(in: X509_STORE_CTX_get0_chain(verification))
         guard let anchor = chain.last, let error = error(ofAnchor: anchor, checksTime: checksTime)
         else { return true }
