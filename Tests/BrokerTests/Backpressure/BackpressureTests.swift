@@ -197,6 +197,41 @@ struct BackpressureTests {
         #expect(clients.allSatisfy { rig.end(of: $0) == nil })
     }
 
+    @Test(
+        "a publisher that also subscribes stays paused while its own queue delays nobody",
+        arguments: [0, 600] as [UInt32])
+    func bridgeStaysPaused(expiry: UInt32) throws {
+        let rig = try SettingRig(["SessionInboxSize": "20", "ReceivingMaximum": "10"])
+        _ = rig.stalledSubscriber(.cleanSession)
+        let observer = rig.connect("observer")
+        #expect(rig.subscribe(observer, "q") == "0x2")
+        let bridge = rig.connect("bridge", .v311, expiry: expiry)
+        #expect(rig.subscribe(bridge, "in", qos: .atLeastOnce) == "0x1")
+        bridge.publish(0..<150)
+        rig.connect("sender").publish(0..<1, to: "in")
+        rig.pass(600)
+        #expect(bridge.received.count == 1)
+        #expect((10...40).contains(observer.received.count))
+    }
+
+    @Test("a delayed message goes to another member when its member's node dies")
+    func delayedMemberDies() throws {
+        let rig = try SettingRig(["SessionInboxSize": "20"], workers: 1) { $0.nodes = 3 }
+        #expect(rig.settle(8_000) { (0..<3).allSatisfy(rig.rig.isServing) })
+        let stalled = rig.connect("stalled", to: 2) { $0.properties.receiveMaximum = 2 }
+        #expect(rig.subscribe(stalled, "$oshare/g/q") == "0x2")
+        stalled.defersAcknowledgements = true
+        let publisher = rig.connect("publisher")
+        publisher.publish(0..<60)
+        rig.pass(150)
+        let acknowledged = publisher.count(.success)
+        #expect(acknowledged < 60)
+        let other = rig.connect("other", to: 1)
+        #expect(rig.subscribe(other, "$oshare/g/q") == "0x2")
+        rig.rig.kill(2, losesPower: false)
+        #expect(rig.settle(20_000) { Set(other.receivedNumbers).isSuperset(of: acknowledged..<60) })
+    }
+
     @Test("an MQTT 5 burst beyond the window is slowed, not disconnected")
     func burst() throws {
         let rig = try SettingRig()

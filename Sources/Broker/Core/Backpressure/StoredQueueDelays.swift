@@ -19,6 +19,12 @@ final class StoredQueueDelays {
         let waitsWhileFull: Bool
         var isQueried = false
         var target: ProgressQuery.Timeout?
+
+        /// Batches that wait for a full queue end together, so they are merged.
+        func waitsLike(_ other: Batch) -> Bool {
+            target == nil && other.target == nil && deadline == other.deadline
+                && waitsWhileFull == other.waitsWhileFull && isQueried == other.isQueried
+        }
     }
 
     let key: UInt64
@@ -98,7 +104,13 @@ final class StoredQueueDelays {
         var released: [TrackerRef] = []
         var kept: [Batch] = []
         for var batch in batches {
-            if isReleased(&batch) { released += batch.trackers } else { kept.append(batch) }
+            if isReleased(&batch) {
+                released += batch.trackers
+            } else if kept.last?.waitsLike(batch) == true {
+                kept[kept.count - 1].trackers += batch.trackers
+            } else {
+                kept.append(batch)
+            }
         }
         batches = kept
         return released

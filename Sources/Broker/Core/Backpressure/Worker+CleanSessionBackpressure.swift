@@ -57,6 +57,14 @@ extension Worker {
             || pressure != .none && bytes > WorkerLimits.backlogBytesUnderPressure
     }
 
+    /// Whether a queue is large while its client is silent or its publishers are not slowed.
+    func hasUncheckedBacklog(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        guard session.pointee.machine.queue.byteCount > WorkerLimits.backlogBytesUnderPressure
+        else { return false }
+        return now - session.pointee.lastReceived > WorkerLimits.backlogSilenceMax
+            || !tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy.slowsPublishers
+    }
+
     /// When an acknowledgement that is delayed now must be sent. The margin covers the way from
     /// and to the publisher.
     func acknowledgementDeadline(_ tenant: TenantSlot) -> Instant {

@@ -52,27 +52,61 @@ extension Worker {
             at: now + WorkerLimits.readAheadAfter, token: 0, kind: TimerKind.readAhead.rawValue)
     }
 
-    /// Lets paused clients that owe acknowledgements use all their packet ids. A client cannot have
-    /// more publishes open than that, so everything that it has sent can then be read.
+    /// Reads on from paused clients whose own queue may delay other publishers. Any other client
+    /// stays paused, because its further publishes would only overload their subscribers.
     func resumeBlockedSubscribers() {
         var paused: [SessionRef] = []
+        var queried: [SessionRef] = []
         for ref in backpressure.pausedSubscribers {
-            guard let session = find(ref), session.pointee.flags.contains(.inputPaused),
-                !session.pointee.flags.contains(.readsAhead),
-                session.pointee.machine.inbound.waitingCount >= receiveLimit(session)
-            else { continue }
-            guard session.pointee.machine.openCount > 0,
-                now - session.pointee.lastReceived >= WorkerLimits.readAheadAfter
-            else {
+            guard let session = find(ref), isPausedAtWindow(session) else { continue }
+            let waited = now - session.pointee.lastReceived
+            if session.pointee.machine.openCount == 0 || waited < WorkerLimits.readAheadAfter {
                 paused.append(ref)
-                continue
+            } else if mayDelayPublishers(session, waited: waited) {
+                readAhead(session, ref.index)
+            } else if session.pointee.machine.isStored,
+                queried.count < WorkerLimits.ownQueueQueriesMax
+            {
+                askProgress(sessionName(session), .ownQueueProgress(ref))
+                queried.append(ref)
+            } else {
+                paused.append(ref)
             }
-            session.pointee.flags.insert(.readsAhead)
-            resumeInputIfHeld(session, ref.index)
         }
+        paused += queried
         backpressure.pausedSubscribers = paused
         backpressure.pausedSubscriberSet = Set(paused)
         if !paused.isEmpty { scheduleReadAhead() }
+    }
+
+    private func isPausedAtWindow(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.flags.contains(.inputPaused) && !session.pointee.flags.contains(.readsAhead)
+            && session.pointee.machine.inbound.waitingCount >= receiveLimit(session)
+    }
+
+    /// Publishers can still wait for a persistent session's queue when it is no longer congested,
+    /// so such a client is read after half of the timeout in any case.
+    private func mayDelayPublishers(_ session: UnsafeMutablePointer<Session>, waited: Duration)
+        -> Bool
+    {
+        if session.pointee.flags.contains(.delaysPublishers) || session.pointee.rare?.share != nil {
+            return true
+        }
+        let timeout = tenants[session.pointee.tenant].pointee.settings.slowConsumerTimeoutSeconds
+        return session.pointee.machine.isStored && waited >= .milliseconds(timeout * 500)
+    }
+
+    func ownQueueAnswered(
+        _ progress: QueueProgress?, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        if progress?.state == .congested, isPausedAtWindow(session) { readAhead(session, index) }
+    }
+
+    /// Lets a client use all its packet ids. It cannot have more publishes open than that, so
+    /// everything that it has sent can then be read.
+    private func readAhead(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        session.pointee.flags.insert(.readsAhead)
+        resumeInputIfHeld(session, index)
     }
 
     // MARK: Crowded ranges

@@ -29,7 +29,7 @@ extension Worker {
             ($0.key.place.worker.rawValue, $0.key.number)
                 < ($1.key.place.worker.rawValue, $1.key.number)
         }
-        lost += open.map { LostDelivery(tracker: $0.value, message: nil) }
+        lost += open.map(\.value)
         deferred = deferred.filter { $0.key.place.node != node }
         metrics.deliveriesLost &+= UInt64(lost.count)
         answerDoors(of: node)

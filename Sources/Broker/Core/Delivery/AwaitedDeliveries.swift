@@ -44,6 +44,12 @@ package struct AwaitedDeliveries {
         places[position].sent.append(tracker)
     }
 
+    /// What goes back to its group if the oldest delivery is never acknowledged.
+    mutating func firstReturn(from place: Place) -> GroupReturn? {
+        let position = position(of: place)
+        return places[position].returns[places[position].first]
+    }
+
     package mutating func removeFirst(from place: Place) -> TrackerRef? {
         let position = position(of: place)
         guard places[position].waitingCount > 0 else { return nil }

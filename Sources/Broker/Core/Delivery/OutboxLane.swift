@@ -18,6 +18,8 @@ package struct OutboxLane {
     var unfinished: Set<UInt64> = []
     /// Ended, but not all of its receivers have said that they have it; or given up.
     var unknown: Set<UInt64> = []
+    /// Ended because a full queue refused them, until the inbox has recorded that.
+    var queueFull: Set<UInt64> = []
     /// In the order of their sequences; at most the inbox's window.
     private var queue: [OutboxReadyMessage] = []
     /// Sequence of the message that is on its way to its proposals.

@@ -11,7 +11,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         if nodeLoad.isDiskFull {
-            return completePublish(serial, .quotaExceeded, session, index)
+            return finishPublish(serial, .refused(.quotaExceeded), session, index)
         }
         let name = sessionName(session)
         let record = message.record()
@@ -29,7 +29,7 @@ extension Worker {
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(ref(session, index), serial: serial)
         ) { InboxCommand.outboxPut(command).encode(into: &$0) }
-        if !accepted { completePublish(serial, .quotaExceeded, session, index) }
+        if !accepted { finishPublish(serial, .refused(.quotaExceeded), session, index) }
     }
 
     func outboxPutDone(
@@ -43,7 +43,7 @@ extension Worker {
         case .ok, .duplicate: completePublish(serial, .success, session, index)
         case .crowded:
             answerLater(serial, pause: WorkerLimits.crowdedPause, ref(session, index))
-        case .quotaExceeded: completePublish(serial, .quotaExceeded, session, index)
+        case .quotaExceeded: finishPublish(serial, .refused(.quotaExceeded), session, index)
         case .malformed, .staleOwner, .noSession, .notAuthorised, .superseded, .repeated,
             .notLeader, nil:
             // Whether it is stored cannot be known: no acknowledgement, the client comes again.

@@ -43,6 +43,8 @@ enum Operation {
     /// How far a queue has been consumed, for delayed acknowledgements and for a group's order.
     case queueProgress(StoredQueueDelays)
     case groupProgress(GroupDiversion)
+    /// Whether the queue of a paused publisher delays others.
+    case ownQueueProgress(SessionRef)
     /// A command that an inbox leader on this worker wants in its log.
     indirect case leaderCommand(LeaderCommandMessage)
     /// A query whose answer does not matter.

@@ -417,6 +417,9 @@ extension Worker {
         }
         if settings.receiveMaximum > 0 {
             properties.receiveMaximum = UInt16(clamping: settings.receiveMaximum)
+        } else if session.pointee.machine.isStored {
+            // Its outbox holds no more QoS 2 publishes than that.
+            properties.receiveMaximum = UInt16(InboxLimits.outboxEntriesMax)
         }
         properties.maximumQoS = QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce
         properties.retainAvailable = settings.retainEnabled

@@ -248,8 +248,10 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
+        let message = awaited.firstReturn(from: sender)
         if let tracker = awaited.removeFirst(from: sender) {
-            deferred[DeferredDelivery(place: sender, number: number)] = tracker
+            deferred[DeferredDelivery(place: sender, number: number)] = LostDelivery(
+                tracker: tracker, message: message)
         }
     }
 
@@ -260,7 +262,7 @@ extension Worker {
             return
         }
         let key = DeferredDelivery(place: sender, number: number)
-        if let tracker = deferred.removeValue(forKey: key) { groupDone(tracker) }
+        if let delivery = deferred.removeValue(forKey: key) { groupDone(delivery.tracker) }
     }
 }
 

@@ -27,7 +27,9 @@ extension Worker {
         // knows what became of it.
         if source.sequence <= lane.lastSequence, lane.unknown.remove(source.sequence) == nil {
             if !lane.unfinished.contains(source.sequence) {
-                outboxFinished(OutboxTask(publisher: ready.publisher, source: source))
+                let task = OutboxTask(publisher: ready.publisher, source: source)
+                task.isQueueFull = lane.queueFull.contains(source.sequence)
+                outboxFinished(task)
             }
             return
         }
@@ -95,6 +97,9 @@ extension Worker {
         case .success, .noMatchingSubscribers, .queueFull:
             outboxLanes[task.source.identity]?.unfinished.remove(task.source.sequence)
             task.isQueueFull = outcome.reasonCode.isFailure
+            if task.isQueueFull {
+                outboxLanes[task.source.identity]?.queueFull.insert(task.source.sequence)
+            }
             outboxFinished(task)
         case .refused: putBack(task)
         case .unknown:

@@ -244,9 +244,7 @@ extension Worker {
         for index in liveGenerations.indices where liveGenerations[index] != 0 && left > 0 {
             let session = sessions[pointer: Int32(index)]
             guard session.pointee.phase == .live,
-                session.pointee.flags.contains(.outputFull)
-                    || session.pointee.machine.queue.byteCount
-                        > WorkerLimits.backlogBytesUnderPressure
+                session.pointee.flags.contains(.outputFull) || hasUncheckedBacklog(session)
             else { continue }
             left -= 1
             metrics.clientsShed &+= 1

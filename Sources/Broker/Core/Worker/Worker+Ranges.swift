@@ -101,6 +101,8 @@ extension Worker {
             withSession(ref) { outcomeAnswered(serial, .decode(answer: result.array), $0, $1) }
         case .queueProgress(let delays): progressAnswered(delays, .decode(result.array))
         case .groupProgress(let diversion): progressAnswered(diversion, .decode(result.array))
+        case .ownQueueProgress(let ref):
+            withSession(ref) { ownQueueAnswered(.decode(result.array), $0, $1) }
         case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref):
             if !isDone { withSession(ref) { resumedReleaseFailed($0, $1) } }
@@ -122,6 +124,9 @@ extension Worker {
         case .outboxDone(let task):
             // What was proposed still reaches its range.
             if completion.status == .unavailable { retryLater(.outboxDone(task)) }
+            if isDone, task.isQueueFull {
+                outboxLanes[task.source.identity]?.queueFull.remove(task.source.sequence)
+            }
         case .detach, .limits, .unanswered: break
         }
     }

@@ -128,7 +128,7 @@ package final class Worker<Port: WorkerPort> {
     /// The last delivery of another worker that was deferred.
     var nextFanOut: UInt32 = 0
     /// Our deliveries that other workers acknowledge by number; each has a tracker.
-    var deferred: [DeferredDelivery: TrackerRef] = [:]
+    var deferred: [DeferredDelivery: LostDelivery] = [:]
     /// Filters that live transient sessions have left.
     var unsubscriptions: UInt64 = 0
     /// Deliveries that a connection's input may cause in one turn.

@@ -134,6 +134,10 @@ package enum WorkerLimits {
     package static let openPublishesMax = 200
     /// How long a client that owes acknowledgements stays paused at that limit without progress.
     package static let readAheadAfter = Duration.milliseconds(100)
+    /// Paused persistent sessions whose queues are queried in that time.
+    package static let ownQueueQueriesMax = 1_024
+    /// While memory is used up, a clean session with a backlog may be silent for so long.
+    package static let backlogSilenceMax = Duration.seconds(1)
     /// Publishers that go on in one turn after their range was crowded.
     package static let resumedPerTurn = 1_024
     /// Milliseconds by which a delayed acknowledgement is sent before its timeout, at most.
