@@ -37,6 +37,31 @@ struct GroupOrderTests {
         }
     }
 
+    @Test(
+        "a client in several groups gets a persistent publisher's messages in order",
+        arguments: 1...4 as ClosedRange<UInt64>)
+    func severalGroups(seed: UInt64) throws {
+        let rig = try SettingRig(seed: seed)
+        let members = (0..<3).map { rig.connect("member-\($0)", .v311, to: $0) }
+        for (number, member) in members.enumerated() {
+            #expect(rig.subscribe(member, "$share/a/+") == "0x2")
+            if number > 0 {
+                #expect(rig.subscribe(member, "$share/b/q", qos: .atLeastOnce) == "0x1")
+            }
+        }
+        let publisher = rig.connect("publisher", expiry: 600)
+        publisher.publish(1_000..<1_001, to: "other", qos: .exactlyOnce)
+        publisher.publish(100..<120)
+        publisher.publish(0..<20, qos: .exactlyOnce)
+        #expect(rig.settle(8_000) { members.reduce(0) { $0 + $1.received.count } == 81 })
+        for member in members {
+            for range in [0..<20, 100..<120] {
+                let numbers = member.receivedNumbers.filter(range.contains)
+                #expect(numbers == numbers.sorted())
+            }
+        }
+    }
+
     @Test("a member of another worker whose window is full is passed over, and returns nothing")
     func busyMember() throws {
         let rig = try SettingRig(["MaxSendWindow": "1024"])

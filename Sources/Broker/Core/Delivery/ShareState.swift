@@ -214,6 +214,8 @@ final class GroupLease {
     let qos: QoS
     let retain: Bool
     let record: SharedBlock
+    /// Its take names no message. It only keeps the lease behind the member's earlier takes.
+    var onlyWaits = false
 
     init(
         membership: GroupMembership, incarnation: UInt64, sequence: UInt64, qos: QoS,

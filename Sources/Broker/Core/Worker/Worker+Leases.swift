@@ -69,7 +69,9 @@ extension Worker {
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
             record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
-        if mustTake {
+        // Another group may have leased an earlier message of the publisher that is being taken.
+        lease.onlyWaits = !mustTake && published == .exactlyOnce && share.memberships.count > 1
+        if mustTake || lease.onlyWaits {
             membership.openTakes += 1
             take(lease)
         } else {
@@ -80,7 +82,8 @@ extension Worker {
     func take(_ lease: GroupLease) {
         let membership = lease.membership
         let command = GroupTakeCommand(
-            group: membership.group, member: membership.name, sequences: [lease.sequence])
+            group: membership.group, member: membership.name,
+            sequences: lease.onlyWaits ? [] : [lease.sequence])
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(membership.group), .groupTake(lease)
         ) { InboxCommand.groupTake(command).encode(into: &$0) }
@@ -97,7 +100,7 @@ extension Worker {
             if membership.isLeaving { leaveWhenSettled(membership) }
             sayFarewell(of: membership)
         }
-        guard let result, result.statuses.first == .ok else {
+        guard let result, lease.onlyWaits || result.statuses.first == .ok else {
             membership.held.remove(lease.sequence)
             return
         }

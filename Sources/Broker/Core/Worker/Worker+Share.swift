@@ -71,7 +71,9 @@ extension Worker {
         _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup, _ groups: inout GroupCount
     ) {
         let id = groupID(plan, group)
-        let diverts = !group.isOrdered && isLogged(message, groups)
+        // Order is kept for each QoS, and QoS 2 of an outbox never goes to a member directly.
+        let diverts =
+            !group.isOrdered && isLogged(message, groups) && !mayComeAgain(message, groups.origin)
         let round = diverts ? divert(message, plan, group, groupID: id) : nil
         storeForGroup(&message, id, groups.origin, &groups, round: round)
     }
