@@ -214,8 +214,10 @@ final class GroupLease {
     let qos: QoS
     let retain: Bool
     let record: SharedBlock
-    /// Its take names no message. It only keeps the lease behind the member's earlier takes.
-    var onlyWaits = false
+    /// The leases that this one must not overtake, if there can be any.
+    var line: LeaseLine?
+    /// Whether the member may have the message; nil while that is not known.
+    var isGranted: Bool?
 
     init(
         membership: GroupMembership, incarnation: UInt64, sequence: UInt64, qos: QoS,
@@ -239,6 +241,8 @@ final class GroupLease {
 final class ShareState {
     /// In the order of joining; found by filter, by slot, and by the id of the group's inbox.
     private(set) var memberships: [GroupMembership] = []
+    /// Made when a client in several groups gets its first lease of QoS 2.
+    lazy var leaseLine = LeaseLine()
     private var byFilter: [[UInt8]: GroupMembership] = [:]
     private var bySlot: [UInt32: GroupMembership] = [:]
     /// Found by slot the last time: members of a busy group are looked for again and again.

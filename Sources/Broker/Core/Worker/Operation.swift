@@ -98,6 +98,8 @@ final class OutboxTask {
     var ready: OutboxReadyMessage?
     /// A full queue has refused the message.
     var isQueueFull = false
+    /// The publisher's next message starts only when this one has ended.
+    var holdsLane = false
     init(publisher: SessionName, source: OutboxSource) {
         self.publisher = publisher
         self.source = source

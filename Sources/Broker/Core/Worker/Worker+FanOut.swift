@@ -50,7 +50,11 @@ extension Worker {
         }
         if let delayed = takeDelayedAcknowledgement() { seal(delayed, .publish(track(&groups))) }
         if groups.tracker == nil { finish(origin, .success) }
-        if case .outbox(let task) = origin { outboxFannedOut(task) }
+        if case .outbox(let task) = origin {
+            // The groups' inboxes may be in different ranges, and a client may be in several.
+            task.holdsLane = groups.tracker != nil && plan.hasSeveralUnorderedGroups
+            if !task.holdsLane { outboxFannedOut(task) }
+        }
     }
 
     /// Whether own sessions have not had the message from another node's hands.

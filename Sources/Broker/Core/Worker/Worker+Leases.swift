@@ -69,11 +69,13 @@ extension Worker {
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
             record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
-        // Another group may have leased an earlier message of the publisher that is being taken.
-        lease.onlyWaits = !mustTake && published == .exactlyOnce && share.memberships.count > 1
-        if mustTake || lease.onlyWaits {
+        if published == .exactlyOnce, share.memberships.count > 1 { share.leaseLine.append(lease) }
+        if mustTake {
             membership.openTakes += 1
             take(lease)
+        } else if lease.line != nil {
+            membership.openTakes += 1
+            settle(lease, isGranted: true)
         } else {
             carryOut(lease, session, index)
         }
@@ -83,7 +85,7 @@ extension Worker {
         let membership = lease.membership
         let command = GroupTakeCommand(
             group: membership.group, member: membership.name,
-            sequences: lease.onlyWaits ? [] : [lease.sequence])
+            sequences: [lease.sequence])
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(membership.group), .groupTake(lease)
         ) { InboxCommand.groupTake(command).encode(into: &$0) }
@@ -93,14 +95,24 @@ extension Worker {
     /// The group's inbox has committed, or not, that the message is this member's. Without a result
     /// it has refused: the group has ended, or has lost this member.
     func taken(_ lease: GroupLease, _ result: BatchResult?, isDone: Bool) {
-        let membership = lease.membership
         guard isDone else { return retryLater(.take(lease)) }
+        settle(lease, isGranted: result?.statuses.first == .ok)
+    }
+
+    private func settle(_ lease: GroupLease, isGranted: Bool) {
+        lease.isGranted = isGranted
+        guard let line = lease.line else { return finishTake(lease) }
+        while let next = line.removeFirstIfSettled() { finishTake(next) }
+    }
+
+    private func finishTake(_ lease: GroupLease) {
+        let membership = lease.membership
         membership.openTakes -= 1
         defer {
             if membership.isLeaving { leaveWhenSettled(membership) }
             sayFarewell(of: membership)
         }
-        guard let result, lease.onlyWaits || result.statuses.first == .ok else {
+        guard lease.isGranted == true else {
             membership.held.remove(lease.sequence)
             return
         }

@@ -93,6 +93,10 @@ extension Worker {
 
     /// The end of a message of an outbox.
     func finishOutbox(_ task: OutboxTask, _ outcome: PublishOutcome) {
+        if task.holdsLane {
+            outboxLanes[task.source.identity]?.fannedOut(task.source.sequence)
+            groupOrder.freedOutboxes.append(task.source.identity)
+        }
         switch outcome {
         case .success, .noMatchingSubscribers, .queueFull:
             outboxLanes[task.source.identity]?.unfinished.remove(task.source.sequence)
@@ -121,6 +125,14 @@ extension Worker {
                 at: now + WorkerLimits.outboxRetryAfter, token: 0, kind: TimerKind.outbox.rawValue)
         }
         outboxRetries.append(identity)
+    }
+
+    /// End of turn: starts the messages that have waited for the end of the one before.
+    func advanceFreedOutboxes() {
+        guard !groupOrder.freedOutboxes.isEmpty else { return }
+        let freed = groupOrder.freedOutboxes
+        groupOrder.freedOutboxes = []
+        for identity in freed { advanceOutbox(identity) }
     }
 
     func retryOutboxes() {

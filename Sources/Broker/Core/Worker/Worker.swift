@@ -343,6 +343,7 @@ package final class Worker<Port: WorkerPort> {
         sendDeliveryDone()
         reportOverflows()
         endSlowConsumers()
+        advanceFreedOutboxes()
         sendDueAcknowledgements()
         routes.tellProgress(outbox)
         askNewTopics()
@@ -355,7 +356,7 @@ package final class Worker<Port: WorkerPort> {
         settleOutputs()
         return hasMore || isReplaying || !refusedInserts.isEmpty || hasRoutesAgain
             || !backpressure.crowdedRanges.isEmpty && hasUncrowdedRange
-            || evictions.contains { !isHeldBack($0) }
+            || evictions.contains { !isHeldBack($0) } || !groupOrder.freedOutboxes.isEmpty
     }
 
     /// When `endTurn` is wanted although nothing happens.

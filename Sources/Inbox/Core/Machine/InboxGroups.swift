@@ -368,6 +368,37 @@ extension InboxMachine {
         loadPagedEntries(index, output)
     }
 
+    /// Leases a new entry without reading it, if every earlier one has been sent and a member has
+    /// room. The lease then leaves before the insert is answered.
+    func leaseAtApply(
+        _ index: Int32, _ entry: SessionQueue.Entry, _ record: UnsafeRawBufferPointer,
+        _ output: MachineOutput
+    ) -> Bool {
+        guard leaderTerm != nil, let leases = sessions[index].pointee.leases, !leases.isReading,
+            let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
+            queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
+            let best = leases.best
+        else { return false }
+        leases.lease(entry, to: best)
+        leases.nextUnleased = entry.sequence + 1
+        let member = leases.members[best]
+        let name = name(index)
+        let incarnation = sessions[index].pointee.incarnation
+        output.outbox.send(.groupPush, to: member.place) { writer in
+            writer.append(InboxLimits.formatVersion)
+            name.encode(into: &writer)
+            writer.append(bigEndian: incarnation)
+            writer.append(bigEndian: member.token)
+            writer.append(bigEndian: UInt16(1))
+            writer.append(bigEndian: entry.sequence)
+            writer.append(entry.flags & 7)
+            // A group's entry has no subscription identifiers.
+            writer.append(UInt8(0))
+            writer.append(bytes32: record)
+        }
+        return true
+    }
+
     private func leaseNextPage(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let leases = sessions[index].pointee.leases,
             let queue = sessions[index].pointee.queue, !leases.isReading, !leases.members.isEmpty

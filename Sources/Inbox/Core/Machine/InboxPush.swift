@@ -68,7 +68,10 @@ extension InboxMachine {
         _ record: UnsafeRawBufferPointer, _ output: MachineOutput
     ) {
         let session = sessions[index]
-        if session.pointee.kind == .group { return dispatchGroup(index, output) }
+        if session.pointee.kind == .group {
+            if !leaseAtApply(index, entry, record, output) { dispatchGroup(index, output) }
+            return
+        }
         guard let pusher = session.pointee.pusher, pusher.readToken == 0, pusher.hasCredit,
             fitsWindow(session.pointee.queue, entry.sequence)
         else { return }
