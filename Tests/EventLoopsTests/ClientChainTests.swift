@@ -219,6 +219,8 @@ struct ClientChainTests {
             })
         let names = rig.handler.open.compactMap { rig.loop.peerCertificate(of: $0)?.commonName }
         #expect(names == Array(repeating: "good", count: 20))
+        // An optimised build would close them after their last use.
+        withExtendedLifetime((clients, late)) {}
     }
 
     @Test("an expired CRL is a warning, and disconnects nobody")
