@@ -32,6 +32,8 @@ package struct Journal: Sendable {
     package var allowsFullQueues = false
     /// No member of a group leaves, so no message is redelivered to another one.
     package var judgesOrderOfMembers = false
+    /// Payloads that their publishers sent again after a reconnect.
+    package var repeated: Set<String> = []
     package private(set) var fullQueueCount = 0
     package private(set) var failures: [String] = []
     package private(set) var acknowledgedCount = 0
@@ -179,8 +181,13 @@ package struct Journal: Sendable {
             // subscription may come late, by a repeat of the publisher's.
             let isLater =
                 original.step > actor.firstSubscribed[lane.connection] ?? .max
+            // A full queue may have refused it, and the publisher's connection ended before it
+            // heard so. The queue may take a later message first, and the repeat after that.
+            let mayHaveBeenRefused =
+                allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
+                && repeated.contains(message.payload)
             if isFirst, !mayReorder, isLater, serial < newest[lane, default: -1],
-                !mayHaveWaited(original, until: step)
+                !mayHaveWaited(original, until: step), !mayHaveBeenRefused
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) behind "

@@ -167,6 +167,7 @@ package final class SimulationRun {
         }
         // What is on its way to subscribers still arrives.
         for _ in 0..<3_000 { advance(isQuiet: true) }
+        drainSlowConsumers()
         if left == 0 { journal.fail("not everything ended: \(openEnds)") }
         judge()
         if options.testators > 0 { news.judge(&journal) }
@@ -174,6 +175,17 @@ package final class SimulationRun {
         lookAtTheEnd()
         lookIntoStores()
         return report()
+    }
+
+    /// A slow consumer takes four messages at a time, so its backlog may need longer.
+    private func drainSlowConsumers() {
+        var received = -1
+        for _ in 0..<Self.quietStepsMax / 300 where !slowConsumers.isEmpty {
+            let total = slowConsumers.reduce(0) { $0 + $1.receivedCount }
+            if total == received { return }
+            received = total
+            for _ in 0..<300 { advance(isQuiet: true) }
+        }
     }
 
     /// What is said of sessions, and of their subscriptions, when everything is over.
@@ -347,6 +359,7 @@ package final class SimulationRun {
     // MARK: Judging
 
     private func judge() {
+        journal.repeated = Set(actors.flatMap(\.client.repeated))
         for actor in actors {
             for complaint in actor.client.complaints { journal.fail(complaint) }
             journal.judgeReceived(actor)
@@ -361,7 +374,7 @@ package final class SimulationRun {
             journal.judgeDelivered(actor)
             journal.judgeGaps(actor)
         }
-        let repeated = Set(actors.flatMap(\.client.repeated))
+        let repeated = journal.repeated
         for group in groups {
             let owed = journal.acknowledged(group.innerFilter)
             group.judge(owed, repeated, &journal)

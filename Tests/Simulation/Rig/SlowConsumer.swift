@@ -19,6 +19,8 @@ package struct SlowConsumer {
         actor.receiveMaximum = 4
     }
 
+    package var receivedCount: Int { actor.client.received.count }
+
     package mutating func act(isQuiet: Bool, _ random: inout SeededRandom) {
         if isQuiet {
             pace = .fast
