@@ -117,6 +117,7 @@ class Client:
         self.paho.on_unsubscribe = self.on_unsubscribe
         self.paho.on_publish = self.on_publish
         self.paho.on_message = self.on_message
+        self.paho._packet_handle = self.handle_packet
 
     # What the client does
 
@@ -278,7 +279,18 @@ class Client:
     def on_unsubscribe(self, client, data, packet, *rest):
         operation, _ = self.pending.pop(packet)
         self.last_seen = time.monotonic()
-        self.history.write(self.connection, "ok", operation)
+        is_refused = bool(rest) and rest[-1].value >= 0x80
+        self.history.write(self.connection, "unknown" if is_refused else "ok", operation)
+
+    def handle_packet(self):
+        """paho 1.6 reports a refused publish as a success. Some subscribers may have the message."""
+        kind, body = self.paho._in_packet["command"] & 0xF0, self.paho._in_packet["packet"]
+        if kind in (mqtt.PUBACK, mqtt.PUBREC) and len(body) > 2 and body[2] >= 0x80:
+            message = self.published.pop(body[0] << 8 | body[1], None)
+            if message:
+                self.last_seen = time.monotonic()
+                self.history.write(self.connection, "unknown", message)
+        return mqtt.Client._packet_handle(self.paho)
 
     def on_publish(self, client, data, packet):
         message = self.published.pop(packet, None)
