@@ -39,4 +39,21 @@ struct SimulationTests {
         let runs = (0..<2).map { _ in SimulationRun(seed: 77, options).run().text }
         #expect(runs[0] == runs[1])
     }
+
+    @Test("the digest tells runs apart that differ in one payload byte")
+    func digestCoversOutput() {
+        let digests = ["a", "a", "b"].map { payload in
+            let rig = Rig(seed: 1)
+            let client = RigClient(rig, "echo")
+            client.connect(to: 0)
+            _ = rig.settle([client]) { client.isConnected }
+            let request = client.subscribe(["t"])
+            #expect(rig.settle([client]) { client.answers[request] != nil })
+            client.publish("t", payload)
+            #expect(rig.settle([client]) { !client.received.isEmpty })
+            return rig.digest.text
+        }
+        #expect(digests[0] == digests[1])
+        #expect(digests[0] != digests[2])
+    }
 }

@@ -142,6 +142,8 @@ package final class Rig {
     private static let learningSteps = 3_000
     /// What the workers reported, where that is kept.
     package private(set) var events: [EventRecord] = []
+    /// Covers client output, closes, mail, admin responses and events so far.
+    private var runningDigest = SimulationDigest()
 
     package init(seed: UInt64, _ options: RigOptions = RigOptions()) {
         random = SeededRandom(seed: seed)
@@ -395,7 +397,25 @@ package final class Rig {
         isMoving = true
     }
 
-    package func take(_ link: Link) -> [UInt8] { places[link.worker].port.takeOutput(link.key) }
+    package func take(_ link: Link) -> [UInt8] {
+        let output = places[link.worker].port.takeOutput(link.key)
+        if !output.isEmpty {
+            runningDigest.add(.clientOutput, step: steps, source: link.key.rawValue, output)
+        }
+        return output
+    }
+
+    /// The hash of the run so far, including each node's log writes and each worker's metrics.
+    package var digest: SimulationDigest {
+        var digest = runningDigest
+        for disk in disks { digest.add(.log, step: steps, source: disk.writeChecksum) }
+        for (index, place) in places.enumerated() {
+            withUnsafeBytes(of: place.worker.metrics) {
+                digest.add(.metrics, step: steps, source: UInt64(index), $0)
+            }
+        }
+        return digest
+    }
 
     /// From now on so many per cent of what ranges are asked is lost, refused or late.
     package func setHostFaults(percent: Int) {
@@ -557,8 +577,21 @@ package final class Rig {
         connections.removeAll(keepingCapacity: true)
         place.door?.deliver(to: place.worker.host, at: steps)
         if place.worker.endTurn() { isMoving = true } else { place.wakesAt = place.deadline }
-        if options.keepsEvents { events += place.worker.takeEvents() }
+        observe(place, index)
         carry(place.worker.outbox, from: place.worker.place, index)
+    }
+
+    /// Collects the events and admin responses of a worker's turn.
+    private func observe(_ place: RigWorker, _ index: Int) {
+        for (ticket, answer) in place.port.doorAnswers[place.observedResponseCount...] {
+            runningDigest.add(.adminResponse, step: steps, source: ticket, answer)
+        }
+        place.observedResponseCount = place.port.doorAnswers.count
+        guard options.keepsEvents else { return }
+        for record in place.worker.takeEvents() {
+            runningDigest.add(record, step: steps, source: UInt64(index))
+            events.append(record)
+        }
     }
 
     private func turnConsensus(_ index: Int) {
@@ -609,6 +642,7 @@ package final class Rig {
             if connection.output.isEmpty {
                 place.port.remove(key)
                 place.worker.closed(connection.slot, .byUs)
+                runningDigest.add(.close, step: steps, source: key.rawValue)
             }
         } else {
             if connection.wasFull, connection.output.isEmpty {
@@ -635,6 +669,8 @@ package final class Rig {
         guard outbox.mayHaveMail || !options.mimicsShell else { return }
         for block in outbox.blocks where !block.bytes.isEmpty {
             if let receiver = index(of: block.place) {
+                let route = UInt64(sender * mail.count + receiver)
+                runningDigest.add(.mail, step: steps, source: route, block.bytes.bytes)
                 let due = arrival(from: node(of: sender), at: node(of: receiver))
                 mail[receiver].append(block.bytes.bytes, by: sender, from: place, due: due)
             }
@@ -662,6 +698,8 @@ package final class RigWorker {
     let door: SimulatedStateDoor?
     /// The deadline that its last turn has left.
     fileprivate var wakesAt = Instant.zero
+    /// The number of the port's admin responses that the digest covers.
+    fileprivate var observedResponseCount = 0
 
     init(worker: Worker<RigPort>, port: RigPort, door: SimulatedStateDoor? = nil) {
         self.worker = worker

@@ -15,6 +15,7 @@ final class RigDisk: RangeSource {
         store.format(ranges)
     }
 
+    var writeChecksum: UInt64 { UInt64(disk.writeChecksum) }
     var states: [AppliedState] { store.states }
     func load(_ applied: AppliedState, into machine: any RangeMachine) {
         store.load(applied, into: machine)

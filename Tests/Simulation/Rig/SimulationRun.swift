@@ -11,10 +11,12 @@ package struct SimulationReport: Sendable {
     package var seed: UInt64
     package var counts: [(name: String, count: Int)] = []
     package var failures: [String] = []
+    package var digest = SimulationDigest()
 
     package var text: String {
         let numbers = counts.map { "\($0.name) \($0.count)" }.joined(separator: ", ")
-        return (["seed \(seed): \(numbers)"] + failures.map { "  " + $0 }).joined(separator: "\n")
+        let summary = "seed \(seed): digest \(digest.text), \(numbers)"
+        return ([summary] + failures.map { "  " + $0 }).joined(separator: "\n")
     }
 }
 
@@ -67,6 +69,8 @@ package final class SimulationRun {
         parts.splitsMax = options.splitsMax
         parts.lateMailPercent = options.lateMailPercent
         parts.lateAnswerPercent = options.lateAnswerPercent
+        // A node without event sinks builds no events, so both kinds of node are simulated.
+        parts.keepsEvents = seed % 4 != 0
         if options.checkpointBytes > 0 { parts.layerBytesMax = options.checkpointBytes }
         tenants = parts.tenants
         Self.setQueues(tenants, options.queueLength)
@@ -438,7 +442,7 @@ package final class SimulationRun {
     }
 
     private func report() -> SimulationReport {
-        var report = SimulationReport(seed: seed)
+        var report = SimulationReport(seed: seed, digest: rig.digest)
         let received = actors.reduce(0) { $0 + $1.client.received.count }
         let connections = actors.reduce(0) { $0 + $1.client.connectionCount }
         let ranges = rig.places.first?.worker.client.map.all.count ?? 0

@@ -24,6 +24,8 @@ package final class SimulatedDisk: LogDisk {
     /// Changes so far, and syncs among them.
     package private(set) var operations = 0
     package private(set) var syncs = 0
+    /// The checksum of all bytes appended so far, in order.
+    package private(set) var writeChecksum: UInt32 = 0
 
     package init(seed: UInt64) { random = SeededRandom(seed: seed) }
 
@@ -50,7 +52,10 @@ package final class SimulatedDisk: LogDisk {
     package func append(_ parts: [UnsafeRawBufferPointer]) throws(StoreError) {
         let isCut = operate()
         try checkRoom(parts.reduce(0) { $0 + $1.count }, newest)
-        for part in parts { files[newest]?.bytes.append(contentsOf: part) }
+        for part in parts {
+            files[newest]?.bytes.append(contentsOf: part)
+            writeChecksum = Checksum.crc32c(part, from: writeChecksum)
+        }
         if isCut { throw crash() }
     }
 
