@@ -89,7 +89,7 @@ struct CompareCommand: ParsableCommand {
         _ record: RunRecord, _ broker: StartedBroker, to path: String
     ) throws {
         var record = record
-        record.head.broker = broker.facts
+        record.head.broker = broker.description
         if !FileManager.default.fileExists(atPath: path) {
             _ = FileManager.default.createFile(atPath: path, contents: nil)
         }

@@ -33,7 +33,7 @@ package enum AdminLimits {
     package static let pageDefault = 100
     package static let pageMax = 1_000
     /// Questions to workers for one page: what is not found by then is the next page's.
-    package static let questionsPerPage = 64
+    package static let queriesPerPage = 64
     /// Nesting of a JSON document.
     package static let jsonDepthMax = 16
 }

@@ -10,7 +10,7 @@ struct AdminRequest: Sendable {
     var parameters: [String] = []
     let body: [UInt8]
     let contentType: String?
-    let client: DoorClient
+    let client: AdminClient
     let admin: AdminState
 
     /// The tenant that the query names, or the standard one.

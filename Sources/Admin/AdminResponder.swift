@@ -6,7 +6,7 @@ import NIOCore
 
 /// From a request's head to its answer: who asks, what for, how much and how long.
 struct AdminResponder: Sendable {
-    let door: QueryDoor
+    let adminGateway: AdminGateway
     let state: AdminState
     let options: AdminOptions
     let refusals: RefusalLog
@@ -28,20 +28,20 @@ struct AdminResponder: Sendable {
         {
             try await writer.writeInformationalHead(HTTPResponse(status: .continue))
         }
-        let client = DoorClient(
-            door: door, eventLoop: channel.eventLoop, deadline: deadline,
+        let client = AdminClient(
+            adminGateway: adminGateway, eventLoop: channel.eventLoop, deadline: deadline,
             healthTime: options.healthTime)
         let connection = try await channel.eventLoop.submit {
             try channel.pipeline.syncOperations.handler(type: PreambleHandler.self).origin
         }.get()
         let origin = RequestOrigin(connection, request.headers, options)
-        var answer = await answer(to: request, from: origin, client)
-        if request.method == .head { answer.body = [] }
+        var response = await respond(to: request, from: origin, client)
+        if request.method == .head { response.body = [] }
         try await writer.write(
-            response: head(of: answer),
-            body: answer.body.isEmpty
-                ? ResponseBody() : ResponseBody(byteBuffer: ByteBuffer(bytes: answer.body)))
-        if answer.endsConnection { endSoon(channel) }
+            response: head(of: response),
+            body: response.body.isEmpty
+                ? ResponseBody() : ResponseBody(byteBuffer: ByteBuffer(bytes: response.body)))
+        if response.endsConnection { endSoon(channel) }
     }
 
     /// Says that nothing more comes, and cuts the connection off a little later: at once, and the
@@ -53,32 +53,33 @@ struct AdminResponder: Sendable {
         ) { channel.close(promise: nil) }
     }
 
-    private func head(of answer: HTTPAnswer) -> HTTPResponse {
-        var response = HTTPResponse(status: answer.status)
-        if let type = answer.contentType { response.headerFields[.contentType] = type }
-        if answer.status != .noContent {
-            response.headerFields[.contentLength] = String(answer.body.count)
+    private func head(of response: APIResponse) -> HTTPResponse {
+        var response = HTTPResponse(status: response.status)
+        if let type = response.contentType { response.headerFields[.contentType] = type }
+        if response.status != .noContent {
+            response.headerFields[.contentLength] = String(response.body.count)
         }
         response.headerFields[.cacheControl] = "no-store"
         response.headerFields[.xContentTypeOptions] = "nosniff"
-        if answer.endsConnection { response.headerFields[.connection] = "close" }
-        for (name, value) in answer.headers { response.headerFields[name] = value }
+        if response.endsConnection { response.headerFields[.connection] = "close" }
+        for (name, value) in response.headers { response.headerFields[name] = value }
         return response
     }
 
-    private func answer(to request: Request, from origin: RequestOrigin, _ client: DoorClient) async
-        -> HTTPAnswer
+    private func respond(to request: Request, from origin: RequestOrigin, _ client: AdminClient)
+        async
+        -> APIResponse
     {
         do throws(Problem) {
             return try await perform(request, from: origin, client)
         } catch {
-            return error.answer
+            return error.response
         }
     }
 
     private func perform(
-        _ request: Request, from origin: RequestOrigin, _ client: DoorClient
-    ) async throws(Problem) -> HTTPAnswer {
+        _ request: Request, from origin: RequestOrigin, _ client: AdminClient
+    ) async throws(Problem) -> APIResponse {
         try checkHeaderSize(request)
         let target = try RequestTarget(request.head.path ?? "")
         let method = request.method == .head ? "GET" : request.method.rawValue

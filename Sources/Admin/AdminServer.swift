@@ -64,13 +64,14 @@ package final class AdminServer {
 
     /// Binds and serves. Blocks until the port is open.
     package init(
-        _ options: AdminOptions, door: QueryDoor, state: AdminState
+        _ options: AdminOptions, adminGateway: AdminGateway, state: AdminState
     ) throws(AdminError) {
         if !options.address.isLocal, state.keyTable.isEmpty {
             throw .needsKeys("\(options.address)")
         }
         let responder = AdminResponder(
-            door: door, state: state, options: options, refusals: RefusalLog(options.logRefusal))
+            adminGateway: adminGateway, state: state, options: options,
+            refusals: RefusalLog(options.logRefusal))
         let started = Self.group.next().makePromise(of: String?.self)
         let ended = Self.group.next().makePromise(of: Void.self)
         self.ended = ended

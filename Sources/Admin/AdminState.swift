@@ -18,7 +18,7 @@ package final class AdminState: Sendable {
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())
     /// What each loop has last said of itself.
-    private let figures = Guarded<[WorkerIndex: WorkerFigures]>([:])
+    private let snapshot = Guarded<[WorkerIndex: MetricsSnapshot]>([:])
 
     package init(
         version: String, startedAtMilliseconds: UInt64, keys: APIKeyTable, bodyBytesMax: Int
@@ -69,8 +69,8 @@ package final class AdminState: Sendable {
 
     /// What a loop says of itself now, or has last said if it is silent: without it, sums of
     /// counters would fall and rise again. Nil if it has never spoken.
-    func figures(of worker: WorkerIndex, told: WorkerFigures?) -> WorkerFigures? {
-        figures.withLock { known in
+    func snapshot(of worker: WorkerIndex, told: MetricsSnapshot?) -> MetricsSnapshot? {
+        snapshot.withLock { known in
             if let told { known[worker] = told }
             return known[worker]
         }

@@ -4,7 +4,7 @@ import Policy
 
 /// Errors that name what was not found, or which quota is used up.
 extension Problem {
-    init(_ refusal: DoorRefusal, of request: DoorRequest) {
+    init(_ refusal: AdminFailure, of request: NodeRequest) {
         self.init(refusal)
         if refusal == .notFound, let subject = Self.subject(of: request) {
             self = .notFound(subject)
@@ -25,23 +25,23 @@ extension Problem {
         Problem(.notFound, "notFound", "\(subject) not found")
     }
 
-    static func notFound(session name: DoorSessionName) -> Problem { .notFound(subject(name)) }
+    static func notFound(session name: AdminSessionName) -> Problem { .notFound(subject(name)) }
 
     static func quota(_ detail: String) -> Problem {
         Problem(.tooManyRequests, "quotaExceeded", detail)
     }
 
-    private static func changesStoredSession(_ request: DoorRequest) -> Bool {
+    private static func changesStoredSession(_ request: NodeRequest) -> Bool {
         if case .subscribe = request { return true }
         if case .unsubscribe = request { return true }
         return false
     }
 
-    private static func subject(_ name: DoorSessionName) -> String {
+    private static func subject(_ name: AdminSessionName) -> String {
         "session '\(name.clientID.text)' of tenant '\(name.tenant)'"
     }
 
-    private static func subject(of request: DoorRequest) -> String? {
+    private static func subject(of request: NodeRequest) -> String? {
         switch request {
         case .retainedShow(let tenant, let topic), .retainedClear(let tenant, let topic):
             "retained message on '\(topic.text)' of tenant '\(tenant)'"
@@ -56,7 +56,7 @@ extension Problem {
             "subscription '\(filter.text)' of " + subject(name.session)
         case .nodeDrain(let node, _), .nodeLeave(let node), .nodeRemove(let node, _):
             "node \(node.rawValue)"
-        case .publish, .retainedList, .storedSessions, .connectedSessions, .figures, .health,
+        case .publish, .retainedList, .storedSessions, .connectedSessions, .snapshot, .health,
             .nodes,
             .ranges, .clusterInit, .recover:
             nil

@@ -7,11 +7,11 @@ package struct Route: Sendable {
     package let path: String
     /// Answered without a key: they show nothing but whether the node serves.
     let isOpen: Bool
-    let handle: @Sendable (AdminRequest) async throws(Problem) -> HTTPAnswer
+    let handle: @Sendable (AdminRequest) async throws(Problem) -> APIResponse
 
     init(
         _ method: String, _ path: String, isOpen: Bool = false,
-        _ handle: @escaping @Sendable (AdminRequest) async throws(Problem) -> HTTPAnswer
+        _ handle: @escaping @Sendable (AdminRequest) async throws(Problem) -> APIResponse
     ) {
         self.method = method
         self.path = path

@@ -49,7 +49,7 @@ package struct BoundListener {
     /// The port that the kernel chose, or 0 for Unix sockets.
     package var port: UInt16 {
         switch address {
-        case .ip(let place): place.port
+        case .ip(let position): position.port
         case .unix: 0
         }
     }
@@ -67,44 +67,45 @@ package struct BoundListener {
     }
 
     private mutating func bindIP(_ wanted: PeerAddress, copies: Int) throws(LoopError) {
-        var place = wanted
+        var endpoint = wanted
         if wanted.port != 0 { try checkFree(wanted) }
         for _ in 0..<copies {
-            let family = place.address.isV4 ? AF_INET : AF_INET6
+            let family = endpoint.address.isV4 ? AF_INET : AF_INET6
             let descriptor = apus_socket(family)
-            guard descriptor >= 0 else { throw failure("\(place)", descriptor) }
+            guard descriptor >= 0 else { throw failure("\(endpoint)", descriptor) }
             descriptors.append(descriptor)
-            try setOptions(descriptor, place)
-            let result = place.withKernelForm { apus_bind(descriptor, $0, $1) }
-            guard result == 0 else { throw failure("\(place)", result) }
-            place.port = try chosenPort(of: descriptor, place)
+            try setOptions(descriptor, endpoint)
+            let result = endpoint.withKernelForm { apus_bind(descriptor, $0, $1) }
+            guard result == 0 else { throw failure("\(endpoint)", result) }
+            endpoint.port = try chosenPort(of: descriptor, endpoint)
         }
-        address = .ip(place)
+        address = .ip(endpoint)
     }
 
     /// Another process that asks for SO_REUSEPORT as we do would share the port with us, and each
     /// would get some of the clients: so the address is tried without it first.
-    private func checkFree(_ place: PeerAddress) throws(LoopError) {
-        let descriptor = apus_socket(place.address.isV4 ? AF_INET : AF_INET6)
-        guard descriptor >= 0 else { throw failure("\(place)", descriptor) }
+    private func checkFree(_ endpoint: PeerAddress) throws(LoopError) {
+        let descriptor = apus_socket(endpoint.address.isV4 ? AF_INET : AF_INET6)
+        guard descriptor >= 0 else { throw failure("\(endpoint)", descriptor) }
         defer { System.close(descriptor) }
-        try setOptions(descriptor, place)
+        try setOptions(descriptor, endpoint)
         var result = apus_set_option(descriptor, SOL_SOCKET, SO_REUSEPORT, 0)
-        if result == 0 { result = place.withKernelForm { apus_bind(descriptor, $0, $1) } }
-        guard result == 0 else { throw failure("\(place)", result) }
+        if result == 0 { result = endpoint.withKernelForm { apus_bind(descriptor, $0, $1) } }
+        guard result == 0 else { throw failure("\(endpoint)", result) }
     }
 
-    private func chosenPort(of descriptor: Int32, _ place: PeerAddress) throws(LoopError) -> UInt16
+    private func chosenPort(of descriptor: Int32, _ endpoint: PeerAddress) throws(LoopError)
+        -> UInt16
     {
         var storage = sockaddr_storage()
         var size: UInt32 = 0
         let result = apus_local_address(descriptor, &storage, &size)
-        guard result == 0 else { throw failure("\(place)", result) }
+        guard result == 0 else { throw failure("\(endpoint)", result) }
         return PeerAddress(storage).port
     }
 
     /// Accepted connections inherit these.
-    private func setOptions(_ descriptor: Int32, _ place: PeerAddress) throws(LoopError) {
+    private func setOptions(_ descriptor: Int32, _ endpoint: PeerAddress) throws(LoopError) {
         let tcp = Int32(IPPROTO_TCP)
         var wanted: [(level: Int32, name: Int32, value: Int)] = [
             (SOL_SOCKET, SO_REUSEADDR, 1), (SOL_SOCKET, SO_REUSEPORT, 1),
@@ -117,12 +118,12 @@ package struct BoundListener {
             wanted.append((tcp, TCP_KEEPINTVL, options.keepAliveProbeSeconds))
             wanted.append((tcp, TCP_KEEPCNT, options.keepAliveProbes))
         }
-        if !place.address.isV4 {
+        if !endpoint.address.isV4 {
             wanted.append((Int32(IPPROTO_IPV6), IPV6_V6ONLY, options.isIPv6Only ? 1 : 0))
         }
         for (level, name, value) in wanted {
             let result = apus_set_option(descriptor, level, name, Int32(clamping: value))
-            guard result == 0 else { throw failure("\(place)", result) }
+            guard result == 0 else { throw failure("\(endpoint)", result) }
         }
     }
 
@@ -167,7 +168,7 @@ package struct BoundListener {
         isOpen = true
     }
 
-    private func failure(_ place: String, _ result: Int32) -> LoopError {
-        .cannotListen(on: place, reason: System.describe(-result))
+    private func failure(_ position: String, _ result: Int32) -> LoopError {
+        .cannotListen(on: position, reason: System.describe(-result))
     }
 }

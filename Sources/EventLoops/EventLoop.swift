@@ -86,7 +86,7 @@ package final class EventLoop {
         state.initialize(
             to: LoopState(
                 connectionsMax: options.connectionsMax,
-                desk: MailDesk(fabric: fabric, worker: worker),
+                mailbox: Mailbox(fabric: fabric, worker: worker),
                 listeners: own,
                 pauseMax: worker == options.clusterLoop ? .zero : options.gatherMax))
         poller.watchWake(handle.wakeDescriptor)
@@ -144,7 +144,7 @@ package final class EventLoop {
         counters.turns += 1
         wantsTurn = false
         state.pointee.turnDeadline = .distantFuture
-        takeWishes()
+        takePendingSignals()
         drainMail()
         reportDrained()
         readLeftDatagrams()
@@ -163,14 +163,14 @@ package final class EventLoop {
     /// Whether the next turn has something to do already.
     private var hasWork: Bool {
         wantsTurn || isStopping || !ready.isEmpty || !dirty.isEmpty || !drained.isEmpty
-            || !doomed.isEmpty || timers.hasDue || desk.draftCount > 0 && !desk.isBlocked
+            || !doomed.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
     }
 
     private func wait(_ limit: Duration?) {
         guard !hasWork else { return poller.wait(0) }
         if limit == nil { gather() }
         handle.prepareToSleep()
-        if handle.hasWishes || desk.hasArrivals {
+        if handle.hasPendingSignals || mailbox.hasArrivals {
             poller.wait(0)
         } else {
             poller.wait(sleepTime(limit))
@@ -183,7 +183,7 @@ package final class EventLoop {
         let pause = state.pointee.gathering.pause(now: now, connections: table.count)
         guard pause > 0 else { return }
         poller.wait(0)
-        if poller.hasEvents || desk.hasArrivals { return }
+        if poller.hasEvents || mailbox.hasArrivals { return }
         counters.pauses += 1
         let limit = sleepTime(nil)
         apus_pause(limit < 0 ? Int64(pause) : min(Int64(pause), limit))
@@ -193,7 +193,7 @@ package final class EventLoop {
     private func sleepTime(_ limit: Duration?) -> Int64 {
         var time = Int64.max
         // A full ring frees itself without telling: look again soon.
-        if desk.isBlocked { time = 1_000_000 }
+        if mailbox.isBlocked { time = 1_000_000 }
         if let limit { time = min(time, limit.nanoseconds) }
         let deadline = min(timers.nextDeadline, state.pointee.turnDeadline)
         if deadline != .distantFuture {
@@ -202,23 +202,23 @@ package final class EventLoop {
         return time == .max ? -1 : time
     }
 
-    private func takeWishes() {
-        let wishes = handle.takeWishes()
-        if wishes.isEmpty { return }
-        if wishes.contains(.mail) {
+    private func takePendingSignals() {
+        let pendingSignals = handle.takePendingSignals()
+        if pendingSignals.isEmpty { return }
+        if pendingSignals.contains(.mail) {
             for mail in handle.takeMail() {
                 counters.mailBlocksIn += 1
                 mail.withUnsafeBytes { handler?.mail($0, from: .outside) }
             }
         }
-        if wishes.contains(.open) { openListeners() }
-        if wishes.contains(.recheck) { recheckCertificates(from: 0) }
-        if wishes.contains(.drain), !isDraining {
+        if pendingSignals.contains(.open) { openListeners() }
+        if pendingSignals.contains(.recheck) { recheckCertificates(from: 0) }
+        if pendingSignals.contains(.drain), !isDraining {
             isDraining = true
             closeListeners { !$0.isAlwaysOpen }
             handler?.draining()
         }
-        if wishes.contains(.stop) { isStopping = true }
+        if pendingSignals.contains(.stop) { isStopping = true }
     }
 
     private func handleEvents() {
@@ -292,12 +292,12 @@ package final class EventLoop {
 
     /// Room for `count` bytes in this turn's block of mail to `worker`; followed by `commitMail`.
     package func reserveMail(_ count: Int, to worker: WorkerIndex) -> UnsafeMutableRawPointer {
-        desk.reserve(count, to: worker, pool: &pool)
+        mailbox.reserve(count, to: worker, pool: &pool)
     }
 
     /// The first `count` bytes reserved are part of the block.
     package func commitMail(_ count: Int, to worker: WorkerIndex) {
-        desk.commit(count, to: worker)
+        mailbox.commit(count, to: worker)
     }
 
     /// Adds bytes to this turn's block of mail to `worker`, which may be this loop itself.
@@ -308,13 +308,13 @@ package final class EventLoop {
     }
 
     /// Bytes that a full ring keeps here: who asks `worker` for more should refuse instead.
-    package func mailBacklog(to worker: WorkerIndex) -> Int { desk.backlog(to: worker) }
+    package func mailBacklog(to worker: WorkerIndex) -> Int { mailbox.backlog(to: worker) }
 
     private func drainMail() {
-        for sender in 0..<desk.workers {
+        for sender in 0..<mailbox.workers {
             // At most what a full ring holds: a busy sender cannot keep the loop here.
             var budget = options.mailRingCapacity
-            while budget > 0, let block = desk.pop(from: sender) {
+            while budget > 0, let block = mailbox.pop(from: sender) {
                 budget -= 1
                 counters.mailBlocksIn += 1
                 handler?.mail(block.bytes, from: WorkerIndex(UInt16(sender)))
@@ -327,7 +327,7 @@ package final class EventLoop {
         let own = Int(worker.rawValue)
         let handles = fabric.handles
         var woken: UInt64 = 0
-        desk.push(&counters) { target in
+        mailbox.push(&counters) { target in
             if target != own, handles[target].wake() { woken += 1 }
         }
         counters.wakesSent += woken

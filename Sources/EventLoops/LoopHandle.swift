@@ -13,7 +13,7 @@ package final class LoopHandle: @unchecked Sendable {
 
     private let inbox = Guarded<Letters>(Letters())
     /// Words that threads share, each on cache lines of its own.
-    private let wishes: UnsafeMutablePointer<UInt32>
+    private let pendingSignals: UnsafeMutablePointer<UInt32>
     /// 1 while the loop sleeps or is about to.
     private let sleeping: UnsafeMutablePointer<UInt32>
     private let descriptor: Int32
@@ -22,20 +22,20 @@ package final class LoopHandle: @unchecked Sendable {
     /// Bytes of mail from outside that may wait for the loop.
     package static let outsideMax = 64 * 1024 * 1024
 
-    struct Wishes: OptionSet {
+    struct PendingSignals: OptionSet {
         var rawValue: UInt32
-        static let drain = Wishes(rawValue: 1)
-        static let stop = Wishes(rawValue: 2)
-        static let mail = Wishes(rawValue: 4)
-        static let open = Wishes(rawValue: 8)
-        static let recheck = Wishes(rawValue: 16)
+        static let drain = PendingSignals(rawValue: 1)
+        static let stop = PendingSignals(rawValue: 2)
+        static let mail = PendingSignals(rawValue: 4)
+        static let open = PendingSignals(rawValue: 8)
+        static let recheck = PendingSignals(rawValue: 16)
     }
 
     init(worker: WorkerIndex) throws(LoopError) {
         self.worker = worker
-        wishes = .allocate(capacity: 64)
-        wishes.initialize(repeating: 0, count: 64)
-        sleeping = wishes + 32
+        pendingSignals = .allocate(capacity: 64)
+        pendingSignals.initialize(repeating: 0, count: 64)
+        sleeping = pendingSignals + 32
         descriptor = apus_eventfd()
         if descriptor < 0 {
             throw .cannotStart(reason: "eventfd: " + System.describe(-descriptor))
@@ -44,7 +44,7 @@ package final class LoopHandle: @unchecked Sendable {
 
     deinit {
         if descriptor >= 0 { System.close(descriptor) }
-        wishes.deallocate()
+        pendingSignals.deallocate()
     }
 
     // MARK: Any thread
@@ -57,24 +57,24 @@ package final class LoopHandle: @unchecked Sendable {
             inbox.count += bytes.count
             return true
         }
-        if isTaken { wish(.mail) }
+        if isTaken { signal(.mail) }
         return isTaken
     }
 
     /// Asks the loop to stop accepting and to tell its handler.
-    package func requestDrain() { wish(.drain) }
+    package func requestDrain() { signal(.drain) }
 
     /// Tells the loop that its listeners are open.
-    func requestOpen() { wish(.open) }
+    func requestOpen() { signal(.open) }
 
     /// Asks the loop to close connections whose certificates its listeners no longer accept.
-    package func requestCertificateRecheck() { wish(.recheck) }
+    package func requestCertificateRecheck() { signal(.recheck) }
 
     /// Asks the loop to end: every connection is closed.
-    package func requestStop() { wish(.stop) }
+    package func requestStop() { signal(.stop) }
 
-    private func wish(_ wish: Wishes) {
-        _ = apus_atomic_or_u32(wishes, wish.rawValue)
+    private func signal(_ signal: PendingSignals) {
+        _ = apus_atomic_or_u32(pendingSignals, signal.rawValue)
         _ = wake()
     }
 
@@ -102,11 +102,11 @@ package final class LoopHandle: @unchecked Sendable {
 
     func endSleep() { apus_atomic_store_u32(sleeping, 0) }
 
-    var hasWishes: Bool { apus_atomic_load_u32(wishes) != 0 }
+    var hasPendingSignals: Bool { apus_atomic_load_u32(pendingSignals) != 0 }
 
-    func takeWishes() -> Wishes {
-        guard hasWishes else { return [] }
-        return Wishes(rawValue: apus_atomic_exchange_u32(wishes, 0))
+    func takePendingSignals() -> PendingSignals {
+        guard hasPendingSignals else { return [] }
+        return PendingSignals(rawValue: apus_atomic_exchange_u32(pendingSignals, 0))
     }
 
     func takeMail() -> [[UInt8]] {

@@ -151,7 +151,7 @@ package enum LoopError: Error, Equatable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .cannotListen(let place, let reason): "cannot listen on \(place): \(reason)"
+        case .cannotListen(let position, let reason): "cannot listen on \(position): \(reason)"
         case .pollerUnavailable(let kind, let reason):
             "poller \(kind.rawValue) is not available here: \(reason)"
         case .cannotStart(let reason): "cannot start a loop: \(reason)"

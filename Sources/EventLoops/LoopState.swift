@@ -19,7 +19,7 @@ struct LoopState: ~Copyable {
     /// Connections that are being opened and will be sealed.
     var departures = Slab<Departure>()
     var timers: TimerWheel
-    var desk: MailDesk
+    var mailbox: Mailbox
     /// Connections with output to flush, connections to read without an event, and connections
     /// whose output has drained.
     var dirty = ConnectionList()
@@ -43,7 +43,7 @@ struct LoopState: ~Copyable {
     var isStopping = false
 
     init(
-        connectionsMax: Int, desk: consuming MailDesk, listeners: [EventLoop.Listener],
+        connectionsMax: Int, mailbox: consuming Mailbox, listeners: [EventLoop.Listener],
         pauseMax: Duration
     ) {
         now = System.now
@@ -53,7 +53,7 @@ struct LoopState: ~Copyable {
         wallClock = SteadyClock(now: now, wallTime: wallTime)
         timers = TimerWheel(now: now)
         table = ConnectionTable(limit: connectionsMax)
-        self.desk = desk
+        self.mailbox = mailbox
         self.listeners = listeners
         scratch = .allocate(byteCount: 4096, alignment: 16)
     }
@@ -142,9 +142,9 @@ extension EventLoop {
         _modify { yield &state.pointee.timers }
     }
 
-    var desk: MailDesk {
-        _read { yield state.pointee.desk }
-        _modify { yield &state.pointee.desk }
+    var mailbox: Mailbox {
+        _read { yield state.pointee.mailbox }
+        _modify { yield &state.pointee.mailbox }
     }
 
     var dirty: ConnectionList {

@@ -27,7 +27,7 @@ package struct UpgradeDecoder {
         }
         var fields = UpgradeFields()
         if let refusal = fields.read(bytes, end: end, options) { return .refused(refusal) }
-        let result = fields.judge(bytes, options, consumed: end)
+        let result = fields.validate(bytes, options, consumed: end)
         if case .refused(let refusal) = result { refusedValue = fields.value(of: refusal, bytes) }
         return result
     }

@@ -105,7 +105,7 @@ struct UpgradeFields {
         } else if named("sec-websocket-version") {
             version = value
         } else if named("sec-websocket-protocol") {
-            noteSubprotocols(bytes, value)
+            recordSubprotocols(bytes, value)
         } else if named("origin") {
             origin = value
             originCount += 1
@@ -129,7 +129,7 @@ struct UpgradeFields {
     }
 
     /// The first name that we know wins: the client lists them in its order of preference.
-    private mutating func noteSubprotocols(_ bytes: RawSpan, _ value: Range<Int>) {
+    private mutating func recordSubprotocols(_ bytes: RawSpan, _ value: Range<Int>) {
         HeaderText.forEachElement(bytes, value) { element in
             offersSubprotocol = true
             guard subprotocol == .none else { return false }
@@ -144,7 +144,7 @@ struct UpgradeFields {
     }
 
     /// The verdict over what was read.
-    func judge(
+    func validate(
         _ bytes: RawSpan, _ options: UpgradeOptions, consumed: Int
     ) -> UpgradeResult {
         if let refusal = refusal(bytes, options) { return .refused(refusal) }

@@ -12,7 +12,8 @@ final class AdminPorts {
 
     /// `keys` were read beforehand, so that a broken file stops the start before anything serves.
     init(
-        _ configuration: Configuration, door: QueryDoor, keys: APIKeyTable, log: ProcessLog
+        _ configuration: Configuration, adminGateway: AdminGateway, keys: APIKeyTable,
+        log: ProcessLog
     ) throws(AdminError) {
         state = AdminState(
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
@@ -23,7 +24,7 @@ final class AdminPorts {
             options.trustedNetworks = listener.trustedNetworks
             options.logRefusal = { log.write(.notice, $0) }
             do throws(AdminError) {
-                let server = try AdminServer(options, door: door, state: state)
+                let server = try AdminServer(options, adminGateway: adminGateway, state: state)
                 servers.append(server)
                 listeners.append((listener.name, server.address))
             } catch {

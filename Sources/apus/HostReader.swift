@@ -6,19 +6,19 @@ import Foundation
 /// Reads what the preflight judges. Whatever cannot be read is left out.
 enum HostReader {
     /// `directory` exists.
-    static func read(directory: String, descriptorLimit: UInt64) -> HostFacts {
-        var facts = HostFacts(descriptorLimit: descriptorLimit, wallTime: Clocks.wall)
-        facts.listenQueueMax = text("/proc/sys/net/core/somaxconn").flatMap { Int($0) }
+    static func read(directory: String, descriptorLimit: UInt64) -> HostResources {
+        var resources = HostResources(descriptorLimit: descriptorLimit, wallTime: Clocks.wall)
+        resources.listenQueueMax = text("/proc/sys/net/core/somaxconn").flatMap { Int($0) }
         if let pages = text("/proc/sys/net/ipv4/tcp_mem")?.split(whereSeparator: \.isWhitespace),
             let most = pages.last.flatMap({ UInt64($0) })
         {
-            facts.socketMemory = most &* UInt64(sysconf(Int32(_SC_PAGESIZE)))
+            resources.socketMemory = most &* UInt64(sysconf(Int32(_SC_PAGESIZE)))
         }
-        facts.memory = ProcessMemory.available.map { UInt64($0) }
-        facts.diskFree = (try? Directory.space(at: directory))?.available
-        facts.clockSource = text(
+        resources.memory = ProcessMemory.available.map { UInt64($0) }
+        resources.diskFree = (try? Directory.space(at: directory))?.available
+        resources.clockSource = text(
             "/sys/devices/system/clocksource/clocksource0/current_clocksource")
-        return facts
+        return resources
     }
 
     /// A small file of the kernel, without the line break at its end.

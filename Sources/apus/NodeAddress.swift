@@ -43,7 +43,7 @@ enum NodeAddress {
             while true {
                 ThreadPause.wait(for: watchInterval)
                 guard let address = locator.correction(of: location) else { continue }
-                return Rebirth.begin(log, "cluster.address now resolves to \(address)")
+                return SelfRestart.begin(log, "cluster.address now resolves to \(address)")
             }
         }
         thread.name = "address"

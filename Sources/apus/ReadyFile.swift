@@ -31,9 +31,9 @@ struct NodeReport {
     }
 
     var json: String {
-        let places = listeners.map { $0.name.quotedForJSON + ": " + $0.address.quotedForJSON }
+        let addresses = listeners.map { $0.name.quotedForJSON + ": " + $0.address.quotedForJSON }
         return "{\"pid\": \(pid), \"version\": \(version.quotedForJSON), "
             + "\"poller\": \(poller.quotedForJSON), \"loops\": \(loops), \"node\": \(node), "
-            + "\"listeners\": {" + places.joined(separator: ", ") + "}}"
+            + "\"listeners\": {" + addresses.joined(separator: ", ") + "}}"
     }
 }

@@ -54,18 +54,18 @@ enum Serve {
         options.sinks = [eventLog(configuration.log, log)]
         options.sysTopics = sysTopics(configuration)
         // It answers from here on: a node may wait long for others of its cluster.
-        let door = QueryDoor()
-        options.door = door
+        let adminGateway = AdminGateway()
+        options.adminGateway = adminGateway
         let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
-            try AdminPorts(configuration, door: door, keys: keys, log: log)
+            try AdminPorts(configuration, adminGateway: adminGateway, keys: keys, log: log)
         }
         defer { admin.stop() }
         options.notice = { text in
             log.write(.notice, text)
-            door.note(obstacle: text)
+            adminGateway.note(obstacle: text)
         }
         let systemd = SystemdLink(ProcessInfo.processInfo.environment, pid: getpid())
-        let startWatch = StartWatch(log, systemd) { door.obstacle }
+        let startWatch = StartWatch(log, systemd) { adminGateway.obstacle }
         let node = try start(&options, configuration, log)
         startWatch.end()
         let report = NodeReport(node, options, admin)
@@ -109,12 +109,14 @@ enum Serve {
         options.gossip = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in
             try NodeOptions.gossip(configuration)
         }
-        options.itself = Neighbours.Node(
+        options.itself = PeerDirectory.Node(
             version: Release.version, clientAddress: configuration.cluster.clientAddress)
         options.votersMax = configuration.cluster.voters
         options.copiesMax = configuration.cluster.replicas
-        options.lifeIsOver = { Rebirth.begin(log, "the other nodes have declared this node dead") }
-        options.hasRecovered = { Rebirth.begin(log, "the recovery of ranges has ended") }
+        options.nodeWasFenced = {
+            SelfRestart.begin(log, "the other nodes have declared this node dead")
+        }
+        options.hasRecovered = { SelfRestart.begin(log, "the recovery of ranges has ended") }
         options.hasLeft = {
             log.write(.notice, "other nodes have taken over: this one leaves the cluster")
             _ = kill(getpid(), SIGTERM)

@@ -80,7 +80,7 @@ final class ServeControl: @unchecked Sendable {
     }
 
     private func drain() {
-        guard Rebirth.prevent() else {
+        guard SelfRestart.prevent() else {
             // What was asked of this life is for the next one to hear.
             _ = kill(getpid(), SIGTERM)
             return

@@ -27,9 +27,9 @@ enum StartLines {
         for warning in certificateWarnings + AccessSummary.warnings(configuration) {
             log.write(.warning, warning)
         }
-        let facts = HostReader.read(
+        let resources = HostReader.read(
             directory: configuration.dataDirectory, descriptorLimit: descriptorLimit)
-        for finding in Preflight.findings(facts, configuration) {
+        for finding in Preflight.findings(resources, configuration) {
             log.write(.warning, "preflight: \(finding)")
         }
     }

@@ -71,8 +71,8 @@ struct EndpointTests {
                 values[String(words[0])] = value
             }
         }
-        #expect(kinds.count > FigureTable.rows.count - FigureTable.memoryRows.count)
-        for row in FigureTable.memoryRows {
+        #expect(kinds.count > MetricTable.rows.count - MetricTable.memoryRows.count)
+        for row in MetricTable.memoryRows {
             #expect(values["apus_memory_bytes{owner=\"\(row.name)\"}"] != nil, "\(row.name)")
         }
         #expect((values[#"apus_memory_bytes{owner="sessions"}"#] ?? 0) > 0)
@@ -125,7 +125,7 @@ struct EndpointTests {
             [1, 1, 0], [2, 2, 0], [3, 3, 1], [2, 3, 0], [1, 3, 0], [4, 4, 1], [5, 5, 2], [4, 5, 1],
         ])
     func tolerance(row: [Int]) {
-        #expect(DoorRange.toleratedFailures(living: row[0], of: row[1]) == row[2])
+        #expect(AdminRange.toleratedFailures(alive: row[0], of: row[1]) == row[2])
     }
 
     @Test("a node alone leads every range with a majority, and tolerates no failure")

@@ -87,7 +87,7 @@ struct HostileTests {
         }
         #expect(rig.request("GET", "/healthz")?.status == 200)
         #expect(rig.state.openCount == 0)
-        #expect(rig.node.door.openCount == 0)
+        #expect(rig.node.adminGateway.openCount == 0)
     }
 
     @Test("a body without an end is cut off at the limit")

@@ -149,7 +149,7 @@ struct OpenAPITests {
     ]
 
     @Test("every operation answers as it is described there")
-    func answers() throws {
+    func responses() throws {
         let rig = try AdminRig { _ in
         } node: { options in
             options.tenants.replace { table in

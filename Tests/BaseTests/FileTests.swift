@@ -26,10 +26,10 @@ struct FileTests {
         try FileManager.default.setAttributes([.posixPermissions: 0o640], ofItemAtPath: path)
         if isRoot { #expect(chown(path, 12_345, 12_346) == 0) }
         try FileBytes.replace(path, with: Array("two".utf8))
-        var facts = stat()
-        let code = stat(path, &facts)
-        #expect(code == 0 && facts.st_mode & 0o777 == 0o640)
-        if isRoot { #expect(facts.st_uid == 12_345 && facts.st_gid == 12_346) }
+        var metadata = stat()
+        let code = stat(path, &metadata)
+        #expect(code == 0 && metadata.st_mode & 0o777 == 0o640)
+        if isRoot { #expect(metadata.st_uid == 12_345 && metadata.st_gid == 12_346) }
     }
 
     /// The system lets nobody change the permissions of this one.

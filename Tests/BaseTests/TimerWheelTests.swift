@@ -35,8 +35,8 @@ struct TimerWheelTests {
                     let id = wheel.schedule(
                         at: Instant(nanoseconds: time + span), token: UInt64(step))
                     // A deadline at or before now is due in order of scheduling.
-                    let place = max(tick, time / Self.tick)
-                    model.timers.append((place, step, UInt64(step)))
+                    let position = max(tick, time / Self.tick)
+                    model.timers.append((position, step, UInt64(step)))
                     ids.append((id, UInt64(step)))
                 case 5..<7:
                     guard !ids.isEmpty else { continue }

@@ -112,11 +112,11 @@ struct Mutation: Sendable, CustomStringConvertible {
     private static let otherTopic = Mutation(
         description: "a message arrives under another topic", invariant: .cause
     ) { run in
-        guard let place = deliveries(run, on: run.current[0]).last else { return nil }
+        guard let position = deliveries(run, on: run.current[0]).last else { return nil }
         var events = run.events
-        var delivery = place.delivery
+        var delivery = position.delivery
         delivery.topic = "a/2/3"
-        events[place.index].action = .deliver(delivery)
+        events[position.index].action = .deliver(delivery)
         return events
     }
 
@@ -215,14 +215,15 @@ struct Mutation: Sendable, CustomStringConvertible {
     private static let secondMember = Mutation(
         description: "two members of a group get a message", invariant: .sharedOnce
     ) { run in
-        deliveries(run, from: run.lastRound) { $0.topic == "s/1" }.first.map { place in
-            let tenant = run.current.firstIndex(of: run.events[place.index].connection) ?? 0
+        deliveries(run, from: run.lastRound) { $0.topic == "s/1" }.first.map { destination in
+            let tenant = run.current.firstIndex(of: run.events[destination.index].connection) ?? 0
             let other = run.current.indices.first {
                 $0 >= ModelRun.watchers && $0 != tenant
                     && ModelRun.tenants[$0] == ModelRun.tenants[tenant]
             }
             return inserting(
-                [.deliver(place.delivery)], run, at: place.index, on: run.current[other ?? 0])
+                [.deliver(destination.delivery)], run, at: destination.index,
+                on: run.current[other ?? 0])
         }
     }
 

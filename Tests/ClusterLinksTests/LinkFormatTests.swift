@@ -5,7 +5,8 @@ import Testing
 @Suite("Formats of links")
 struct LinkFormatTests {
     private let identity = LinkIdentity(
-        place: Place(node: NodeID(0x0102), worker: .consensus), incarnation: LivenessEpoch(3),
+        address: WorkerAddress(node: NodeID(0x0102), worker: .consensus),
+        incarnation: LivenessEpoch(3),
         cluster: ClusterID(high: 0xA, low: 0xB))
 
     private func hex(_ bytes: [UInt8]) -> String {
@@ -13,7 +14,7 @@ struct LinkFormatTests {
     }
 
     @Test("greetings have the bytes that they had in version 1")
-    func greetings() {
+    func handshakes() {
         var writer = ByteWriter()
         LinkFormat.encode(LinkHello(identity, to: NodeID(9)), into: &writer)
         let common =

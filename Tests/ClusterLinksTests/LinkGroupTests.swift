@@ -30,9 +30,9 @@ struct LinkGroupTests {
         unowned let loop: EventLoop
         private let node: UInt64
         private let finish: Finish
-        private var links: LinkDesk!
+        private var links: LinkEndpoint!
         private var sent = [0, 0, 0]
-        private var got: [Place: Int] = [:]
+        private var got: [WorkerAddress: Int] = [:]
         private var isDone = false
 
         init(_ loop: EventLoop, node: UInt64, finish: Finish) {
@@ -45,17 +45,17 @@ struct LinkGroupTests {
             var options = LinkOptions()
             options.blockBytesMax = 100_000
             options.unconfirmedMax = 300_000
-            links = LinkDesk(
+            links = LinkEndpoint(
                 loop: loop, owner: self, node: NodeID(node), incarnation: LivenessEpoch(1),
                 cluster: ClusterID(high: 1, low: 1), framing: LinkMailFraming(kind: 60),
                 options: options)
         }
 
-        func linkReceived(_ block: UnsafeRawBufferPointer, from place: Place) {
+        func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
             let number = Int(block.loadUnaligned(fromByteOffset: 5, as: UInt32.self))
-            let isNext = number == got[place, default: 0]
-            if !isNext { finish.faults.withLock { $0.append("\(number) from \(place)") } }
-            got[place] = number + 1
+            let isNext = number == got[address, default: 0]
+            if !isNext { finish.faults.withLock { $0.append("\(number) from \(address)") } }
+            got[address] = number + 1
         }
 
         func linkEvent(_ event: LinkEvent) {}
@@ -81,7 +81,7 @@ struct LinkGroupTests {
 
         private func send(to target: Int) {
             let worker = target == 2 ? WorkerIndex.consensus : WorkerIndex(UInt16(target))
-            let place = Place(node: NodeID(3 - node), worker: worker)
+            let address = WorkerAddress(node: NodeID(3 - node), worker: worker)
             while sent[target] < LinkGroupTests.count {
                 let size = 4 + sent[target] * 7 % 900
                 var block = [UInt8](repeating: 1, count: 5 + size)
@@ -90,7 +90,7 @@ struct LinkGroupTests {
                     $0.storeBytes(
                         of: UInt32(sent[target]), toByteOffset: 5, as: UInt32.self)
                 }
-                let result = block.withUnsafeBytes { links.send($0, to: place, .lasting) }
+                let result = block.withUnsafeBytes { links.send($0, to: address, .lasting) }
                 guard result == .taken else { return }
                 sent[target] += 1
             }

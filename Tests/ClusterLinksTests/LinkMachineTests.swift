@@ -44,11 +44,11 @@ struct LinkMachineTests {
         #expect(isSettled, "blocks are still unconfirmed")
         for loop in net.loops.joined() {
             #expect(loop.checker.faults.isEmpty, "\(loop.checker.faults.prefix(3))")
-            for (place, number) in loop.checker.sent where number > 0 {
-                let target = net.loops[Int(place.node.rawValue) - 100].first {
-                    $0.worker == place.worker
+            for (address, number) in loop.checker.sent where number > 0 {
+                let target = net.loops[Int(address.node.rawValue) - 100].first {
+                    $0.worker == address.worker
                 }
-                #expect(target?.checker.got[loop.checker.place]?.number == number)
+                #expect(target?.checker.got[loop.checker.address]?.number == number)
             }
         }
         #expect(net.blocks > 300, "\(net.blocks) blocks prove little")
@@ -65,33 +65,33 @@ struct LinkMachineTests {
         let receiver = net.loops[1][0]
         var blocks: [[UInt8]] = []
         for _ in 0..<2 {
-            blocks.append(sender.checker.next(to: receiver.checker.place, life: 1, count: 9))
-            sender.checker.took(to: receiver.checker.place)
+            blocks.append(sender.checker.next(to: receiver.checker.address, life: 1, count: 9))
+            sender.checker.took(to: receiver.checker.address)
         }
         receiver.machine.now = net.now
         // Through one loop of the node, a new connection through another, and the first again.
-        for (number, door) in [(1, 1), (2, 2), (1, 1)] {
+        for (number, ingress) in [(1, 1), (2, 2), (1, 1)] {
             var mail = ByteWriter()
             mail.append(1)
-            mail.append(bigEndian: sender.checker.place.node.rawValue)
+            mail.append(bigEndian: sender.checker.address.node.rawValue)
             mail.append(bigEndian: sender.worker.rawValue)
             // Incarnation, stream, number.
             for word in [1, 1, UInt64(number)] { mail.append(bigEndian: word) }
-            mail.append(bigEndian: UInt16(door))
-            mail.append(bigEndian: UInt64(100 + door))
+            mail.append(bigEndian: UInt16(ingress))
+            mail.append(bigEndian: UInt64(100 + ingress))
             mail.append(blocks[number - 1])
             mail.array.withUnsafeBytes { receiver.machine.takeMail($0) }
         }
         receiver.machine.now = net.now + net.options.confirmTime
         receiver.machine.endTurn()
         #expect(receiver.checker.faults.isEmpty && net.blocks == 2)
-        for door in 1...2 {
+        for ingress in 1...2 {
             var confirmation = ByteWriter()
             confirmation.append(2)
-            confirmation.append(bigEndian: UInt64(100 + door))
+            confirmation.append(bigEndian: UInt64(100 + ingress))
             confirmation.append(bigEndian: receiver.worker.rawValue)
             confirmation.append(bigEndian: UInt64(2))
-            #expect(net.loops[1][door].mail.last?.bytes == confirmation.array)
+            #expect(net.loops[1][ingress].mail.last?.bytes == confirmation.array)
         }
     }
 
@@ -121,21 +121,21 @@ struct LinkMachineTests {
         for _ in 0..<net.random.below(4) {
             let other = (loop.node + 1 + net.random.below(2)) % 3
             let names = [WorkerIndex(0), WorkerIndex(1), .consensus]
-            let place = Place(node: LinkNet.id(other), worker: names[net.random.below(3)])
+            let address = WorkerAddress(node: LinkNet.id(other), worker: names[net.random.below(3)])
             let count = net.random.chance(percent: 5) ? 50_000 : net.random.below(600)
             if net.random.chance(percent: 20) {
-                let words = [loop.life, net.random.next(), 0, place.worker.rawValue.asWord]
+                let words = [loop.life, net.random.next(), 0, address.worker.rawValue.asWord]
                 let result = BlockChecker.encode(words, count).withUnsafeBytes {
-                    loop.machine.send($0, to: place, .passing)
+                    loop.machine.send($0, to: address, .passing)
                 }
                 #expect(result == .taken || result == .dropped)
                 continue
             }
-            let block = loop.checker.next(to: place, life: loop.life, count: count)
-            let result = block.withUnsafeBytes { loop.machine.send($0, to: place, .lasting) }
-            if result == .taken { loop.checker.took(to: place) }
+            let block = loop.checker.next(to: address, life: loop.life, count: count)
+            let result = block.withUnsafeBytes { loop.machine.send($0, to: address, .lasting) }
+            if result == .taken { loop.checker.took(to: address) }
             #expect(result == .taken || result == .full)
-            #expect(loop.machine.backlog(to: place.node) <= net.options.unconfirmedMax)
+            #expect(loop.machine.backlog(to: address.node) <= net.options.unconfirmedMax)
         }
     }
 

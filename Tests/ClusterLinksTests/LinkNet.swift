@@ -46,7 +46,7 @@ final class SimLoop: LinkPort {
         self.node = node
         self.worker = worker
         self.life = life
-        checker = BlockChecker(place: Place(node: LinkNet.id(node), worker: worker))
+        checker = BlockChecker(address: WorkerAddress(node: LinkNet.id(node), worker: worker))
     }
 
     func dial(_ node: NodeID) -> LinkKey? { net.dial(from: self, to: node) }
@@ -97,9 +97,9 @@ final class SimLoop: LinkPort {
         return loop?.mail.reduce(0) { $0 + ($1.from == self.worker ? $1.bytes.count : 0) } ?? 0
     }
 
-    func deliver(_ block: UnsafeRawBufferPointer, from place: Place) {
+    func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
         net.blocks += 1
-        checker.receive([UInt8](block), from: place)
+        checker.receive([UInt8](block), from: address)
     }
 
     func report(_ event: LinkEvent) {
@@ -135,7 +135,7 @@ final class LinkNet {
         options.mailBacklogMax = 30_000
         options.beatTime = .milliseconds(100)
         options.silenceMax = .milliseconds(500)
-        options.greetingTime = .milliseconds(500)
+        options.handshakeTime = .milliseconds(500)
         options.retryMax = .milliseconds(300)
         change(&options)
         self.options = options
@@ -150,10 +150,10 @@ final class LinkNet {
         let names = (0..<workers).map { WorkerIndex(UInt16($0)) } + [.consensus]
         loops[node] = names.map { SimLoop(self, node: node, worker: $0, life: lives[node]) }
         for loop in loops[node] {
-            let place = Place(node: Self.id(node), worker: loop.worker)
+            let address = WorkerAddress(node: Self.id(node), worker: loop.worker)
             loop.machine = LinkMachine(
                 LinkIdentity(
-                    place: place, incarnation: LivenessEpoch(lives[node]), cluster: cluster),
+                    address: address, incarnation: LivenessEpoch(lives[node]), cluster: cluster),
                 port: loop, options: options, seed: random.next(), now: now)
             for other in loops.indices where other != node {
                 loop.machine.setPeer(Self.id(other))
@@ -183,9 +183,9 @@ final class LinkNet {
             ours.endsAt = later(100)
             return ours.key
         }
-        let door = loops[target][random.below(workers)]
-        let theirs = SimEnd(key: LinkKey(keys + 1), loop: door)
-        door.ends[theirs.key] = theirs
+        let ingress = loops[target][random.below(workers)]
+        let theirs = SimEnd(key: LinkKey(keys + 1), loop: ingress)
+        ingress.ends[theirs.key] = theirs
         (ours.other, theirs.other) = (theirs, ours)
         return ours.key
     }
@@ -280,28 +280,28 @@ final class BlockChecker {
         var isOver = false
     }
 
-    let place: Place
+    let address: WorkerAddress
     var rounds: [NodeID: UInt64] = [:]
-    var sent: [Place: UInt64] = [:]
-    var got: [Place: Got] = [:]
+    var sent: [WorkerAddress: UInt64] = [:]
+    var got: [WorkerAddress: Got] = [:]
     var faults: [String] = []
     var passing: Set<[UInt8]> = []
 
-    init(place: Place) { self.place = place }
+    init(address: WorkerAddress) { self.address = address }
 
     /// The next block to a place.
-    func next(to place: Place, life: UInt64, count: Int) -> [UInt8] {
-        let round = rounds[place.node, default: 1]
-        let number = sent[place, default: 0] + 1
-        return Self.encode([life, round, number, place.worker.rawValue.asWord], count)
+    func next(to address: WorkerAddress, life: UInt64, count: Int) -> [UInt8] {
+        let round = rounds[address.node, default: 1]
+        let number = sent[address, default: 0] + 1
+        return Self.encode([life, round, number, address.worker.rawValue.asWord], count)
     }
 
-    func took(to place: Place) { sent[place, default: 0] += 1 }
+    func took(to address: WorkerAddress) { sent[address, default: 0] += 1 }
 
     func ended(_ node: NodeID) {
         rounds[node, default: 1] += 1
-        for place in sent.keys where place.node == node { sent[place] = nil }
-        for place in got.keys where place.node == node { got[place]?.isOver = true }
+        for position in sent.keys where position.node == node { sent[position] = nil }
+        for position in got.keys where position.node == node { got[position]?.isOver = true }
     }
 
     static func encode(_ words: [UInt64], _ count: Int) -> [UInt8] {
@@ -310,7 +310,7 @@ final class BlockChecker {
         return writer.array + (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 7) }
     }
 
-    func receive(_ block: [UInt8], from sender: Place) {
+    func receive(_ block: [UInt8], from sender: WorkerAddress) {
         let words = (0..<4).map { word in
             block[word * 8..<word * 8 + 8].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         }
@@ -318,7 +318,7 @@ final class BlockChecker {
         if !filler.indices.allSatisfy({ filler[$0] == UInt8(truncatingIfNeeded: ($0 - 32) &* 7) }) {
             faults.append("damaged block from \(sender)")
         }
-        if words[3] != place.worker.rawValue.asWord { faults.append("a block for another loop") }
+        if words[3] != address.worker.rawValue.asWord { faults.append("a block for another loop") }
         if words[2] == 0 {
             if !passing.insert(Array(block.prefix(32))).inserted { faults.append("passing twice") }
             return

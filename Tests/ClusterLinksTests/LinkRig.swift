@@ -6,25 +6,25 @@ import TestKit
 /// A loop's handler that has nothing but links, and notes what it hears.
 final class LinkHandler: LoopHandler, LinkOwner {
     unowned var loop: EventLoop!
-    private(set) var links: LinkDesk!
+    private(set) var links: LinkEndpoint!
     private let node: LinkRig.Node
-    var blocks: [(bytes: [UInt8], from: Place)] = []
+    var blocks: [(bytes: [UInt8], from: WorkerAddress)] = []
     var events: [LinkEvent] = []
     var letters: [[UInt8]] = []
-    var onBlock: (UnsafeRawBufferPointer, Place) -> Void = { _, _ in }
+    var onBlock: (UnsafeRawBufferPointer, WorkerAddress) -> Void = { _, _ in }
 
     init(_ node: LinkRig.Node) { self.node = node }
 
     func started(_ loop: EventLoop) {
         self.loop = loop
-        links = LinkDesk(
+        links = LinkEndpoint(
             loop: loop, owner: self, node: node.id, incarnation: node.life, cluster: node.cluster,
             framing: LinkMailFraming(kind: 60), options: node.options, tls: node.tls)
     }
 
-    func linkReceived(_ block: UnsafeRawBufferPointer, from place: Place) {
-        blocks.append(([UInt8](block), place))
-        onBlock(block, place)
+    func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
+        blocks.append(([UInt8](block), address))
+        onBlock(block, address)
     }
     func linkEvent(_ event: LinkEvent) { events.append(event) }
 
@@ -44,18 +44,19 @@ final class LinkHandler: LoopHandler, LinkOwner {
     func outputDrained(_ connection: ConnectionID) {
         if links.owns(connection) { links.outputDrained(connection) }
     }
-    func fired(_ token: UInt64) { if token == LinkDesk.timerToken { links.fired() } }
+    func fired(_ token: UInt64) { if token == LinkEndpoint.timerToken { links.fired() } }
     func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
         links.takeMail(bytes) { letters.append([UInt8]($0)) }
     }
     func turnEnding() { links.endTurn() }
     func draining() {}
 
-    var place: Place { node.place(Int(loop.worker.rawValue)) }
+    var address: WorkerAddress { node.address(Int(loop.worker.rawValue)) }
 
-    func send(_ bytes: [UInt8], to place: Place, _ delivery: LinkDelivery = .lasting) -> LinkResult
+    func send(_ bytes: [UInt8], to address: WorkerAddress, _ delivery: LinkDelivery = .lasting)
+        -> LinkResult
     {
-        bytes.withUnsafeBytes { links.send($0, to: place, delivery) }
+        bytes.withUnsafeBytes { links.send($0, to: address, delivery) }
     }
 }
 
@@ -119,8 +120,8 @@ final class LinkRig {
             }
         }
 
-        func place(_ worker: Int) -> Place {
-            Place(node: id, worker: worker == 2 ? .consensus : WorkerIndex(UInt16(worker)))
+        func address(_ worker: Int) -> WorkerAddress {
+            WorkerAddress(node: id, worker: worker == 2 ? .consensus : WorkerIndex(UInt16(worker)))
         }
 
         func know(_ other: Node) {

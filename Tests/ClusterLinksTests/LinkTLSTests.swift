@@ -15,7 +15,7 @@ struct LinkTLSTests {
         for (index, node) in rig.nodes.enumerated() {
             for size in sizes {
                 let block = [UInt8](repeating: UInt8(index), count: size)
-                let result = node.handlers[0].send(block, to: rig.nodes[1 - index].place(1))
+                let result = node.handlers[0].send(block, to: rig.nodes[1 - index].address(1))
                 #expect(result == .taken)
             }
         }
@@ -48,13 +48,13 @@ struct LinkTLSTests {
         let good = try LinkTLS(clusterKeys: [key(1)])
         for other in [try LinkTLS(clusterKeys: [key(2)]), nil] {
             let rig = try LinkRig(poller, tls: [good, other]) {
-                $0.greetingTime = .milliseconds(100)
+                $0.handshakeTime = .milliseconds(100)
                 $0.connectTime = .milliseconds(100)
             }
             rig.meet()
             let handlers = rig.nodes.flatMap(\.handlers)
             for handler in handlers {
-                for node in rig.nodes { _ = handler.send([1], to: node.place(0)) }
+                for node in rig.nodes { _ = handler.send([1], to: node.address(0)) }
             }
             #expect(rig.run { handlers.allSatisfy { !$0.events.isEmpty } })
             rig.run(turns: 5000) { false }
@@ -116,7 +116,7 @@ struct LinkTLSTests {
         let rig = try LinkRig(poller, tls: [tls(opening), tls(opening)])
         rig.meet()
         let handler = rig.nodes[0].handlers[0]
-        _ = handler.send([1], to: rig.nodes[1].place(0))
+        _ = handler.send([1], to: rig.nodes[1].address(0))
         #expect(rig.run { !handler.events.isEmpty })
         rig.run(turns: 5000) { false }
         #expect(rig.nodes[1].handlers.allSatisfy { $0.blocks.isEmpty })

@@ -38,9 +38,9 @@ struct ExchangeTests {
                     other.receiveExchange(
                         $0, from: openerAddress, isOpener: false, now, wallTime)
                 }
-            guard case .answer(let answer, _) = step else { return sizes }
-            message = answer
-            sizes.append(answer.count)
+            guard case .response(let response, _) = step else { return sizes }
+            message = response
+            sizes.append(response.count)
             isForOpener.toggle()
         }
     }
@@ -56,15 +56,15 @@ struct ExchangeTests {
     func merges() {
         var (one, other) = (Self.machine(1), Self.machine(2))
         var (third, fourth) = (Self.machine(3), Self.machine(4))
-        _ = one.setFact("load", [1], Self.wallTime)
-        _ = fourth.setFact("load", [4], Self.wallTime)
+        _ = one.setMetadataEntry("load", [1], Self.wallTime)
+        _ = fourth.setMetadataEntry("load", [4], Self.wallTime)
         Self.exchange(&one, &third)
         Self.exchange(&other, &fourth)
         Self.exchange(&one, &other)
         #expect(one.members.map(\.node.rawValue) == [1, 2, 3, 4])
         #expect(one.members == other.members)
-        #expect(other.member(NodeID(1))?.fact("load") == [1])
-        #expect(one.member(NodeID(4))?.fact("load") == [4])
+        #expect(other.member(NodeID(1))?.metadataEntry("load") == [1])
+        #expect(one.member(NodeID(4))?.metadataEntry("load") == [4])
         let again = Self.exchange(&one, &other)
         #expect(again.count == 2 && again[1] < 100)
     }
@@ -78,10 +78,10 @@ struct ExchangeTests {
         Self.exchange(&one, &other)
         var dead = ByteWriter()
         GossipHead(
-            format: 1, versions: .current, kind: .news, cluster: ScriptedPeers.cluster,
+            format: 1, versions: .current, kind: .update, cluster: ScriptedPeers.cluster,
             node: NodeID(3), epoch: LivenessEpoch(1), number: 0
         ).encode(into: &dead)
-        NewsFormat.encode(ScriptedPeers.statement(NodeID(3), .dead), into: &dead)
+        GossipUpdateFormat.encode(ScriptedPeers.memberUpdate(NodeID(3), .dead), into: &dead)
         dead.withSpan { one.receive($0, from: one.address, Self.now, Self.wallTime) }
         #expect(one.member(NodeID(3))?.state == .dead)
         Self.exchange(&other, &one)

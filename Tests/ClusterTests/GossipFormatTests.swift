@@ -35,20 +35,20 @@ struct GossipFormatTests {
     }
 
     @Test("news of a member and of a fact")
-    func news() {
-        var statement = ScriptedPeers.statement(
+    func update() {
+        var memberUpdate = ScriptedPeers.memberUpdate(
             NodeID(2), .suspect, incarnation: 4, by: NodeID(5))
-        statement.epoch = LivenessEpoch(3)
+        memberUpdate.epoch = LivenessEpoch(3)
         let v6 = MemberAddress(IPAddress(high: 0x2001_0DB8 << 32, low: 1), port: 1)
-        var alive = MemberStatement(node: NodeID(2), epoch: LivenessEpoch(3), address: v6)
+        var alive = MemberUpdate(node: NodeID(2), epoch: LivenessEpoch(3), address: v6)
         alive.versions = ProtocolVersions(oldest: 1, newest: 2)
-        let fact = Fact(
+        let metadataEntry = MetadataEntry(
             name: "load", value: [9], stamp: HybridStamp(0x20000), previous: HybridStamp(0x10000))
-        let gone = Fact(name: "load", value: nil, stamp: HybridStamp(0x30000))
+        let gone = MetadataEntry(name: "load", value: nil, stamp: HybridStamp(0x30000))
         let (node, epoch) = ("0000000000000002", "0000000000000003")
-        let rows: [(News, String)] = [
+        let rows: [(GossipUpdate, String)] = [
             (
-                .member(statement),
+                .member(memberUpdate),
                 "0102" + node + epoch + "00000004" + "040a0000021f0a" + "0101" + "0000000000000005"
             ),
             (
@@ -57,28 +57,29 @@ struct GossipFormatTests {
                     + "0102"
             ),
             (
-                .fact(fact, of: NodeID(2), epoch: LivenessEpoch(3)),
+                .metadataEntry(metadataEntry, of: NodeID(2), epoch: LivenessEpoch(3)),
                 "02" + node + epoch + "0000000000010000" + "0000000000020000" + "046c6f6164"
                     + "0002" + "09"
             ),
             (
-                .fact(gone, of: NodeID(2), epoch: LivenessEpoch(3)),
+                .metadataEntry(gone, of: NodeID(2), epoch: LivenessEpoch(3)),
                 "02" + node + epoch + "0000000000000000" + "0000000000030000" + "046c6f6164"
                     + "0000"
             ),
         ]
-        for (news, text) in rows {
+        for (update, text) in rows {
             let bytes = Self.write { writer in
-                switch news {
-                case .member(let statement): NewsFormat.encode(statement, into: &writer)
-                case .fact(let fact, let node, let epoch):
-                    NewsFormat.encode(fact, of: node, epoch: epoch, into: &writer)
+                switch update {
+                case .member(let memberUpdate):
+                    GossipUpdateFormat.encode(memberUpdate, into: &writer)
+                case .metadataEntry(let metadataEntry, let node, let epoch):
+                    GossipUpdateFormat.encode(metadataEntry, of: node, epoch: epoch, into: &writer)
                 }
             }
             #expect(Self.hex(bytes) == text)
             bytes.withRawSpan { span in
                 var reader = ByteReader(span)
-                #expect((try? NewsFormat.decode(span, reader: &reader)) == news)
+                #expect((try? GossipUpdateFormat.decode(span, reader: &reader)) == update)
                 #expect(reader.isAtEnd)
             }
         }
@@ -91,14 +92,14 @@ struct GossipFormatTests {
             DigestRow(
                 node: NodeID(2),
                 rank: MemberRank(epoch: LivenessEpoch(3), incarnation: 4, state: .dead),
-                facts: HybridStamp(5))
+                metadata: HybridStamp(5))
         ]
-        var page = FactPage()
+        var page = MetadataDelta()
         page.isWhole = true
         page.complete = HybridStamp(7)
         page.cut = HybridStamp(6)
-        page.facts = [Fact(name: "a", value: [], stamp: HybridStamp(7))]
-        content.members = [MemberRow(statement: ScriptedPeers.alive(NodeID(2)), facts: page)]
+        page.metadata = [MetadataEntry(name: "a", value: [], stamp: HybridStamp(7))]
+        content.members = [MemberRow(memberUpdate: ScriptedPeers.alive(NodeID(2)), metadata: page)]
         let bytes = Self.write { content.encode(into: &$0) }
         #expect(
             Self.hex(bytes)
@@ -122,7 +123,7 @@ struct GossipFormatTests {
     @Test("a sealed message")
     func sealed() throws {
         let key = try #require(ClusterKey([UInt8](0..<32)))
-        var seal = GossipSeal(keys: [key], session: SealSession(high: 1, low: 2))
+        var seal = GossipCipher(keys: [key], session: CipherSession(high: 1, low: 2))
         let bytes = Self.write { writer in
             ([1, 2, 3] as [UInt8]).withRawSpan { seal.seal($0, for: .datagram, into: &writer) }
         }

@@ -14,17 +14,17 @@ struct GossipTests {
     func heardOf(poller: PollerKind) throws {
         let rig = GossipRig(poller)
         var options = GossipRig.options(1)
-        options.facts = { [("name", Array("first".utf8))] }
+        options.metadata = { [("name", Array("first".utf8))] }
         let first = try rig.start(options)
         options = GossipRig.options(2)
-        options.facts = { [("name", Array("second".utf8))] }
+        options.metadata = { [("name", Array("second".utf8))] }
         let second = try rig.start(options)
         first.gossip.hear(of: second.gossip.advertised)
         second.gossip.hear(of: first.gossip.advertised)
         #expect(
             rig.run {
-                first.gossip.member(NodeID(2))?.fact("name") == Array("second".utf8)
-                    && second.gossip.member(NodeID(1))?.fact("name") == Array("first".utf8)
+                first.gossip.member(NodeID(2))?.metadataEntry("name") == Array("second".utf8)
+                    && second.gossip.member(NodeID(1))?.metadataEntry("name") == Array("first".utf8)
             })
     }
 
@@ -45,8 +45,11 @@ struct GossipTests {
             others.append(try rig.start(options))
         }
         #expect(rig.run { rig.nodes.allSatisfy { $0.present == 4 } })
-        seed.gossip.setFacts([("mqtt", [1, 2]), ("load", [9])])
-        #expect(rig.run { others.allSatisfy { $0.gossip.member(NodeID(1))?.fact("load") == [9] } })
+        seed.gossip.setMetadata([("mqtt", [1, 2]), ("load", [9])])
+        #expect(
+            rig.run {
+                others.allSatisfy { $0.gossip.member(NodeID(1))?.metadataEntry("load") == [9] }
+            })
         rig.end(others[2])
         #expect(rig.run { seed.gossip.member(NodeID(4))?.state == .dead })
         var again = GossipRig.options(4, epoch: 2)
@@ -88,7 +91,7 @@ struct GossipTests {
             options.seeds = ["127.0.0.1:\(seed.port)"]
             _ = try rig.start(options)
         }
-        func faults() -> Set<SealFault> {
+        func faults() -> Set<CipherFault> {
             Set(
                 seed.notes.warnings.compactMap { warning in
                     if case .unsealed(let fault, _) = warning { return fault }

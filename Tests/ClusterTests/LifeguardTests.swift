@@ -75,10 +75,10 @@ struct LifeguardTests {
         // More news than one datagram holds.
         peers.hear((100...180).map { ScriptedPeers.alive(NodeID($0)) })
         let suspect = NodeID(2)
-        peers.hear([ScriptedPeers.statement(suspect, .suspect, by: NodeID(3))])
-        let answer = peers.say(
+        peers.hear([ScriptedPeers.memberUpdate(suspect, .suspect, by: NodeID(3))])
+        let response = peers.say(
             peers.head(.ping, from: suspect, number: 3), about: ScriptedPeers.own)
-        guard case .member(let first) = answer.first?.news.first else {
+        guard case .member(let first) = response.first?.update.first else {
             Issue.record("no news for the suspect")
             return
         }
@@ -89,7 +89,7 @@ struct LifeguardTests {
     func lateness() {
         var peers = ScriptedPeers(peers: 3)
         _ = peers.runAnswering(.seconds(3))
-        peers.hear([ScriptedPeers.statement(NodeID(2), .suspect, by: NodeID(3))])
+        peers.hear([ScriptedPeers.memberUpdate(NodeID(2), .suspect, by: NodeID(3))])
         peers.now = peers.now + .seconds(3_600)
         _ = peers.tick()
         #expect(peers.state(of: NodeID(2)) == .suspect)
@@ -109,12 +109,12 @@ struct LifeguardTests {
             Issue.record("nobody is pinged")
             return
         }
-        peers.hear([ScriptedPeers.statement(suspect, .suspect, by: NodeID(3))])
+        peers.hear([ScriptedPeers.memberUpdate(suspect, .suspect, by: NodeID(3))])
         let asked = peers.runAnswering(.seconds(2)).filter {
             $0.head.kind == .ping && $0.to == suspect
         }
         #expect(asked.count == 1)
-        #expect(asked.first?.statement(about: suspect)?.state == .suspect)
+        #expect(asked.first?.memberUpdate(about: suspect)?.state == .suspect)
     }
 
     @Test("times grow with the logarithm of the cluster")

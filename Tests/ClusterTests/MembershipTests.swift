@@ -18,7 +18,7 @@ struct MembershipTests {
         #expect(peers.told(node) == [.alive])
         #expect(peers.machine.presentCount == 4)
         // What is still said of its former life is over.
-        peers.hear([ScriptedPeers.statement(node, .dead, incarnation: 9)])
+        peers.hear([ScriptedPeers.memberUpdate(node, .dead, incarnation: 9)])
         #expect(peers.state(of: node) == .alive)
     }
 
@@ -53,10 +53,10 @@ struct MembershipTests {
         var peers = ScriptedPeers(peers: 1)
         let other = ClusterID(high: 5, low: 5)
         for number in 0..<10 {
-            let answer = peers.say(
+            let response = peers.say(
                 peers.head(.ping, from: NodeID(50), number: UInt32(number), cluster: other),
                 about: ScriptedPeers.own, [ScriptedPeers.alive(NodeID(50))])
-            #expect(answer.map(\.head.kind) == [.refusal])
+            #expect(response.map(\.head.kind) == [.refusal])
         }
         let address = ScriptedPeers.address(of: NodeID(50))
         #expect(peers.warnings == [.otherCluster(other, at: address)])
@@ -78,7 +78,7 @@ struct MembershipTests {
         peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
         #expect(peers.machine.cluster == .none)
         peers.say(
-            peers.head(.news, from: NodeID(1), cluster: .none), [ScriptedPeers.alive(NodeID(1))])
+            peers.head(.update, from: NodeID(1), cluster: .none), [ScriptedPeers.alive(NodeID(1))])
         peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
         #expect(peers.machine.cluster == Self.cluster)
         #expect(peers.events.contains(.joined(Self.cluster)))
@@ -96,9 +96,9 @@ struct MembershipTests {
             var writer = ByteWriter()
             head.encode(into: &writer)
             writer.append(bigEndian: ScriptedPeers.own.rawValue)
-            var statement = ScriptedPeers.alive(NodeID(node))
-            statement.versions = versions
-            NewsFormat.encode(statement, into: &writer)
+            var memberUpdate = ScriptedPeers.alive(NodeID(node))
+            memberUpdate.versions = versions
+            GossipUpdateFormat.encode(memberUpdate, into: &writer)
             return writer.array
         }
         let rows: [(ProtocolVersions, UInt8, UInt8?)] = [
@@ -111,9 +111,9 @@ struct MembershipTests {
         for (index, row) in rows.enumerated() {
             let node = NodeID(UInt64(index + 1))
             let address = ScriptedPeers.address(of: node)
-            let answer = peers.say(
+            let response = peers.say(
                 speak(row.0, format: row.1, node: node.rawValue), from: address)
-            #expect(answer.first?.head.format == row.2)
+            #expect(response.first?.head.format == row.2)
             #expect(peers.warnings.contains(.incompatible(row.0, at: address)) == (row.2 == nil))
         }
     }
@@ -124,9 +124,9 @@ struct MembershipTests {
         _ = peers.runAnswering(.seconds(3))
         peers.machine.leave(at: peers.now)
         let sent = peers.run(.seconds(3))
-        let told = sent.filter { $0.statement(about: ScriptedPeers.own)?.state == .left }
+        let told = sent.filter { $0.memberUpdate(about: ScriptedPeers.own)?.state == .left }
         #expect(Set(told.map(\.to)).count >= 3)
-        #expect(sent.allSatisfy { $0.head.kind == .news })
+        #expect(sent.allSatisfy { $0.head.kind == .update })
         #expect(peers.events.last == .hasLeft)
         #expect(peers.run(.seconds(5)).isEmpty)
     }
@@ -135,12 +135,13 @@ struct MembershipTests {
     func healing() {
         var peers = ScriptedPeers(peers: 3)
         peers.hear([
-            ScriptedPeers.statement(NodeID(2), .dead), ScriptedPeers.statement(NodeID(3), .left),
+            ScriptedPeers.memberUpdate(NodeID(2), .dead),
+            ScriptedPeers.memberUpdate(NodeID(3), .left),
         ])
         _ = peers.runAnswering(.seconds(60), except: [NodeID(2), NodeID(3)])
         let tried = peers.runAnswering(.seconds(20), except: [NodeID(2), NodeID(3)])
         let attempt = tried.last { $0.head.kind == .ping && $0.to == NodeID(2) }
-        #expect(attempt?.statement(about: NodeID(2))?.state == .dead)
+        #expect(attempt?.memberUpdate(about: NodeID(2))?.state == .dead)
         #expect(!tried.contains { $0.to == NodeID(3) })
         guard let attempt else { return }
         peers.exchanges = []
@@ -158,7 +159,8 @@ struct MembershipTests {
             $0.leftTime = .seconds(50)
         }
         let end = [
-            ScriptedPeers.statement(NodeID(2), .dead), ScriptedPeers.statement(NodeID(3), .left),
+            ScriptedPeers.memberUpdate(NodeID(2), .dead),
+            ScriptedPeers.memberUpdate(NodeID(3), .left),
         ]
         peers.hear(end)
         _ = peers.runAnswering(.seconds(60), except: [NodeID(2)])

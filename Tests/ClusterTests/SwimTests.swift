@@ -36,8 +36,8 @@ struct SwimTests {
         var peers = ScriptedPeers(peers: 4)
         let hidden = NodeID(2)
         let sent = peers.run(.seconds(20)) { peers, message in
-            if message.head.kind == .ping, message.to != hidden { peers.answer(message) }
-            if message.head.kind == .pingRequest { peers.answer(message, from: message.to) }
+            if message.head.kind == .ping, message.to != hidden { peers.respond(message) }
+            if message.head.kind == .pingRequest { peers.respond(message, from: message.to) }
         }
         #expect(sent.contains { $0.head.kind == .pingRequest && $0.about == hidden })
         #expect(peers.told(hidden).isEmpty)
@@ -90,18 +90,18 @@ struct SwimTests {
     func order(seed: Seed) {
         var random = seed.random()
         let node = NodeID(2)
-        var statements: [MemberStatement] = []
+        var statements: [MemberUpdate] = []
         for _ in 0..<8 {
             let states: [MemberState] = [.alive, .suspect, .dead, .left]
-            var statement = ScriptedPeers.statement(
+            var memberUpdate = ScriptedPeers.memberUpdate(
                 node, states[random.below(4)], incarnation: UInt32(random.below(4)), by: NodeID(3))
-            statement.epoch = LivenessEpoch(UInt64(1 + random.below(2)))
-            statements.append(statement)
+            memberUpdate.epoch = LivenessEpoch(UInt64(1 + random.below(2)))
+            statements.append(memberUpdate)
         }
         let last = (statements + [ScriptedPeers.alive(node)]).max { $0.rank < $1.rank }
         for _ in 0..<3 {
             var peers = ScriptedPeers(peers: 3)
-            for statement in statements.shuffled(using: &random) { peers.hear([statement]) }
+            for memberUpdate in statements.shuffled(using: &random) { peers.hear([memberUpdate]) }
             #expect(peers.state(of: node) == last?.state)
             #expect(peers.machine.member(node)?.epoch == last?.epoch)
         }
@@ -111,15 +111,18 @@ struct SwimTests {
     func refutation() {
         for state in [MemberState.suspect, .dead] {
             var peers = ScriptedPeers(peers: 3)
-            let answer = peers.say(
+            let response = peers.say(
                 peers.head(.ping, from: NodeID(1), number: 1), about: ScriptedPeers.own,
-                [ScriptedPeers.statement(ScriptedPeers.own, state, incarnation: 4, by: NodeID(1))])
-            let objection = answer.first?.statement(about: ScriptedPeers.own)
+                [
+                    ScriptedPeers.memberUpdate(
+                        ScriptedPeers.own, state, incarnation: 4, by: NodeID(1))
+                ])
+            let objection = response.first?.memberUpdate(about: ScriptedPeers.own)
             #expect(objection?.state == .alive && objection?.incarnation == 5)
             #expect(peers.state(of: ScriptedPeers.own) == .alive)
             // It tells others too, not only the one who asked.
             let told = peers.runAnswering(.seconds(2)).filter {
-                $0.statement(about: ScriptedPeers.own)?.incarnation == 5
+                $0.memberUpdate(about: ScriptedPeers.own)?.incarnation == 5
             }
             #expect(Set(told.map(\.to)).count >= 2)
         }
@@ -131,7 +134,7 @@ struct SwimTests {
         _ = peers.runAnswering(.seconds(60))
         let node = NodeID(900)
         peers.hear([ScriptedPeers.alive(node)])
-        let sent = peers.runAnswering(.seconds(60)).filter { $0.statement(about: node) != nil }
+        let sent = peers.runAnswering(.seconds(60)).filter { $0.memberUpdate(about: node) != nil }
         #expect(sent.count == MemberScale.repetitions(members: count + 2, factor: 4))
     }
 
@@ -145,17 +148,19 @@ struct SwimTests {
             peers.machine.tick(peers.now)
             for case .send(let bytes, _) in peers.machine.takeActions() {
                 sizes.append(bytes.count)
-                let news = bytes.withRawSpan { span -> [News] in
+                let update = bytes.withRawSpan { span -> [GossipUpdate] in
                     var reader = ByteReader(offset: GossipHead.byteCount, end: span.byteCount)
                     let kind = GossipKind(rawValue: bytes[3])
-                    if kind != .news { _ = try? reader.take(kind == .pingRequest ? 15 : 8) }
-                    var news: [News] = []
-                    while let next = try? NewsFormat.decode(span, reader: &reader) {
-                        news.append(next)
+                    if kind != .update { _ = try? reader.take(kind == .pingRequest ? 15 : 8) }
+                    var update: [GossipUpdate] = []
+                    while let next = try? GossipUpdateFormat.decode(span, reader: &reader) {
+                        update.append(next)
                     }
-                    return news
+                    return update
                 }
-                for case .member(let statement) in news { counts[statement.node, default: 0] += 1 }
+                for case .member(let memberUpdate) in update {
+                    counts[memberUpdate.node, default: 0] += 1
+                }
             }
         }
         #expect(sizes.allSatisfy { $0 <= MembershipLimits.messageBytesMax })

@@ -96,7 +96,7 @@ struct AuthTests {
         """
         [MQTT-4.12.0-3] the client's AUTH within CONNECT has reason code 0x18
         """, arguments: Host.all)
-    func answerContinues(host: Host) throws {
+    func respondToContinues(host: Host) throws {
         let client = Scene(host).client()
         sendConnect(client)
         _ = try auth(client)

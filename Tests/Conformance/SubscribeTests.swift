@@ -22,7 +22,7 @@ struct SubscribeTests {
         [v3 MQTT-3.9.3-1, MQTT-3.9.3-2, MQTT-2.3.1-7] SUBSCRIBE is answered by one SUBACK with a \
         code for each filter, in order
         """, arguments: Host.all, versions)
-    func subackAnswersEachFilter(host: Host, version: ProtocolVersion) throws {
+    func subackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         for client in [
             try scene.connected("a", version), try scene.kept("b", version).client,
@@ -277,7 +277,7 @@ struct SubscribeTests {
         [v3 MQTT-3.10.4-5, MQTT-3.10.4-6, MQTT-2.3.1-7] several filters are answered by one \
         UNSUBACK, also those that were not subscribed
         """, arguments: Host.all, versions)
-    func unsubackAnswersEachFilter(host: Host, version: ProtocolVersion) throws {
+    func unsubackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         for client in [
             try scene.connected("a", version), try scene.kept("b", version).client,

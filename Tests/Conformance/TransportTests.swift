@@ -115,12 +115,12 @@ struct TransportTests {
         // Several packets in one frame.
         socket.send(.binary, [0xC0, 0, 0xC0, 0, 0xC0])
         socket.send(.binary, [0])
-        var answers: [UInt8] = []
-        while answers.count < 6, let frame = socket.frame() {
+        var responses: [UInt8] = []
+        while responses.count < 6, let frame = socket.frame() {
             #expect(frame.first == 0x82)
-            answers += frame.payload
+            responses += frame.payload
         }
-        #expect(answers == [0xD0, 0, 0xD0, 0, 0xD0, 0])
+        #expect(responses == [0xD0, 0, 0xD0, 0, 0xD0, 0])
     }
 
     @Test(

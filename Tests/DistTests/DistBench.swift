@@ -11,7 +11,7 @@ struct NaiveRoutes {
         var filter: [UInt8]
         var group: RouteGroup?
         var client: [UInt8]?
-        var place: Place?
+        var address: WorkerAddress?
         var epoch: LivenessEpoch?
         var token: UInt64?
 
@@ -20,8 +20,8 @@ struct NaiveRoutes {
             filter = route.filter
             group = route.group
             switch route.receiver {
-            case .transient(let place, let epoch, let token):
-                self.place = place
+            case .transient(let address, let epoch, let token):
+                self.address = address
                 self.epoch = epoch
                 self.token = route.group == nil ? nil : token
             case .stored(let client, _, _, _): self.client = client
@@ -34,8 +34,8 @@ struct NaiveRoutes {
 
     var count: Int { table.count }
     private func isFenced(_ route: Route) -> Bool {
-        guard case .transient(let place, let epoch, _) = route.receiver,
-            let fence = fences[place.node]
+        guard case .transient(let position, let epoch, _) = route.receiver,
+            let fence = fences[position.node]
         else { return false }
         return epoch <= fence
     }
@@ -115,7 +115,8 @@ struct PlanContent: Equatable {
                 group: route.group, filter: route.group == nil ? nil : route.filter,
                 receiver: route.receiver)
             switch route.receiver {
-            case .transient(let place, _, let token): line.receiver = Self.transient(place, token)
+            case .transient(let position, _, let token):
+                line.receiver = Self.transient(position, token)
             case .stored: line.filterID = route.group == nil ? BucketHash.hash(route.filter) : 0
             }
             lines[line, default: 0] += 1
@@ -125,7 +126,7 @@ struct PlanContent: Equatable {
     init(_ draft: PlanDraft) {
         func add(_ list: [PlanDraft.Transient], _ group: PlanDraft.Group?) {
             for item in list {
-                let receiver = Self.transient(item.place, item.token)
+                let receiver = Self.transient(item.address, item.token)
                 lines[
                     Line(group: group?.group, filter: group?.filter, receiver: receiver),
                     default: 0] += 1
@@ -150,8 +151,8 @@ struct PlanContent: Equatable {
         }
     }
 
-    private static func transient(_ place: Place, _ token: UInt64) -> RouteReceiver {
-        .transient(place: place, epoch: LivenessEpoch(0), token: token)
+    private static func transient(_ address: WorkerAddress, _ token: UInt64) -> RouteReceiver {
+        .transient(address: address, epoch: LivenessEpoch(0), token: token)
     }
 }
 
@@ -186,7 +187,7 @@ struct RouteDice {
     mutating func receiver() -> RouteReceiver {
         if random.chance(percent: 50) {
             return .transient(
-                place: Place(
+                address: WorkerAddress(
                     node: NodeID(UInt64(1 + random.below(2))),
                     worker: WorkerIndex(UInt16(random.below(3)))),
                 epoch: LivenessEpoch(UInt64(1 + random.below(2))),
@@ -208,10 +209,10 @@ struct RouteDice {
     mutating func route() -> Route {
         var route = Route(
             tenant: tenant(), filter: filter(), group: group(), receiver: receiver())
-        if case .transient(let place, let epoch, let token) = route.receiver {
+        if case .transient(let address, let epoch, let token) = route.receiver {
             // A token belongs to one filter in one life of its node.
             let life = BucketHash.hash(route.filter + (route.group?.name ?? [])) &+ epoch.rawValue
-            route.receiver = .transient(place: place, epoch: epoch, token: life &* 8 &+ token)
+            route.receiver = .transient(address: address, epoch: epoch, token: life &* 8 &+ token)
         }
         return route
     }
@@ -220,16 +221,16 @@ struct RouteDice {
 /// A machine with a store of its keys, and the worker's side of the conversation.
 final class MachineBench {
     var machine: DistMachine
-    var outbox = Outbox()
+    var sendBuffer = SendBuffer()
     var output: MachineOutput
     var pairs: [[UInt8]: [UInt8]] = [:]
     var index: UInt64 = 0
     /// Bodies of `routePatch` messages to each worker, in order.
-    var patches: [Place: [[UInt8]]] = [:]
+    var patches: [WorkerAddress: [[UInt8]]] = [:]
     var released: UInt64 = 0
 
     static let workers = (0..<2).map {
-        Place(node: NodeID(1), worker: WorkerIndex(UInt16($0)))
+        WorkerAddress(node: NodeID(1), worker: WorkerIndex(UInt16($0)))
     }
 
     init(seed: UInt64, startKey: [UInt8] = [], number: UInt64 = 1) {
@@ -238,7 +239,7 @@ final class MachineBench {
                 stamp: DistRangeStamp(
                     range: RangeID(store: .dist, number: number), boundaryVersion: 1),
                 startKey: startKey, workers: Self.workers, seed: seed))
-        output = MachineOutput(outbox: outbox)
+        output = MachineOutput(sendBuffer: sendBuffer)
     }
 
     var position: ApplyPosition {
@@ -255,7 +256,7 @@ final class MachineBench {
         index += 1
         command.writer.withSpan { machine.apply($0, at: position, output: output) }
         let codes = output.result.withSpan { RouteResultDecoder.codes($0) } ?? []
-        let hold = output.holdAnswerUntil
+        let hold = output.holdResponseUntil
         settle()
         return (codes, hold)
     }
@@ -275,8 +276,8 @@ final class MachineBench {
         if let through = output.releasedThrough { released = through }
         output.removeAll()
         for worker in Self.workers {
-            let block = outbox.block(to: worker)
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+            let block = sendBuffer.block(to: worker)
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                 if kind == .routePatch { self.patches[worker, default: []].append(body.array) }
             }
             block.bytes.removeAll()
@@ -284,12 +285,12 @@ final class MachineBench {
     }
 
     func ask(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
-        var question = ByteWriter()
-        write(&question)
-        question.withSpan { machine.query($0, ticket: QueryTicket(1), output: output) }
-        let answer = [UInt8](output.answerBytes.bytes)
+        var query = ByteWriter()
+        write(&query)
+        query.withSpan { machine.query($0, ticket: QueryTicket(1), output: output) }
+        let response = [UInt8](output.responseBytes.bytes)
         output.removeAll()
-        return answer
+        return response
     }
 
     /// The whole answer about one topic, page by page.
@@ -313,16 +314,16 @@ final class MachineBench {
         _ tenant: [UInt8], _ topic: [UInt8], areas: MatchAreas = .both, cursor: inout [UInt8],
         draft: inout PlanDraft
     ) -> Bool {
-        let answer = ask { writer in
-            let mark = DistQuestion.beginMatch(&writer)
+        let response = ask { writer in
+            let mark = DistQuery.beginMatch(&writer)
             topic.withUnsafeBytes {
-                DistQuestion.appendTopic(
+                DistQuery.appendTopic(
                     tenant: tenant, topic: $0, areas: areas, cursor: cursor, into: &writer)
             }
-            DistQuestion.endMatch(&writer, at: mark, count: 1)
+            DistQuery.endMatch(&writer, at: mark, count: 1)
         }
-        return answer.withRawSpan { bytes -> Bool in
-            guard var head = MatchAnswer(bytes), let part = head.nextTopic(bytes) else {
+        return response.withRawSpan { bytes -> Bool in
+            guard var head = MatchResponse(bytes), let part = head.nextTopic(bytes) else {
                 return false
             }
             if part.mustBeginAgain {

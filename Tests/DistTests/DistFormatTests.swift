@@ -5,9 +5,9 @@ import Testing
 
 @Suite("formats of dist")
 struct DistFormatTests {
-    static let place = Place(node: NodeID(2), worker: WorkerIndex(3))
+    static let address = WorkerAddress(node: NodeID(2), worker: WorkerIndex(3))
     static let transient = RouteReceiver.transient(
-        place: place, epoch: LivenessEpoch(4), token: 5)
+        address: address, epoch: LivenessEpoch(4), token: 5)
     static let stored = RouteReceiver.stored(
         clientID: Array("c".utf8), incarnation: 6, options: 1, subscriptionID: 7)
     static let group = RouteGroup(kind: .unordered, name: Array("g".utf8))

@@ -8,11 +8,11 @@ final class CacheBench {
     enum Message {
         /// A patch, and the change that it tells of.
         case patch([UInt8], (inout NaiveRoutes) -> Void)
-        case answer(QuestionID, part: Int, bytes: [UInt8])
+        case response(QueryID, part: Int, bytes: [UInt8])
     }
 
-    struct Question {
-        var id: QuestionID
+    struct Query {
+        var id: QueryID
         var part: Int
         var body: [UInt8]
     }
@@ -20,7 +20,7 @@ final class CacheBench {
     /// Exact filters, filters with wildcards.
     var machines: [MachineBench]
     var cache: RouteCache
-    var questions: [[Question]] = [[], []]
+    var queries: [[Query]] = [[], []]
     var mail: [[Message]] = [[], []]
     /// What the worker has been told.
     var told = NaiveRoutes()
@@ -58,11 +58,12 @@ final class CacheBench {
                 told: { naive in
                     // Each range fences its own routes.
                     let fenced = naive.table.filter {
-                        guard case .transient(let place, let epoch, _) = $0.value.receiver else {
+                        guard case .transient(let position, let epoch, _) = $0.value.receiver else {
                             return false
                         }
                         let isWild = Self.isWild($0.value.filter)
-                        return place.node == node && epoch.rawValue <= 1 && isWild == (index == 1)
+                        return position.node == node && epoch.rawValue <= 1
+                            && isWild == (index == 1)
                     }
                     for key in fenced.keys { naive.table[key] = nil }
                 }
@@ -79,21 +80,21 @@ final class CacheBench {
         for body in machines[index].patches[own] ?? [] { mail[index].append(.patch(body, told)) }
     }
 
-    func ask(_ id: QuestionID, part: Int) {
+    func ask(_ id: QueryID, part: Int) {
         var writer = ByteWriter()
-        let mark = DistQuestion.beginMatch(&writer)
+        let mark = DistQuery.beginMatch(&writer)
         cache.writeTopic(
             id, part: part, areas: part == 0 ? .exact : .wildcard, into: &writer)
-        DistQuestion.endMatch(&writer, at: mark, count: 1)
-        questions[part].append(Question(id: id, part: part, body: writer.array))
+        DistQuery.endMatch(&writer, at: mark, count: 1)
+        queries[part].append(Query(id: id, part: part, body: writer.array))
     }
 
     /// Lets a machine answer its oldest question.
-    func answer(_ index: Int) {
-        guard !questions[index].isEmpty else { return }
-        let question = questions[index].removeFirst()
-        let bytes = machines[index].ask { $0.append(question.body) }
-        mail[index].append(.answer(question.id, part: question.part, bytes: bytes))
+    func respond(_ index: Int) {
+        guard !queries[index].isEmpty else { return }
+        let query = queries[index].removeFirst()
+        let bytes = machines[index].ask { $0.append(query.body) }
+        mail[index].append(.response(query.id, part: query.part, bytes: bytes))
     }
 
     /// Gives the worker its oldest message from a machine.
@@ -102,34 +103,35 @@ final class CacheBench {
         switch mail[index].removeFirst() {
         case .patch(let body, let change):
             body.withRawSpan {
-                cache.applyPatch($0, from: Place(node: NodeID(1), worker: WorkerIndex(9)))
+                cache.applyPatch($0, from: WorkerAddress(node: NodeID(1), worker: WorkerIndex(9)))
             }
             change(&told)
-        case .answer(let id, let part, let bytes):
-            let progress = bytes.withRawSpan { span -> QuestionProgress in
-                guard var answer = MatchAnswer(span), let topic = answer.nextTopic(span) else {
+        case .response(let id, let part, let bytes):
+            let progress = bytes.withRawSpan { span -> QueryProgress in
+                guard var response = MatchResponse(span), let topic = response.nextTopic(span)
+                else {
                     return .failed
                 }
-                return cache.receiveAnswer(
-                    id, part: part, stamp: answer.stamp, patchNumber: answer.patchNumber,
+                return cache.receiveResponse(
+                    id, part: part, stamp: response.stamp, patchNumber: response.patchNumber,
                     topic: topic, bytes: span)
             }
             switch progress {
             case .waiting, .done, .unknown: break
             case .more: ask(id, part: part)
             case .beginAgain:
-                cache.restartQuestion(id, parts: 2)
+                cache.restartQuery(id, parts: 2)
                 // Answers under way to what was asked before are answers to another question.
                 for other in 0..<2 {
-                    questions[other].removeAll { $0.id == id }
+                    queries[other].removeAll { $0.id == id }
                     mail[other].removeAll {
-                        if case .answer(let asked, _, _) = $0 { return asked == id }
+                        if case .response(let asked, _, _) = $0 { return asked == id }
                         return false
                     }
                 }
                 ask(id, part: 0)
                 ask(id, part: 1)
-            case .failed: cache.failQuestion(id)
+            case .failed: cache.failQuery(id)
             }
         }
     }
@@ -142,7 +144,7 @@ final class CacheBench {
             case .hit(let plan): return PlanContent(PlanDraft(plan, own: own))
             case .pending: return nil
             case .miss:
-                if let id = cache.beginQuestion(
+                if let id = cache.beginQuery(
                     tenant: number, tenantName: tenant, topic: bytes, parts: 2)
                 {
                     ask(id, part: 0)
@@ -182,8 +184,8 @@ struct RouteCacheTests {
                     bench.change(route, isAddition: false)
                 }
             case 4, 5, 6:
-                bench.answer(0)
-                bench.answer(1)
+                bench.respond(0)
+                bench.respond(1)
             case 7, 8, 9, 10, 11, 12, 13: bench.deliver(dice.random.below(2))
             default:
                 let tenant = dice.tenant()
@@ -217,12 +219,12 @@ struct RouteCacheTests {
         #expect(bench.lookup(tenant, topic)?.count == 0)
         let route = Route(
             tenant: tenant, filter: Array("a/+".utf8),
-            receiver: .transient(place: bench.own, epoch: LivenessEpoch(1), token: 7))
+            receiver: .transient(address: bench.own, epoch: LivenessEpoch(1), token: 7))
         bench.change(route, isAddition: true)
         #expect(bench.lookup(tenant, topic)?.count == 0, "not told yet")
         settle(bench)
         #expect(bench.lookup(tenant, topic)?.count == 1)
-        #expect(bench.cache.metrics.questions == 1, "the plan was patched, not asked for again")
+        #expect(bench.cache.metrics.queries == 1, "the plan was patched, not asked for again")
     }
 
     @Test("a patch that never came makes every plan a question again")
@@ -235,7 +237,7 @@ struct RouteCacheTests {
                 Route(
                     tenant: tenant, filter: Array(filter.utf8),
                     receiver: .transient(
-                        place: bench.own, epoch: LivenessEpoch(1), token: token)),
+                        address: bench.own, epoch: LivenessEpoch(1), token: token)),
                 isAddition: true)
         }
         add("x/+", 1)
@@ -264,7 +266,7 @@ struct RouteCacheTests {
                 Route(
                     tenant: tenant, filter: Array("a/+/\(number)".utf8),
                     receiver: .transient(
-                        place: bench.own, epoch: LivenessEpoch(1), token: UInt64(number))),
+                        address: bench.own, epoch: LivenessEpoch(1), token: UInt64(number))),
                 isAddition: true)
         }
         settle(bench)
@@ -295,7 +297,7 @@ struct RouteCacheTests {
             for number in 0..<300 { add("x/\(rounds)/+/\(number)", 0) }
             if rounds < 8 { add("a/#", rounds) }
             for index in 0..<2 {
-                bench.answer(index)
+                bench.respond(index)
                 while !bench.mail[index].isEmpty { bench.deliver(index) }
             }
         }
@@ -306,7 +308,7 @@ struct RouteCacheTests {
     @Test("a question does not begin again while fewer routes change than it has receivers")
     func churnOfReceivers() {
         var limits = RouteCacheLimits()
-        limits.questionPatchesMax = 4
+        limits.queryPatchesMax = 4
         let bench = CacheBench(seed: 1, limits: limits)
         let tenant = Array("t1".utf8)
         let topic = Array("a/b".utf8)
@@ -326,12 +328,12 @@ struct RouteCacheTests {
             add(rounds, incarnation: 2)
             rounds += 1
             for index in 0..<2 {
-                bench.answer(index)
+                bench.respond(index)
                 while !bench.mail[index].isEmpty { bench.deliver(index) }
             }
         }
         #expect(rounds > 8, "the answer has many pages")
-        #expect(bench.cache.metrics.questionsAgain == 0)
+        #expect(bench.cache.metrics.queriesAgain == 0)
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
@@ -359,17 +361,17 @@ struct RouteCacheTests {
             change(Array("c".utf8), clients: 20, isAddition: true)
             change(Array("c".utf8), clients: 20, isAddition: false)
             for index in 0..<2 {
-                bench.answer(index)
+                bench.respond(index)
                 while !bench.mail[index].isEmpty { bench.deliver(index) }
             }
         }
-        #expect(bench.cache.metrics.questionsAgain == 8)
+        #expect(bench.cache.metrics.queriesAgain == 8)
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
     /// The half's answers show patches that came under the whole's name.
     @Test("an open question begins again when a range is cut")
-    func cutRange() {
+    func splitRange() {
         let bench = CacheBench(seed: 1)
         #expect(bench.lookup(Array("t1".utf8), Array("a/b".utf8)) == nil)
         var patch = ByteWriter()
@@ -379,9 +381,9 @@ struct RouteCacheTests {
         patch.append(bigEndian: UInt64(9))
         patch.append(bigEndian: UInt32(0))
         patch.array.withRawSpan { bench.cache.applyPatch($0, from: bench.own) }
-        bench.answer(0)
+        bench.respond(0)
         bench.deliver(0)
-        #expect(bench.cache.metrics.questionsAgain == 1)
+        #expect(bench.cache.metrics.queriesAgain == 1)
         settle(bench)
         #expect(bench.lookup(Array("t1".utf8), Array("a/b".utf8))?.count == 0)
     }
@@ -416,7 +418,7 @@ struct RouteCacheTests {
         // One range has answered before the changes, the other one answers after them.
         let first = Int(seed % 2)
         for _ in 0..<100 {
-            bench.answer(first)
+            bench.respond(first)
             bench.deliver(first)
         }
         change(times: 150)
@@ -426,7 +428,7 @@ struct RouteCacheTests {
         settle(bench)
         #expect(
             bench.lookup(tenant, topic) == bench.told.plan(tenant, topic), "seed \(seed)")
-        #expect(bench.cache.metrics.questionsAgain == 0)
+        #expect(bench.cache.metrics.queriesAgain == 0)
     }
 
     @Test("places are told once how far their patches are in force, with the message's head")
@@ -437,16 +439,16 @@ struct RouteCacheTests {
                 Route(
                     tenant: [1], filter: Array(filter.utf8),
                     receiver: .transient(
-                        place: bench.own, epoch: LivenessEpoch(1), token: 1)),
+                        address: bench.own, epoch: LivenessEpoch(1), token: 1)),
                 isAddition: true)
         }
         settle(bench)
-        let outbox = Outbox()
-        bench.cache.tellProgress(outbox)
-        bench.cache.tellProgress(outbox)
-        let home = Place(node: NodeID(1), worker: WorkerIndex(9))
+        let sendBuffer = SendBuffer()
+        bench.cache.tellProgress(sendBuffer)
+        bench.cache.tellProgress(sendBuffer)
+        let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(9))
         var bodies: [[UInt8]] = []
-        _ = Outbox.forEachFrame(in: outbox.block(to: home).bytes.bytes) { kind, body in
+        _ = SendBuffer.forEachFrame(in: sendBuffer.block(to: home).bytes.bytes) { kind, body in
             #expect(kind == .routePatchApplied)
             bodies.append(body.array)
         }
@@ -468,15 +470,16 @@ struct RouteCacheTests {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
         let group = RouteGroup(kind: .ordered, name: Array("g".utf8))
-        let places = [
-            Place(node: NodeID(2), worker: WorkerIndex(0)), MachineBench.workers[1], bench.own,
+        let addresses = [
+            WorkerAddress(node: NodeID(2), worker: WorkerIndex(0)), MachineBench.workers[1],
+            bench.own,
         ]
-        for (index, place) in places.enumerated() {
+        for (index, address) in addresses.enumerated() {
             bench.change(
                 Route(
                     tenant: tenant, filter: Array("a/#".utf8), group: group,
                     receiver: .transient(
-                        place: place, epoch: LivenessEpoch(1), token: UInt64(index))),
+                        address: address, epoch: LivenessEpoch(1), token: UInt64(index))),
                 isAddition: true)
         }
         bench.change(
@@ -498,7 +501,7 @@ struct RouteCacheTests {
             let group = plan.groups[0]
             #expect(group.ownCount == 1 && group.nodeCount == 2 && group.transientCount == 3)
             #expect(group.memberCount == 4)
-            #expect(plan.members[0].place == bench.own)
+            #expect(plan.members[0].address == bench.own)
             #expect(plan.members[3].isStored)
             #expect(plan.string(group.name).elementsEqual("g".utf8))
             var chosen: Set<Int> = []
@@ -523,7 +526,7 @@ struct RouteCacheTests {
                         tenant: tenant, filter: Array("a/+".utf8),
                         group: RouteGroup(kind: .unordered, name: Array(group.utf8)),
                         receiver: .transient(
-                            place: bench.own, epoch: LivenessEpoch(1), token: member)),
+                            address: bench.own, epoch: LivenessEpoch(1), token: member)),
                     isAddition: true)
             }
             settle(bench)
@@ -535,7 +538,7 @@ struct RouteCacheTests {
                 let topic = Array("a/\(number)".utf8)
                 for _ in 0..<100 where bench.lookup(tenant, topic) == nil {
                     for index in 0..<2 {
-                        bench.answer(index)
+                        bench.respond(index)
                         bench.deliver(index)
                     }
                 }
@@ -559,7 +562,7 @@ struct RouteCacheTests {
     private func settle(_ bench: CacheBench) {
         for _ in 0..<1_000 {
             for index in 0..<2 {
-                bench.answer(index)
+                bench.respond(index)
                 bench.deliver(index)
             }
         }

@@ -109,7 +109,7 @@ struct RouteTableTests {
                     clientID: Array("client-\(number)".utf8), incarnation: 1, options: 1,
                     subscriptionID: 0)
                 : .transient(
-                    place: MachineBench.workers[0], epoch: LivenessEpoch(1),
+                    address: MachineBench.workers[0], epoch: LivenessEpoch(1),
                     token: UInt64(number))
             let route = Route(
                 tenant: Array("t1".utf8), filter: Array("a/+".utf8),
@@ -134,7 +134,8 @@ struct RouteTableTests {
         }
         func connection(_ node: UInt64, _ token: UInt64) -> RouteReceiver {
             .transient(
-                place: Place(node: NodeID(node), worker: WorkerIndex(0)), epoch: LivenessEpoch(1),
+                address: WorkerAddress(node: NodeID(node), worker: WorkerIndex(0)),
+                epoch: LivenessEpoch(1),
                 token: token)
         }
         add(connection(1, 1))
@@ -268,13 +269,13 @@ struct RouteTableTests {
         left.apply { $0.fence(NodeID(2), through: LivenessEpoch(1)) }
         naive.fence(NodeID(2), LivenessEpoch(1))
         let keys = left.pairs.keys.sorted { KeyOrder.compare($0, $1) < 0 }
-        let wished =
+        let requested =
             seed == 1 ? left.machine.middleKey : keys[dice.random.below(keys.count)]
-        guard let wished, let key = left.machine.splitKey(near: wished) else {
+        guard let requested, let key = left.machine.splitKey(near: requested) else {
             Issue.record("no key to cut at")
             return
         }
-        #expect(KeyOrder.compare(wished, key) <= 0)
+        #expect(KeyOrder.compare(requested, key) <= 0)
         let right = MachineBench(seed: seed, startKey: key, number: 2)
         if let half = left.machine.splitOff(at: key, output: left.output) as? DistMachine {
             right.machine = half
@@ -339,8 +340,8 @@ struct RouteTableTests {
         }
         for number in 0..<40 { bench.apply { $0.add(route("filter/\(number)")) } }
         for worker in 0..<2 { acknowledge(bench, worker, 39) }
-        let wished = try #require(bench.machine.middleKey)
-        let key = try #require(bench.machine.splitKey(near: wished))
+        let requested = try #require(bench.machine.middleKey)
+        let key = try #require(bench.machine.splitKey(near: requested))
         let half = MachineBench(seed: 1, startKey: key, number: 2)
         half.machine = try #require(
             bench.machine.splitOff(at: key, output: bench.output) as? DistMachine)

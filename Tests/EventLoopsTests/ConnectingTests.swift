@@ -75,10 +75,10 @@ struct ConnectingTests {
         }
         let (ours, theirs) = try rig.openPair()
         [1, 2, 3].withUnsafeBytes { rig.loop.append(ours, $0) }
-        let answer = OutputTests.bytes(400_000)
-        answer.withUnsafeBytes { rig.loop.append(theirs, $0) }
-        rig.run { received[ours]?.count == answer.count }
-        #expect(received[ours] == answer)
+        let response = OutputTests.bytes(400_000)
+        response.withUnsafeBytes { rig.loop.append(theirs, $0) }
+        rig.run { received[ours]?.count == response.count }
+        #expect(received[ours] == response)
         #expect(received[theirs]?.count == 24)
         rig.loop.close(ours, afterFlush: true)
         rig.run { rig.handler.ended.count == 2 }

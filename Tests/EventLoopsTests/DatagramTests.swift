@@ -31,7 +31,7 @@ struct DatagramTests {
     @Test(
         "a burst is read in parts, and none waits for another event",
         arguments: PollerKind.backends)
-    func burst(poller: PollerKind) throws {
+    func batch(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: []) { $0.datagramsPerTurn = 4 }
         let (socket, address) = try rig.loop.openDatagrams(Self.any)
         for round in 0..<3 {
@@ -71,18 +71,18 @@ struct DatagramTests {
     func nowhere(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: [])
         let (socket, address) = try rig.loop.openDatagrams(Self.any)
-        let places = [
+        let addresses = [
             PeerAddress(.v4Loopback, port: 0), PeerAddress(.v6Loopback, port: 9),
             PeerAddress(IPAddress(v4: .max), port: 9),
             PeerAddress(IPAddress(high: 0xFE80 << 48, low: 1), port: 9), .unix,
         ]
-        for place in places {
-            [1].withUnsafeBytes { _ = rig.loop.sendDatagram($0, to: place, on: socket) }
+        for address in addresses {
+            [1].withUnsafeBytes { _ = rig.loop.sendDatagram($0, to: address, on: socket) }
         }
         // Nobody is bound there: the kernel may keep the refusal for the socket.
         let gone = try rig.loop.openDatagrams(Self.any).address
-        for place in [PeerAddress(gone.address, port: gone.port ^ 1), address] {
-            [2].withUnsafeBytes { _ = rig.loop.sendDatagram($0, to: place, on: socket) }
+        for address in [PeerAddress(gone.address, port: gone.port ^ 1), address] {
+            [2].withUnsafeBytes { _ = rig.loop.sendDatagram($0, to: address, on: socket) }
         }
         rig.run { !rig.handler.datagrams.isEmpty }
         #expect(rig.handler.datagrams.map(\.bytes).last?.first == 2)

@@ -303,8 +303,8 @@ struct TLSEngineTests {
                     changed = true
                 }
                 if !bytes.isEmpty { pair.server.receive(bytes) }
-                let answer = pair.server.takeOutgoing()
-                if !answer.isEmpty { pair.client.receive(answer) }
+                let response = pair.server.takeOutgoing()
+                if !response.isEmpty { pair.client.receive(response) }
             }
             if changed { #expect(pair.server.plain.isEmpty) }
         }

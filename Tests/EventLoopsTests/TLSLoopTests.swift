@@ -166,7 +166,7 @@ struct TLSLoopTests {
     @Test(
         "[attack 25] what TLS answers by itself leaves claimed output alone",
         arguments: PollerKind.backends)
-    func answerInsideClaim(poller: PollerKind) throws {
+    func respondInsideClaim(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
         let client = RenegotiatingClient(port: rig.port)
         #expect(
@@ -190,7 +190,7 @@ struct TLSLoopTests {
     @Test(
         "[attack 25] output that waits is sealed although TLS has answered something meanwhile",
         arguments: PollerKind.backends)
-    func answerBesideWaitingOutput(poller: PollerKind) throws {
+    func respondToBesideWaitingOutput(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store()) { $0.flushTime = .seconds(60) }
         let client = RenegotiatingClient(port: rig.port, receiveBuffer: 4096)
         #expect(

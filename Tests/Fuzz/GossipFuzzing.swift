@@ -18,7 +18,7 @@ enum GossipFuzzing {
         let options = MembershipOptions(
             node: NodeID(node), epoch: LivenessEpoch(1), address: address)
         var machine = MembershipMachine(options: options, now: now, seed: node)
-        _ = machine.setFact("mqtt", [1, 2, 3, 4], wallTime)
+        _ = machine.setMetadataEntry("mqtt", [1, 2, 3, 4], wallTime)
         return machine
     }
 
@@ -31,15 +31,15 @@ enum GossipFuzzing {
         var step = open.withRawSpan {
             other.receiveExchange($0, from: one.address, isOpener: false, now, wallTime)
         }
-        if case .answer(let answer, _) = step {
-            messages.append(answer)
-            step = answer.withRawSpan {
+        if case .response(let response, _) = step {
+            messages.append(response)
+            step = response.withRawSpan {
                 one.receiveExchange($0, from: other.address, isOpener: true, now, wallTime)
             }
         }
-        if case .answer(let rest, _) = step { messages.append(rest) }
+        if case .response(let rest, _) = step { messages.append(rest) }
         for round in 1...40 {
-            if round == 20 { _ = one.setFact("load", [9], wallTime) }
+            if round == 20 { _ = one.setMetadataEntry("load", [9], wallTime) }
             if round == 30 { one.leave(at: now + .milliseconds(3_000)) }
             one.tick(now + .milliseconds(100 * Int64(round)))
             for case .send(let bytes, _) in one.takeActions() { messages.append(bytes) }
@@ -66,10 +66,10 @@ enum GossipFuzzing {
             return "a datagram of \(bytes.count) bytes"
         }
         if machine.members.count > 1 + input.count { return "more members than bytes" }
-        return answers(&machine, time)
+        return responses(&machine, time)
     }
 
-    private static func answers(_ machine: inout MembershipMachine, _ now: Instant) -> String? {
+    private static func responses(_ machine: inout MembershipMachine, _ now: Instant) -> String? {
         // A process that began later has this one's id: then it has to be silent.
         if !machine.isTalking { return nil }
         var ping = ByteWriter()

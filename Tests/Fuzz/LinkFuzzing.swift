@@ -9,10 +9,12 @@ enum LinkFuzzing {
     }
 
     private static let own = LinkIdentity(
-        place: Place(node: NodeID(1), worker: WorkerIndex(0)), incarnation: LivenessEpoch(3),
+        address: WorkerAddress(node: NodeID(1), worker: WorkerIndex(0)),
+        incarnation: LivenessEpoch(3),
         cluster: ClusterID(high: 1, low: 2))
     private static let other = LinkIdentity(
-        place: Place(node: NodeID(2), worker: WorkerIndex(1)), incarnation: LivenessEpoch(4),
+        address: WorkerAddress(node: NodeID(2), worker: WorkerIndex(1)),
+        incarnation: LivenessEpoch(4),
         cluster: ClusterID(high: 1, low: 2))
 
     /// Frames as the target reads them: a count, a kind and a body. Length and check are put in
@@ -55,7 +57,9 @@ enum LinkFuzzing {
             _ head: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer, to: WorkerIndex
         ) { answered += head.count }
         func mailBacklog(to worker: WorkerIndex) -> Int { 0 }
-        func deliver(_ block: UnsafeRawBufferPointer, from place: Place) { delivered += 1 }
+        func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
+            delivered += 1
+        }
         func report(_ event: LinkEvent) {}
     }
 
@@ -64,18 +68,18 @@ enum LinkFuzzing {
         let machine = LinkMachine(
             own, port: port, options: LinkOptions(), seed: random.next(),
             now: Instant(nanoseconds: 1))
-        machine.setPeer(other.place.node)
+        machine.setPeer(other.address.node)
         let isOurs = random.chance(percent: 30)
         var bytes = ByteWriter()
         if isOurs {
             machine.endTurn()
             machine.connected(port.slot)
             LinkFormat.encode(LinkWelcome(other, .welcome), into: &bytes)
-            let result = [1, 2, 3].withUnsafeBytes { machine.send($0, to: other.place, .lasting) }
+            let result = [1, 2, 3].withUnsafeBytes { machine.send($0, to: other.address, .lasting) }
             if result != .taken { return "a block is not taken: \(result)" }
         } else {
             machine.accepted(LinkKey(1))
-            LinkFormat.encode(LinkHello(other, to: own.place.node), into: &bytes)
+            LinkFormat.encode(LinkHello(other, to: own.address.node), into: &bytes)
         }
         let frames = random.chance(percent: 80) ? frame(input, &bytes) : append(input, &bytes)
         return feed(machine, port, bytes.array, frames: frames, &random)

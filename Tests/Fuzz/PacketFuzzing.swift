@@ -14,7 +14,7 @@ enum PacketFuzzing {
     private static func samples() -> [[UInt8]] {
         var samples: [[UInt8]] = []
         for version in ProtocolVersion.allCases {
-            samples += requests(version) + answers(version) + publishes(version)
+            samples += requests(version) + responses(version) + publishes(version)
         }
         return samples
     }
@@ -71,7 +71,7 @@ enum PacketFuzzing {
         ]
     }
 
-    private static func answers(_ version: ProtocolVersion) -> [[UInt8]] {
+    private static func responses(_ version: ProtocolVersion) -> [[UInt8]] {
         var connack = ConnackPacket(sessionPresent: true, reasonCode: .success)
         connack.properties.assignedClientID = Array("assigned".utf8)
         connack.properties.serverKeepAlive = 30

@@ -33,13 +33,13 @@ enum ProxyFuzzing {
     }
 
     private static func run(_ input: [UInt8], _ random: inout SeededRandom) -> String? {
-        let answer = decode(input)
-        if case .complete(let consumed, _) = answer, consumed > input.count {
+        let response = decode(input)
+        if case .complete(let consumed, _) = response, consumed > input.count {
             return "a header consumed more than there was"
         }
         for count in 0..<input.count {
             let early = decode(Array(input[..<count]))
-            if early != .needMore, early != answer { return "more bytes change the answer" }
+            if early != .needMore, early != response { return "more bytes change the answer" }
         }
         return nil
     }

@@ -62,7 +62,7 @@ enum SessionFuzzing {
         options.workers = 2
         options.rangesPerStore = 1 + random.below(2)
         options.lateMailPercent = random.chance(percent: 30) ? 20 : 0
-        options.lateAnswerPercent = 20
+        options.lateResponsePercent = 20
         let rig = Rig(seed: random.next(), options)
         let bystander = RigClient(rig, "bystander")
         bystander.connect(to: 0)
@@ -103,7 +103,7 @@ enum SessionFuzzing {
         bystander.publish("by/stander", "still here", qos: .exactlyOnce)
         let all = [bystander] + hostile
         let isServed = settle(rig, all) {
-            bystander.answers[asked] != nil && bystander.sending.isEmpty
+            bystander.responses[asked] != nil && bystander.sending.isEmpty
                 && bystander.received.contains { $0.payload == "still here" }
         }
         if !isServed { return "the bystander is not served" }
@@ -111,9 +111,9 @@ enum SessionFuzzing {
         if let complaint = bystander.complaints.first { return complaint }
         for client in all { client.cut() }
         let isFree = settle(rig, all) {
-            rig.places.allSatisfy { $0.worker.load == WorkerLoad() }
+            rig.rigWorkers.allSatisfy { $0.worker.load == WorkerLoad() }
         }
-        return isFree ? nil : "left: \(rig.places.map(\.worker.load))"
+        return isFree ? nil : "left: \(rig.rigWorkers.map(\.worker.load))"
     }
 
     private static func settle(

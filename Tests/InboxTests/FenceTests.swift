@@ -22,7 +22,7 @@ struct FenceTests {
     private func member(epoch: UInt64, token: UInt64) -> [UInt8] {
         var writer = ByteWriter()
         writer.append(0)
-        writer.append(place: InboxHarness.home)
+        writer.append(address: InboxHarness.home)
         writer.append(bigEndian: epoch)
         writer.append(bigEndian: token)
         return writer.array
@@ -126,9 +126,9 @@ struct FenceTests {
             try client.connect(host)
         }
         var other = TestClient("other")
-        other.place = Place(node: NodeID(2), worker: WorkerIndex(0))
+        other.address = WorkerAddress(node: NodeID(2), worker: WorkerIndex(0))
         try other.connect(host)
-        for node in [InboxHarness.home.node, other.place.node] {
+        for node in [InboxHarness.home.node, other.address.node] {
             host.index += 1
             host.machine.fence(
                 node, through: LivenessEpoch(1), at: host.position, output: host.output)

@@ -7,7 +7,7 @@ import Testing
 @Suite("Formats of the inbox store")
 struct FormatTests {
     static let anna = SessionName(tenant: Array("t".utf8), clientID: Array("anna".utf8))
-    static let place = Place(node: NodeID(1), worker: WorkerIndex(2))
+    static let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(2))
 
     static func hex(_ text: String) -> [UInt8] {
         let digits = text.filter { !$0.isWhitespace }.map { UInt8($0.hexDigitValue ?? 0) }
@@ -27,7 +27,7 @@ struct FormatTests {
             command: .attach(
                 AttachCommand(
                     session: anna, principal: Array("u".utf8), ownerEpoch: OwnerEpoch(5),
-                    place: place, connectionToken: 7, cleanStart: true, expirySeconds: 60,
+                    address: address, connectionToken: 7, cleanStart: true, expirySeconds: 60,
                     limits: .init(messagesMax: 1000, bytesMax: 65536, policy: .reject),
                     tenantSessionsMax: 9, sentThrough: 3,
                     will: StoredWill(delaySeconds: 4, record: [0xAB]))),
@@ -191,24 +191,24 @@ struct FormatTests {
 
     @Test("A claim has these bytes")
     func claim() {
-        let question = InboxQuestion.claim(
-            ClaimQuestion(
-                session: Self.anna, principal: [0x75], place: Self.place, connectionToken: 7,
+        let query = InboxQuery.claim(
+            ClaimQuery(
+                session: Self.anna, principal: [0x75], address: Self.address, connectionToken: 7,
                 bindsPrincipal: true))
         let bytes = Self.hex(
             "01 01 0001 74 0004 616e6e61 0001 75 0000000000000001 0002 0000000000000007 01")
-        #expect(question.encoded == bytes)
-        #expect(bytes.withUnsafeBytes { InboxQuestion.decode($0) } == question)
+        #expect(query.encoded == bytes)
+        #expect(bytes.withUnsafeBytes { InboxQuery.decode($0) } == query)
     }
 
     @Test("Questions are read back")
-    func questions() {
-        let all: [InboxQuestion] = [
-            .list(ListQuestion(tenant: [0x74], cursor: [1, 2], limit: 5)), .show(Self.anna),
+    func queries() {
+        let all: [InboxQuery] = [
+            .list(ListQuery(tenant: [0x74], cursor: [1, 2], limit: 5)), .show(Self.anna),
             .subscriptions(Self.anna, skip: 7), .owner(Self.anna),
         ]
-        for question in all {
-            #expect(question.encoded.withUnsafeBytes { InboxQuestion.decode($0) } == question)
+        for query in all {
+            #expect(query.encoded.withUnsafeBytes { InboxQuery.decode($0) } == query)
         }
     }
 

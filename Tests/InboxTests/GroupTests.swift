@@ -127,7 +127,7 @@ struct GroupTests {
         let right = GroupTests(host: try host.split(before: group))
         right.credit("anna", token: 1, 1)
         #expect(right.leased().map(\.text) == ["1"])
-        host.answerRead()
+        host.respondToRead()
         host.settle()
         #expect(leased().isEmpty)
         right.acknowledge(1)
@@ -209,7 +209,7 @@ struct GroupTests {
     func lostNode() throws {
         let node = NodeID(2)
         func grant(_ member: String, token: UInt64) {
-            host.send(.groupCredit, from: Place(node: node, worker: WorkerIndex(0))) {
+            host.send(.groupCredit, from: WorkerAddress(node: node, worker: WorkerIndex(0))) {
                 GroupCreditMessage(
                     group: group, member: Array(member.utf8), connectionToken: token, credit: 5
                 ).encode(into: &$0)
@@ -340,7 +340,7 @@ struct GroupTests {
             .attach(
                 AttachCommand(
                     session: client.session, principal: [], ownerEpoch: OwnerEpoch(9),
-                    place: InboxHarness.home, connectionToken: 1, cleanStart: true,
+                    address: InboxHarness.home, connectionToken: 1, cleanStart: true,
                     expirySeconds: 5,
                     limits: .init(messagesMax: 1, bytesMax: 1, policy: .reject))))
         #expect(InboxResult.status(of: result) == .malformed)

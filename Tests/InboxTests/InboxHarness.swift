@@ -9,21 +9,21 @@ final class InboxHarness {
     var engine = StoredPairs()
     /// The stored pairs.
     var store: [[UInt8]: [UInt8]] { engine.pairs }
-    let output = MachineOutput(outbox: Outbox())
+    let output = MachineOutput(sendBuffer: SendBuffer())
     var index: UInt64 = 0
     var now: UInt64
     var term: UInt64 = 1
     var isLeader = true
     var lastTicket: UInt64 = 0
     /// Answers by ticket.
-    var answers: [UInt64: [UInt8]] = [:]
+    var responses: [UInt64: [UInt8]] = [:]
     /// What was sent, in order, and not taken yet.
-    var sent: [(kind: MessageKind, place: Place, body: [UInt8])] = []
+    var sent: [(kind: MessageKind, address: WorkerAddress, body: [UInt8])] = []
     /// Reads that wait; answered at once unless `holdsReads`.
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
     var holdsReads = false
 
-    static let home = Place(node: NodeID(1), worker: WorkerIndex(0))
+    static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let tenant: [UInt8] = Array("acme".utf8)
 
     init(machine: InboxMachine? = nil, now: UInt64 = 1_000_000, leads: Bool = true) {
@@ -54,22 +54,22 @@ final class InboxHarness {
                     engine.pairs[key.array] = value.array
                 },
                 delete: { key in engine.pairs[key.array] = nil })
-            for answer in output.answers {
-                let bytes = Array(output.answerBytes.bytes[answer.bytes.range])
-                #expect(answers[answer.ticket.rawValue] == nil, "a ticket is answered twice")
-                answers[answer.ticket.rawValue] = bytes
+            for response in output.responses {
+                let bytes = Array(output.responseBytes.bytes[response.bytes.range])
+                #expect(responses[response.ticket.rawValue] == nil, "a ticket is answered twice")
+                responses[response.ticket.rawValue] = bytes
             }
             reads += output.reads
-            for block in output.outbox.blocks {
-                let isWhole = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
-                    sent.append((kind, block.place, body.array))
+            for block in output.sendBuffer.blocks {
+                let isWhole = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
+                    sent.append((kind, block.address, body.array))
                 }
                 #expect(isWhole)
                 block.bytes.removeAll()
             }
             output.removeAll()
             if holdsReads || reads.isEmpty { return }
-            answerRead()
+            respondToRead()
         }
     }
 
@@ -91,7 +91,7 @@ final class InboxHarness {
         return right
     }
 
-    func answerRead() {
+    func respondToRead() {
         let read = reads.removeFirst()
         machine.completeRead(read.token, values: read.keys.map { store[$0] }, output: output)
     }
@@ -135,27 +135,27 @@ final class InboxHarness {
     }
 
     @discardableResult
-    func ask(_ question: InboxQuestion) -> UInt64 {
+    func ask(_ query: InboxQuery) -> UInt64 {
         lastTicket += 1
         machine.query(
-            question.encoded.span.bytes, ticket: QueryTicket(lastTicket), output: output)
+            query.encoded.span.bytes, ticket: QueryTicket(lastTicket), output: output)
         settle()
         return lastTicket
     }
 
     func send(
-        _ kind: MessageKind, from place: Place = InboxHarness.home,
+        _ kind: MessageKind, from address: WorkerAddress = InboxHarness.home,
         _ body: (inout ByteWriter) -> Void
     ) {
         var writer = ByteWriter()
         body(&writer)
-        machine.receive(kind, writer.array.span.bytes, from: place, output: output)
+        machine.receive(kind, writer.array.span.bytes, from: address, output: output)
         settle()
     }
 
     /// Messages of a kind since the last call, oldest first.
-    func take(_ kind: MessageKind) -> [(place: Place, body: [UInt8])] {
-        let found = sent.filter { $0.kind == kind }.map { ($0.place, $0.body) }
+    func take(_ kind: MessageKind) -> [(address: WorkerAddress, body: [UInt8])] {
+        let found = sent.filter { $0.kind == kind }.map { ($0.address, $0.body) }
         sent.removeAll { $0.kind == kind }
         return found
     }
@@ -222,7 +222,7 @@ final class InboxHarness {
 /// A client with the habits of a Broker: claims, attaches, gives credit.
 struct TestClient {
     var name: String
-    var place = InboxHarness.home
+    var address = InboxHarness.home
     var token: UInt64 = 1
     var epoch = OwnerEpoch.none
     var incarnation: UInt64 = 0
@@ -238,10 +238,10 @@ struct TestClient {
     }
     var clientID: [UInt8] { Array(name.utf8) }
 
-    func claim(principal: String = "user", binds: Bool = true) -> InboxQuestion {
+    func claim(principal: String = "user", binds: Bool = true) -> InboxQuery {
         .claim(
-            ClaimQuestion(
-                session: session, principal: Array(principal.utf8), place: place,
+            ClaimQuery(
+                session: session, principal: Array(principal.utf8), address: address,
                 connectionToken: token, bindsPrincipal: binds))
     }
 
@@ -252,22 +252,22 @@ struct TestClient {
         will: StoredWill? = nil
     ) throws {
         let ticket = host.ask(claim())
-        let answer = try #require(host.answers[ticket].flatMap { ClaimAnswer.decode($0) })
-        #expect(answer.status == .ok)
-        epoch = answer.ownerEpoch
+        let response = try #require(host.responses[ticket].flatMap { ClaimResponse.decode($0) })
+        #expect(response.status == .ok)
+        epoch = response.ownerEpoch
         let result = host.apply(
             .attach(
                 AttachCommand(
                     session: session, principal: Array("user".utf8), ownerEpoch: epoch,
-                    place: place, connectionToken: token, cleanStart: cleanStart,
-                    expirySeconds: expiry, limits: limits, sentThrough: answer.sentThrough,
+                    address: address, connectionToken: token, cleanStart: cleanStart,
+                    expirySeconds: expiry, limits: limits, sentThrough: response.sentThrough,
                     will: will)))
         attached = try #require(AttachResult.decode(result))
         incarnation = attached.incarnation
     }
 
     func credit(_ host: InboxHarness, messages: UInt64 = 1000, restarts: Bool = true) {
-        host.send(.inboxCredit, from: place) {
+        host.send(.inboxCredit, from: address) {
             CreditMessage(
                 session: session, ownerEpoch: epoch, cursor: 0, restarts: restarts,
                 messagesTotal: messages, bytesTotal: 1 << 30
@@ -290,7 +290,7 @@ struct TestClient {
     }
 
     func release(_ host: InboxHarness) {
-        host.send(.ownerReleased, from: place) {
+        host.send(.ownerReleased, from: address) {
             OwnerReleasedMessage(session: session, ownerEpoch: epoch).encode(into: &$0)
         }
     }
@@ -347,7 +347,7 @@ extension InboxHarness {
     }
 
     func show(_ client: TestClient) -> SessionSummary? {
-        answers[ask(.show(client.session))].flatMap { SessionSummary.decode($0) }
+        responses[ask(.show(client.session))].flatMap { SessionSummary.decode($0) }
     }
 }
 

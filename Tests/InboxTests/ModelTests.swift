@@ -89,7 +89,7 @@ struct ModelTests {
         let old = client
         client.token += 1
         let ticket = host.ask(client.claim())
-        if host.answers[ticket] == nil { old.release(host) }
+        if host.responses[ticket] == nil { old.release(host) }
         let cleanStart = random.chance(percent: 20)
         let expiry: UInt32 = [0, 10, .max][random.below(3)]
         let policy = random.chance(percent: 50) ? QueuePolicy.dropOldest : .dropNewest

@@ -7,8 +7,8 @@ import Testing
 struct OwnerTests {
     let host = InboxHarness()
 
-    func answer(_ ticket: UInt64, _ host: InboxHarness) -> ClaimAnswer? {
-        host.answers[ticket].flatMap { ClaimAnswer.decode($0) }
+    func respond(_ ticket: UInt64, _ host: InboxHarness) -> ClaimResponse? {
+        host.responses[ticket].flatMap { ClaimResponse.decode($0) }
     }
 
     /// Lets a client claim, and returns its ticket.
@@ -34,37 +34,37 @@ struct OwnerTests {
 
     @Test("A free client id is granted at once, above the term's first epoch")
     func free() throws {
-        let granted = try #require(answer(claim("anna", token: 1), host))
+        let granted = try #require(respond(claim("anna", token: 1), host))
         #expect(granted.status == .ok && !granted.hasRecord)
         #expect(granted.ownerEpoch.rawValue == (1 << 32) + 1)
-        let other = try #require(answer(claim("bert", token: 2), host))
+        let other = try #require(respond(claim("bert", token: 2), host))
         #expect(other.ownerEpoch > granted.ownerEpoch)
     }
 
     @Test("A second connection waits until the first has released")
     func takeover() throws {
-        let first = try #require(answer(claim("anna", token: 1), host))
+        let first = try #require(respond(claim("anna", token: 1), host))
         let second = claim("anna", token: 2)
-        #expect(answer(second, host) == nil)
+        #expect(respond(second, host) == nil)
         let evicted = try #require(host.takeEvictions().first)
         #expect(evicted.connectionToken == 1 && evicted.ownerEpoch == first.ownerEpoch)
         #expect(evicted.reason == .takenOver)
         release("anna", first.ownerEpoch)
-        let granted = try #require(answer(second, host))
+        let granted = try #require(respond(second, host))
         #expect(granted.status == .ok && granted.ownerEpoch > first.ownerEpoch)
         // The old word of release frees nobody else.
         release("anna", first.ownerEpoch)
-        #expect(answer(claim("anna", token: 3), host) == nil)
+        #expect(respond(claim("anna", token: 3), host) == nil)
     }
 
     @Test("Several claimants come in order, each evicted for the next; the newest stays")
     func line() throws {
-        var owner = try #require(answer(claim("anna", token: 1), host))
+        var owner = try #require(respond(claim("anna", token: 1), host))
         let tickets = (2...4).map { claim("anna", token: UInt64($0)) }
         _ = host.takeEvictions()
         for (step, ticket) in tickets.enumerated() {
             release("anna", owner.ownerEpoch)
-            let next = try #require(answer(ticket, host))
+            let next = try #require(respond(ticket, host))
             #expect(next.ownerEpoch > owner.ownerEpoch)
             owner = next
             let evicted = host.takeEvictions().map(\.connectionToken)
@@ -79,33 +79,33 @@ struct OwnerTests {
         for token in 3..<UInt64(3 + InboxLimits.claimsWaitingMax) {
             _ = claim("anna", token: token)
         }
-        #expect(answer(first, host)?.status == .superseded)
-        #expect(host.answers.count == 2)
+        #expect(respond(first, host)?.status == .superseded)
+        #expect(host.responses.count == 2)
     }
 
     @Test("A repeated claim is harmless: an owner hears its epoch again, a waiter keeps its place")
     func repeats() throws {
-        let owner = try #require(answer(claim("anna", token: 1), host))
-        #expect(answer(claim("anna", token: 1), host)?.ownerEpoch == owner.ownerEpoch)
+        let owner = try #require(respond(claim("anna", token: 1), host))
+        #expect(respond(claim("anna", token: 1), host)?.ownerEpoch == owner.ownerEpoch)
         let waiting = claim("anna", token: 2)
         let again = claim("anna", token: 2)
-        #expect(answer(waiting, host)?.status == .repeated)
+        #expect(respond(waiting, host)?.status == .repeated)
         #expect(host.takeEvictions().count == 2)
         release("anna", owner.ownerEpoch)
-        #expect(answer(again, host)?.status == .ok)
+        #expect(respond(again, host)?.status == .ok)
     }
 
     @Test("A client id is bound to the principal of its owner and of its stored session")
     func principals() throws {
         _ = claim("anna", token: 1)
-        #expect(answer(claim("anna", token: 2, principal: "eve"), host)?.status == .notAuthorised)
+        #expect(respond(claim("anna", token: 2, principal: "eve"), host)?.status == .notAuthorised)
         #expect(host.takeEvictions().isEmpty)
-        #expect(answer(claim("anna", token: 3, principal: "eve", binds: false), host) == nil)
+        #expect(respond(claim("anna", token: 3, principal: "eve", binds: false), host) == nil)
         var bert = TestClient("bert")
         try bert.connect(host)
         bert.disconnect(host)
-        #expect(answer(claim("bert", token: 2, principal: "eve"), host)?.status == .notAuthorised)
-        #expect(answer(claim("bert", token: 2), host)?.status == .ok)
+        #expect(respond(claim("bert", token: 2, principal: "eve"), host)?.status == .notAuthorised)
+        #expect(respond(claim("bert", token: 2), host)?.status == .ok)
     }
 
     @Test("The same client id of another tenant is another client")
@@ -115,17 +115,17 @@ struct OwnerTests {
         other.tenant = Array("other".utf8)
         let ticket = host.ask(
             .claim(
-                ClaimQuestion(
-                    session: other, principal: [], place: InboxHarness.home, connectionToken: 9,
+                ClaimQuery(
+                    session: other, principal: [], address: InboxHarness.home, connectionToken: 9,
                     bindsPrincipal: true)))
-        #expect(answer(ticket, host)?.status == .ok)
+        #expect(respond(ticket, host)?.status == .ok)
     }
 
     @Test("A replica that does not lead grants nothing")
     func notLeader() {
         host.machine.leadershipChanged(nil, output: host.output)
         host.settle()
-        #expect(answer(claim("anna", token: 1), host)?.status == .notLeader)
+        #expect(respond(claim("anna", token: 1), host)?.status == .notLeader)
     }
 
     @Test("A new leader knows attached sessions from the log, and its epochs are higher")
@@ -137,10 +137,10 @@ struct OwnerTests {
         other.lead()
         anna.token = 2
         let ticket = other.ask(anna.claim())
-        #expect(answer(ticket, other) == nil)
+        #expect(respond(ticket, other) == nil)
         #expect(other.takeEvictions().map(\.connectionToken) == [1])
         anna.release(other)
-        let granted = try #require(answer(ticket, other))
+        let granted = try #require(respond(ticket, other))
         #expect(granted.ownerEpoch.rawValue > 2 << 32)
         #expect(granted.hasStoredSession && granted.incarnation == anna.incarnation)
     }
@@ -167,7 +167,7 @@ struct OwnerTests {
         other.term = 2
         other.lead()
         #expect(other.takeEvictions().isEmpty)
-        other.send(.ownerAnnounce, from: anna.place) {
+        other.send(.ownerAnnounce, from: anna.address) {
             OwnerAnnounceMessage(
                 session: anna.session, principal: Array("user".utf8), ownerEpoch: anna.epoch,
                 connectionToken: anna.token
@@ -187,13 +187,13 @@ struct OwnerTests {
         let other = host.rebuilt()
         other.term = 1
         other.lead()
-        let granted = try #require(answer(other.ask(anna.claim()), other))
+        let granted = try #require(respond(other.ask(anna.claim()), other))
         #expect(granted.ownerEpoch > anna.epoch)
     }
 
     @Test("An announced owner is evicted like any other, and a fenced node releases its owners")
     func announcedAndFenced() throws {
-        let far = Place(node: NodeID(2), worker: WorkerIndex(3))
+        let far = WorkerAddress(node: NodeID(2), worker: WorkerIndex(3))
         host.send(.ownerAnnounce, from: far) {
             OwnerAnnounceMessage(
                 session: TestClient("anna").session, principal: Array("user".utf8),
@@ -201,26 +201,26 @@ struct OwnerTests {
             ).encode(into: &$0)
         }
         let ticket = claim("anna", token: 6)
-        #expect(answer(ticket, host) == nil)
-        #expect(host.take(.ownerEvict).map(\.place) == [far])
+        #expect(respond(ticket, host) == nil)
+        #expect(host.take(.ownerEvict).map(\.address) == [far])
         fence(far.node)
-        let granted = try #require(answer(ticket, host))
+        let granted = try #require(respond(ticket, host))
         #expect(granted.ownerEpoch.rawValue > 77 << 32)
     }
 
     @Test("A fenced node's claimants do not get what its connections leave")
     func fencedClaimant() throws {
-        let far = Place(node: NodeID(2), worker: WorkerIndex(3))
+        let far = WorkerAddress(node: NodeID(2), worker: WorkerIndex(3))
         var clients = (1...3).map { TestClient("anna", token: UInt64($0)) }
-        clients[0].place = far
-        clients[1].place = far
-        _ = try #require(answer(host.ask(clients[0].claim()), host))
+        clients[0].address = far
+        clients[1].address = far
+        _ = try #require(respond(host.ask(clients[0].claim()), host))
         let lost = host.ask(clients[1].claim())
         let ticket = host.ask(clients[2].claim())
-        #expect(answer(lost, host) == nil && answer(ticket, host) == nil)
+        #expect(respond(lost, host) == nil && respond(ticket, host) == nil)
         fence(far.node)
-        #expect(answer(lost, host)?.status == .superseded)
-        #expect(answer(ticket, host)?.status == .ok)
+        #expect(respond(lost, host)?.status == .superseded)
+        #expect(respond(ticket, host)?.status == .ok)
     }
 
     @Test("An attach with an older owner epoch than the session's is refused")
@@ -231,7 +231,7 @@ struct OwnerTests {
             .attach(
                 AttachCommand(
                     session: anna.session, principal: [],
-                    ownerEpoch: OwnerEpoch(anna.epoch.rawValue - 1), place: anna.place,
+                    ownerEpoch: OwnerEpoch(anna.epoch.rawValue - 1), address: anna.address,
                     connectionToken: 8, cleanStart: true, expirySeconds: 0,
                     limits: .init(messagesMax: 1, bytesMax: 1, policy: .reject))))
         #expect(InboxResult.status(of: result) == .staleOwner)

@@ -89,7 +89,7 @@ struct QueueTests {
     func sharedPush() throws {
         var clients = (0..<20).map { TestClient("client-\($0)", token: UInt64($0 + 1)) }
         for at in clients.indices {
-            clients[at].place.worker = WorkerIndex(UInt16(at % 2))
+            clients[at].address.worker = WorkerIndex(UInt16(at % 2))
             try clients[at].connect(host)
             clients[at].credit(host, messages: at == 0 ? 1 : 1000)
         }
@@ -182,12 +182,12 @@ struct QueueTests {
         anna.release(host)
         anna.token = 2
         let ticket = host.ask(anna.claim())
-        #expect(host.answers[ticket] == nil)
+        #expect(host.responses[ticket] == nil)
         let evicted = try #require(host.takeEvictions().first)
         #expect(evicted.connectionToken == 1)
         anna.release(host)
-        let answer = try #require(host.answers[ticket].flatMap { ClaimAnswer.decode($0) })
-        #expect(answer.sentThrough == 2)
+        let response = try #require(host.responses[ticket].flatMap { ClaimResponse.decode($0) })
+        #expect(response.sentThrough == 2)
     }
 
     @Test(

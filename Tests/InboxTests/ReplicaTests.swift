@@ -59,7 +59,7 @@ struct RandomHistory {
         return .attach(
             AttachCommand(
                 session: session(name), principal: Array("user".utf8),
-                ownerEpoch: OwnerEpoch(epoch), place: InboxHarness.home, connectionToken: epoch,
+                ownerEpoch: OwnerEpoch(epoch), address: InboxHarness.home, connectionToken: epoch,
                 cleanStart: random.chance(percent: 20),
                 expirySeconds: [0, 5, 30, .max][random.below(4)],
                 limits: QueueLimits(
@@ -388,10 +388,10 @@ struct ReplicaTests {
             let lower = InboxHarness()
             var clients = names.enumerated().map { TestClient($1, token: UInt64($0)) }
             for at in clients.indices { try clients[at].connect(lower) }
-            func page(_ host: InboxHarness, _ cursor: [UInt8]) throws -> ListAnswer {
-                let question = ListQuestion(tenant: InboxHarness.tenant, cursor: cursor, limit: 3)
-                let ticket = host.ask(.list(question))
-                return try #require(host.answers[ticket].flatMap { ListAnswer.decode($0) })
+            func page(_ host: InboxHarness, _ cursor: [UInt8]) throws -> ListResponse {
+                let query = ListQuery(tenant: InboxHarness.tenant, cursor: cursor, limit: 3)
+                let ticket = host.ask(.list(query))
+                return try #require(host.responses[ticket].flatMap { ListResponse.decode($0) })
             }
             var pages = [try page(lower, [])]
             let cut = TestClient(cutName, token: 0).session
@@ -425,7 +425,8 @@ struct ReplicaTests {
             #expect(text(here.takePushes()) == ["x"])
             let again = here.ask(client.claim())
             #expect(
-                here.answers[again].flatMap { ClaimAnswer.decode($0) }?.ownerEpoch == client.epoch)
+                here.responses[again].flatMap { ClaimResponse.decode($0) }?.ownerEpoch
+                    == client.epoch)
         }
     }
 

@@ -259,7 +259,8 @@ struct SubscriptionTests {
         var all = anna.attached.subscriptions
         while true {
             let ticket = host.ask(.subscriptions(anna.session, skip: UInt32(all.count)))
-            let page = try #require(host.answers[ticket].flatMap { SubscriptionsAnswer.decode($0) })
+            let page = try #require(
+                host.responses[ticket].flatMap { SubscriptionsResponse.decode($0) })
             all += page.subscriptions
             if !page.hasMore { break }
         }
@@ -288,7 +289,7 @@ struct SubscriptionTests {
             .attach(
                 AttachCommand(
                     session: TestClient("one-more").session, principal: [],
-                    ownerEpoch: OwnerEpoch(1 << 40), place: InboxHarness.home, connectionToken: 1,
+                    ownerEpoch: OwnerEpoch(1 << 40), address: InboxHarness.home, connectionToken: 1,
                     cleanStart: false, expirySeconds: 60,
                     limits: .init(messagesMax: 1, bytesMax: 1, policy: .reject),
                     tenantSessionsMax: 5)))
@@ -307,10 +308,10 @@ struct SubscriptionTests {
         var cursor: [UInt8] = []
         repeat {
             let ticket = host.ask(
-                .list(ListQuestion(tenant: InboxHarness.tenant, cursor: cursor, limit: 1)))
-            let answer = try #require(host.answers[ticket].flatMap { ListAnswer.decode($0) })
-            names += answer.sessions.map { String(decoding: $0.clientID, as: UTF8.self) }
-            cursor = answer.cursor
+                .list(ListQuery(tenant: InboxHarness.tenant, cursor: cursor, limit: 1)))
+            let response = try #require(host.responses[ticket].flatMap { ListResponse.decode($0) })
+            names += response.sessions.map { String(decoding: $0.clientID, as: UTF8.self) }
+            cursor = response.cursor
         } while !cursor.isEmpty
         #expect(names.sorted() == ["client-2", "client-3", "client-4"])
         #expect(host.machine.storedSessions == 3)

@@ -14,12 +14,12 @@ struct TurnTests {
             try client.connect(sessions)
             receivers.append(client.receiver())
         }
-        let place = InboxHarness.home
+        let address = InboxHarness.home
         let range = RangeDescriptor(
-            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: place,
-            voters: [place.node])
+            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: address,
+            voters: [address.node])
         let host = RangeHost(
-            place: place, workers: 1, outbox: Outbox(), map: RangeMap([range]), seed: 1)
+            address: address, workers: 1, sendBuffer: SendBuffer(), map: RangeMap([range]), seed: 1)
         host.add(range, machine: sessions.machine)
         let message = InsertCommand.Message(record: [1], source: nil, receivers: receivers)
         let command = InboxCommand.insert(
@@ -53,7 +53,7 @@ struct TurnTests {
         let key: [UInt8] = [0, 0]
         frame.append(lengthPrefixed32: key.span.bytes)
         frame.append(lengthPrefixed32: command.span.bytes)
-        let sender = Place(node: NodeID(1), worker: WorkerIndex(1))
+        let sender = WorkerAddress(node: NodeID(1), worker: WorkerIndex(1))
         frame.withSpan {
             host.receive(.proposal, $0, from: sender, now: Instant(nanoseconds: 1))
         }

@@ -95,7 +95,7 @@ struct WillTests {
         // A new leader would know the old connection from the log: it is released already.
         let ticket = host.ask(anna.claim())
         old.release(host)
-        let granted = try #require(host.answers[ticket].flatMap { ClaimAnswer.decode($0) })
+        let granted = try #require(host.responses[ticket].flatMap { ClaimResponse.decode($0) })
         #expect(granted.hasRecord)
         try anna.connect(host, cleanStart: row.cleanStart, expiry: 60)
         #expect(published() == (row.isPublished ? ["gone"] : []))

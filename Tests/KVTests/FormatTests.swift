@@ -4,21 +4,21 @@ import Testing
 
 /// The bytes of Docs/FORMATS.md: written as they were in the first release, and read back.
 struct FormatTests {
-    static let place = Place(node: NodeID(0x0102), worker: WorkerIndex(3))
+    static let address = WorkerAddress(node: NodeID(0x0102), worker: WorkerIndex(3))
     static let range = RangeID(store: .inbox, number: 0x11)
     static let lane = LaneID(
         node: NodeID(0x0102), epoch: LivenessEpoch(1), worker: WorkerIndex(3))
     static let descriptor = RangeDescriptor(
         id: range, bounds: KeyBounds(start: [0x20], end: [0x30, 0x31]), boundaryVersion: 2,
-        configurationVersion: 3, leaderTerm: 4, leader: place, voters: [NodeID(0x0102)],
+        configurationVersion: 3, leaderTerm: 4, leader: address, voters: [NodeID(0x0102)],
         learners: [NodeID(5)])
     static let envelope = CommandEnvelope(
         range: range, boundaryVersion: 2, lane: lane, number: 9,
         time: WallTime(milliseconds: 0x1234), count: 1)
-    static let question = Question(
+    static let query = Query(
         range: range, boundaryVersion: 2, epoch: LivenessEpoch(1), request: 0x77)
     static let lease = LeaseRequest(
-        range: range, boundaryVersion: 2, holder: place, epoch: LivenessEpoch(1), number: 6,
+        range: range, boundaryVersion: 2, holder: address, epoch: LivenessEpoch(1), number: 6,
         appliedIndex: 0x99)
     static let grant = LeaseGrant(
         range: range, number: 6, term: 4, milliseconds: 5000, commitIndex: 0x9A,
@@ -65,18 +65,18 @@ struct FormatTests {
     }
 
     @Test("an answer to a proposal, and to a question")
-    func answers() throws {
-        let answer = ProposalAnswer(.staleBoundary, to: Self.envelope, nextNumber: 8)
-        let text1 = Self.hex { answer.encode(into: &$0) }
+    func responses() throws {
+        let response = ProposalResponse(.staleBoundary, to: Self.envelope, nextNumber: 8)
+        let text1 = Self.hex { response.encode(into: &$0) }
         #expect(
             text1 == "0101" + Self.head + "0000000000000002"
                 + "0000000000000001" + "0000000000000009" + "0000000000000008")
-        let reply = QuestionAnswer(.busy, to: Self.question)
+        let reply = QueryResponse(.busy, to: Self.query)
         let text2 = Self.hex { reply.encode(into: &$0) }
         #expect(
             text2 == "0103" + Self.head + "0000000000000002"
                 + "0000000000000001" + "0000000000000077")
-        let text3 = Self.hex { Self.question.encode(into: &$0) }
+        let text3 = Self.hex { Self.query.encode(into: &$0) }
         #expect(
             text3 == "01" + Self.head
                 + "0000000000000002" + "0000000000000001" + "0000000000000077")
@@ -110,7 +110,7 @@ struct FormatTests {
             MachineMessage.encodeHead(
                 range: Self.range, boundaryVersion: 2, key: [UInt8]([0x21]).span.bytes,
                 serial: MachineMessage.Serial(epoch: LivenessEpoch(4), number: 5),
-                passedOn: (1, Self.place), into: &$0)
+                passedOn: (1, Self.address), into: &$0)
         }
         #expect(
             text7 == "0201" + Self.node + "0003" + "0000000000000004" + "0000000000000005"
@@ -128,9 +128,9 @@ struct FormatTests {
 
     @Test("a frame")
     func frame() {
-        let outbox = Outbox()
-        outbox.send(.query, to: Self.place) { $0.append([0xAB, 0xCD]) }
-        #expect(outbox.block(to: Self.place).bytes.array == [0, 0, 0, 3, 3, 0xAB, 0xCD])
+        let sendBuffer = SendBuffer()
+        sendBuffer.send(.query, to: Self.address) { $0.append([0xAB, 0xCD]) }
+        #expect(sendBuffer.block(to: Self.address).bytes.array == [0, 0, 0, 3, 3, 0xAB, 0xCD])
     }
 
     /// Reads one of the formats; true if it could.
@@ -159,9 +159,9 @@ struct FormatTests {
             (bytes, reader) throws(ByteShortage) in
             try RangeDescriptor(bytes, reader: &reader) == descriptor
         },
-        format("question", { question.encode(into: &$0) }) {
+        format("question", { query.encode(into: &$0) }) {
             (bytes, reader) throws(ByteShortage) in
-            try Question(bytes, reader: &reader) == question
+            try Query(bytes, reader: &reader) == query
         },
         format("lane table", { table.encode(into: &$0) }) {
             (bytes, reader) throws(ByteShortage) in
@@ -175,14 +175,15 @@ struct FormatTests {
             (bytes, reader) throws(ByteShortage) in
             try LeaseGrant(bytes, reader: &reader) == grant
         },
-        format("answer", { ProposalAnswer(.gap, to: envelope, nextNumber: 3).encode(into: &$0) }) {
+        format("answer", { ProposalResponse(.gap, to: envelope, nextNumber: 3).encode(into: &$0) })
+        {
             (bytes, reader) throws(ByteShortage) in
-            try ProposalAnswer(bytes, reader: &reader)
-                == ProposalAnswer(.gap, to: envelope, nextNumber: 3)
+            try ProposalResponse(bytes, reader: &reader)
+                == ProposalResponse(.gap, to: envelope, nextNumber: 3)
         },
-        format("reply", { QuestionAnswer(.notLeader, to: question).encode(into: &$0) }) {
+        format("reply", { QueryResponse(.notLeader, to: query).encode(into: &$0) }) {
             (bytes, reader) throws(ByteShortage) in
-            try QuestionAnswer(bytes, reader: &reader) == QuestionAnswer(.notLeader, to: question)
+            try QueryResponse(bytes, reader: &reader) == QueryResponse(.notLeader, to: query)
         },
     ]
 

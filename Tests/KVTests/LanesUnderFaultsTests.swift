@@ -60,7 +60,7 @@ struct LanesUnderFaultsTests {
         private func take(_ completion: Completion, _ bytes: RawSpan) {
             let token = completion.token
             if asked[token] != nil {
-                takeAnswer(completion, bytes)
+                takeResponse(completion, bytes)
                 return
             }
             guard proposed[token] != nil else { return faults.append("unknown token \(token)") }
@@ -75,7 +75,7 @@ struct LanesUnderFaultsTests {
             }
         }
 
-        private func takeAnswer(_ completion: Completion, _ bytes: RawSpan) {
+        private func takeResponse(_ completion: Completion, _ bytes: RawSpan) {
             if completion.status != .done { failed.insert(completion.token) }
             var reader = ByteReader(bytes)
             while let part = try? reader.takeLengthPrefixed16(bytes),
@@ -100,14 +100,14 @@ struct LanesUnderFaultsTests {
             var seen: Set<UInt64> = []
             for (key, list) in net.stored {
                 var last = Array(repeating: UInt64(0), count: net.workers.count)
-                for (place, token) in list.enumerated() {
+                for (position, token) in list.enumerated() {
                     guard let origin = proposed[token], origin.key == key else {
                         faults.append("\(token) stands under a foreign key")
                         continue
                     }
                     if !seen.insert(token).inserted { faults.append("\(token) applied twice") }
-                    if let result = done[token], result != UInt32(place) {
-                        faults.append("\(token) at \(place), answered \(result)")
+                    if let result = done[token], result != UInt32(position) {
+                        faults.append("\(token) at \(position), answered \(result)")
                     }
                     if unavailable.contains(token) { faults.append("\(token) was unavailable") }
                     if last[origin.worker] > token { faults.append("\(token) was overtaken") }

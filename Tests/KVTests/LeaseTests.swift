@@ -12,7 +12,7 @@ struct LeaseTests {
         let key = Array("a".utf8)
         var command = ByteWriter()
         JournalMachine.append(key, number, into: &command)
-        stage.hear(.proposal, from: LeaderStage.place(3)) { writer in
+        stage.hear(.proposal, from: LeaderStage.address(3)) { writer in
             CommandEnvelope(
                 range: stage.range.id, boundaryVersion: stage.range.boundaryVersion,
                 lane: LaneID(
@@ -29,7 +29,7 @@ struct LeaseTests {
         _ number: UInt64, of node: UInt64 = 2, epoch: UInt64 = 1, applied: UInt64? = nil,
         from stage: LeaderStage
     ) {
-        let holder = LeaderStage.place(node)
+        let holder = LeaderStage.address(node)
         stage.hear(.leaseRequest, from: holder) {
             LeaseRequest(
                 range: stage.range.id, boundaryVersion: stage.range.boundaryVersion,
@@ -44,9 +44,9 @@ struct LeaseTests {
         let stage = LeaderStage(.dist)
         propose(1, to: stage)
         stage.pass(RangeLimits.leaseTime)
-        #expect(stage.take(.proposalAnswer, to: 3).isEmpty)
+        #expect(stage.take(.proposalResponse, to: 3).isEmpty)
         stage.pass(RangeLimits.leaseMargin)
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
     }
 
     @Test("a command is answered once who has a lease knows of it, or has none any more")
@@ -56,13 +56,13 @@ struct LeaseTests {
         requestLease(1, from: stage)
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
         propose(1, to: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).isEmpty)
+        #expect(stage.take(.proposalResponse, to: 3).isEmpty)
         requestLease(0, from: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
         propose(2, to: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).isEmpty)
+        #expect(stage.take(.proposalResponse, to: 3).isEmpty)
         stage.pass(Self.longest)
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
     }
 
     @Test("a lease begins behind every command that was answered without its holder")
@@ -72,7 +72,7 @@ struct LeaseTests {
         stage.areOthersSlow = true
         requestLease(1, from: stage)
         propose(1, to: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
         stage.areOthersSlow = false
         let frame = try #require(stage.take(.leaseGrant, to: 2).first)
         var reader = ByteReader(frame.span.bytes)
@@ -89,7 +89,7 @@ struct LeaseTests {
         let first = stage.index
         propose(2, to: stage)
         requestLease(0, applied: first, from: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
     }
 
     @Test("a node that does not keep up is not waited for longer because a command is repeated")
@@ -104,7 +104,7 @@ struct LeaseTests {
             requestLease(number, applied: applied, from: stage)
             propose(1, to: stage)
         }
-        #expect(!stage.take(.proposalAnswer, to: 3).isEmpty)
+        #expect(!stage.take(.proposalResponse, to: 3).isEmpty)
     }
 
     @Test("a node that does not keep up delays one command, and has a lease when it has caught up")
@@ -114,14 +114,14 @@ struct LeaseTests {
         let applied = stage.index
         requestLease(1, applied: applied, from: stage)
         propose(1, to: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).isEmpty)
+        #expect(stage.take(.proposalResponse, to: 3).isEmpty)
         for number in 2...9 as ClosedRange<UInt64> {
             stage.pass(RangeLimits.leaseRenewAfter)
             requestLease(number, applied: applied, from: stage)
         }
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
         propose(2, to: stage)
-        #expect(stage.take(.proposalAnswer, to: 3).count == 1)
+        #expect(stage.take(.proposalResponse, to: 3).count == 1)
         _ = stage.take(.leaseGrant, to: 2)
         requestLease(10, from: stage)
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
@@ -138,7 +138,7 @@ struct LeaseTests {
         stage.pass(RangeLimits.leaseRenewAfter * 2)
         requestLease(2, of: 3, applied: applied, from: stage)
         stage.pass(RangeLimits.leaseRenewAfter * 2)
-        #expect(stage.take(.proposalAnswer, to: 3).isEmpty)
+        #expect(stage.take(.proposalResponse, to: 3).isEmpty)
         #expect(stage.nextDeadline > stage.now)
     }
 
@@ -154,7 +154,7 @@ struct LeaseTests {
 
     private func grant(_ request: UInt64?, behind index: UInt64, to stage: LeaderStage) throws {
         let number = try #require(request)
-        stage.hear(.leaseGrant, from: LeaderStage.place(2)) {
+        stage.hear(.leaseGrant, from: LeaderStage.address(2)) {
             LeaseGrant(
                 range: stage.range.id, number: number, term: 3, milliseconds: 1_000,
                 commitIndex: index, time: .zero
@@ -173,12 +173,12 @@ struct LeaseTests {
     }
 
     @Test("a roster that was only loaded has been told by the time of its first lease")
-    func loadedRoster() throws {
-        let loop = Place(node: NodeID(1), worker: WorkerIndex(1))
-        let stage = LeaderStage(.system, machine: RosterMachine(loops: [loop]), leader: 2)
+    func loadedNodeRegistry() throws {
+        let loop = WorkerAddress(node: NodeID(1), worker: WorkerIndex(1))
+        let stage = LeaderStage(.system, machine: NodeRegistryMachine(loops: [loop]), leader: 2)
         stage.pass(RangeLimits.leaseRenewAfter)
         try grant(requests(of: stage).last, behind: stage.index, to: stage)
-        #expect(stage.take(.roster, to: 1).count == 1)
+        #expect(stage.take(.nodeRegistry, to: 1).count == 1)
     }
 
     @Test("a renewal counts once what the leader had applied is applied here")
@@ -225,9 +225,9 @@ struct LeaseTests {
 
     @Test("a life that the others have ended gets no lease, the next one does")
     func endedLife() {
-        let place = LeaderStage.place(1)
-        let stage = LeaderStage(.system, machine: RosterMachine(loops: [place]))
-        let silence = { stage.hear(.nodeSilent, from: place) { $0.append(bigEndian: UInt64(2)) } }
+        let address = LeaderStage.address(1)
+        let stage = LeaderStage(.system, machine: NodeRegistryMachine(loops: [address]))
+        let silence = { stage.hear(.nodeSilent, from: address) { $0.append(bigEndian: UInt64(2)) } }
         requestLease(1, epoch: 5, from: stage)
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
         stage.pass(RangeLimits.silenceMax)
@@ -248,64 +248,64 @@ struct LeaseTests {
     /// The leader of a range of sessions, in a cluster in which nodes 1 and 2 live.
     private func newOwnerLeader() -> LeaderStage {
         let stage = LeaderStage(.inbox)
-        let output = MachineOutput(outbox: Outbox())
-        let log = RosterMachine(loops: [])
+        let output = MachineOutput(sendBuffer: SendBuffer())
+        let log = NodeRegistryMachine(loops: [])
         for node in 1...2 as ClosedRange<UInt64> {
             let position = ApplyPosition(
                 index: node, time: WallTime(milliseconds: 1), term: 1, isLeader: true)
             log.begin(NodeID(node), LivenessEpoch(1), at: position, output: output)
         }
-        stage.hear(.roster, from: stage.place) { log.roster.encode(into: &$0) }
+        stage.hear(.nodeRegistry, from: stage.address) { log.nodeRegistry.encode(into: &$0) }
         return stage
     }
 
-    private func ask(_ stage: LeaderStage) throws -> QuestionStatus {
-        stage.pass(RangeLimits.rollCallRepeat)
-        stage.hear(.query, from: LeaderStage.place(2)) {
-            Question(
+    private func ask(_ stage: LeaderStage) throws -> QueryStatus {
+        stage.pass(RangeLimits.ownerResyncRepeat)
+        stage.hear(.query, from: LeaderStage.address(2)) {
+            Query(
                 range: stage.range.id, boundaryVersion: stage.range.boundaryVersion,
                 epoch: LivenessEpoch(1), request: 1
             ).encode(into: &$0)
             $0.append(1)
         }
-        let frame = try #require(stage.take(.queryAnswer, to: 2).first)
-        let answer = frame.span.bytes
-        var reader = ByteReader(answer)
-        return try QuestionAnswer(answer, reader: &reader).status
+        let frame = try #require(stage.take(.queryResponse, to: 2).first)
+        let response = frame.span.bytes
+        var reader = ByteReader(response)
+        return try QueryResponse(response, reader: &reader).status
     }
 
-    private func tellOwners(of node: UInt64, to stage: LeaderStage) {
-        stage.hear(.ownersTold, from: LeaderStage.place(node)) {
-            OwnersTold(range: stage.range.id, term: 2, workers: 1).encode(into: &$0)
+    private func resyncOwners(of node: UInt64, to stage: LeaderStage) {
+        stage.hear(.ownerResyncDone, from: LeaderStage.address(node)) {
+            OwnerResyncDone(range: stage.range.id, term: 2, workers: 1).encode(into: &$0)
         }
     }
 
     /// The roster that the host has is as new as its leadership.
-    private func confirmRoster(to stage: LeaderStage) {
-        stage.hear(.routeLease, from: stage.place) {
-            LeaseNews(
+    private func confirmNodeRegistry(to stage: LeaderStage) {
+        stage.hear(.routeLease, from: stage.address) {
+            LeaseUpdate(
                 range: .system, until: stage.now + RangeLimits.leaseTime, time: .zero
             ).encode(into: &$0)
         }
     }
 
     @Test("a new leader says who owns a client id once every node that lives has told it")
-    func rollCall() throws {
+    func ownerResync() throws {
         let stage = newOwnerLeader()
-        confirmRoster(to: stage)
-        tellOwners(of: 1, to: stage)
+        confirmNodeRegistry(to: stage)
+        resyncOwners(of: 1, to: stage)
         #expect(try ask(stage) == .busy)
-        tellOwners(of: 2, to: stage)
+        resyncOwners(of: 2, to: stage)
         #expect(try ask(stage) == .answered)
     }
 
     @Test("who has not told a new leader is asked again, after ever longer pauses")
-    func rollCallPauses() {
+    func ownerResyncPauses() {
         let stage = newOwnerLeader()
         var asked: [Int] = []
         for round in 1...15 {
-            stage.pass(RangeLimits.rollCallRepeat)
-            if !stage.take(.ownersWanted, to: 2).isEmpty { asked.append(round) }
+            stage.pass(RangeLimits.ownerResyncRepeat)
+            if !stage.take(.ownerResyncRequest, to: 2).isEmpty { asked.append(round) }
         }
         #expect(asked == [1, 3, 7, 15])
     }
@@ -314,20 +314,20 @@ struct LeaseTests {
     func unanswered() {
         let stage = newOwnerLeader()
         stage.pass(RangeLimits.standstillMax)
-        tellOwners(of: 1, to: stage)
+        resyncOwners(of: 1, to: stage)
         stage.pass(RangeLimits.standstillMax)
         #expect(stage.take(.nodeSilent, to: 1).isEmpty)
-        stage.pass(RangeLimits.rollCallMax)
+        stage.pass(RangeLimits.ownerResyncMax)
         #expect(stage.take(.nodeSilent, to: 1) == [[0, 0, 0, 0, 0, 0, 0, 2]])
     }
 
     @Test("somebody may have come to life, as far as a new leader knows: it looks first")
     func unknownLives() throws {
         let stage = newOwnerLeader()
-        tellOwners(of: 1, to: stage)
-        tellOwners(of: 2, to: stage)
+        resyncOwners(of: 1, to: stage)
+        resyncOwners(of: 2, to: stage)
         #expect(try ask(stage) == .busy)
-        confirmRoster(to: stage)
+        confirmNodeRegistry(to: stage)
         #expect(try ask(stage) == .answered)
     }
 }

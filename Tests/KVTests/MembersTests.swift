@@ -5,22 +5,23 @@ import Testing
 
 /// Who replicates a range, step by step: each change made is what the next one starts from.
 struct MembersTests {
-    private static func wish(_ voters: [UInt64], _ learners: [UInt64] = []) -> MembersWish {
-        MembersWish(
+    private static func request(_ voters: [UInt64], _ learners: [UInt64] = []) -> ReconfigureRequest
+    {
+        ReconfigureRequest(
             range: RangeID(store: .inbox, number: 1), voters: voters.map { NodeID($0) },
             learners: learners.map { NodeID($0) })
     }
 
     /// Makes changes until nothing is left to do; returns the configurations on the way.
     private static func run(
-        _ members: inout GroupMembers, _ wish: MembersWish, lost: Set<ReplicaID> = [],
+        _ members: inout GroupMembers, _ request: ReconfigureRequest, lost: Set<ReplicaID> = [],
         leader: UInt64 = 1
     ) throws -> [String] {
         var leader = ReplicaID(leader)
         var way: [String] = []
         for _ in 0..<10 {
             switch MembersStep.next(
-                of: members, towards: wish, lost: lost, leader: leader, hasLog: { _ in true })
+                of: members, towards: request, lost: lost, leader: leader, hasLog: { _ in true })
             {
             case .done: return way
             case .wait:
@@ -43,13 +44,13 @@ struct MembersTests {
     func joins() throws {
         var members = GroupMembers(voters: [NodeID(1)])
         #expect(
-            try Self.run(&members, Self.wish([1, 2])) == [
+            try Self.run(&members, Self.request([1, 2])) == [
                 "voters=(1) learners=(2)", "voters=(1 2)",
             ])
         #expect(members.voters == [NodeID(1), NodeID(2)])
         let waiting = GroupMembers(voters: [NodeID(1)], learners: [NodeID(2)])
         let step = MembersStep.next(
-            of: waiting, towards: Self.wish([1, 2]), lost: [], leader: ReplicaID(1),
+            of: waiting, towards: Self.request([1, 2]), lost: [], leader: ReplicaID(1),
             hasLog: { _ in false })
         #expect(step == .wait)
     }
@@ -68,7 +69,7 @@ struct MembersTests {
     func replaces() throws {
         var members = GroupMembers(voters: [NodeID(1), NodeID(2), NodeID(3)])
         #expect(
-            try Self.run(&members, Self.wish([2, 3, 4])) == [
+            try Self.run(&members, Self.request([2, 3, 4])) == [
                 "voters=(1 2 3) learners=(4)", "leader 2",
                 "voters=(2 3 4)&&(1 2 3) autoleave",
             ])
@@ -80,7 +81,7 @@ struct MembersTests {
         let members = GroupMembers(voters: (1...5).map { NodeID($0) })
         func step(_ able: [UInt64]) -> MembersStep {
             MembersStep.next(
-                of: members, towards: Self.wish([1, 2, 3, 5]), lost: [], leader: ReplicaID(2),
+                of: members, towards: Self.request([1, 2, 3, 5]), lost: [], leader: ReplicaID(2),
                 hasLog: { able.contains($0.rawValue) })
         }
         #expect(step([2, 4, 5]) == .wait)
@@ -91,27 +92,27 @@ struct MembersTests {
     @Test("once all are where they are to be, the lead goes to whom the wish names, if it can")
     func favours() {
         let members = GroupMembers(voters: (1...3).map { NodeID($0) })
-        var wish = Self.wish([1, 2, 3])
-        wish.leader = NodeID(3)
+        var request = Self.request([1, 2, 3])
+        request.leader = NodeID(3)
         func step(leader: UInt64, able: [UInt64]) -> MembersStep {
             MembersStep.next(
-                of: members, towards: wish, lost: [], leader: ReplicaID(leader),
+                of: members, towards: request, lost: [], leader: ReplicaID(leader),
                 hasLog: { able.contains($0.rawValue) })
         }
         #expect(step(leader: 1, able: [1, 2, 3]) == .favour(ReplicaID(3)))
         #expect(step(leader: 1, able: [1, 2]) == .done)
         #expect(step(leader: 3, able: [1, 2, 3]) == .done)
-        wish.learners = [NodeID(4)]
+        request.learners = [NodeID(4)]
         #expect(step(leader: 1, able: [1, 2, 3]) != .favour(ReplicaID(3)))
     }
 
     @Test("a replica id is never given twice, also after its node has left")
     func neverReused() throws {
         var members = GroupMembers(voters: [NodeID(1), NodeID(2)])
-        _ = try Self.run(&members, Self.wish([1]))
-        _ = try Self.run(&members, Self.wish([1, 2]))
+        _ = try Self.run(&members, Self.request([1]))
+        _ = try Self.run(&members, Self.request([1, 2]))
         #expect(members.replica(on: NodeID(2)) == ReplicaID(3))
-        _ = try Self.run(&members, Self.wish([1, 2]), lost: [ReplicaID(3)])
+        _ = try Self.run(&members, Self.request([1, 2]), lost: [ReplicaID(3)])
         #expect(members.replica(on: NodeID(2)) == ReplicaID(4))
         #expect(members.lastReplica == ReplicaID(4))
     }
@@ -119,7 +120,7 @@ struct MembersTests {
     @Test("members are read back as written, and as the release before wrote them")
     func bytes() throws {
         var members = GroupMembers(voters: [NodeID(1), NodeID(2)], learners: [NodeID(9)])
-        _ = try Self.run(&members, Self.wish([1, 9]))
+        _ = try Self.run(&members, Self.request([1, 9]))
         let text = FormatTests.hex { members.encode(into: &$0) }
         let sets = "0002" + "0000000000000001" + "0000000000000003" + "0000" + "0000" + "0000"
         let nodes =

@@ -7,22 +7,23 @@ import Testing
 struct PassingOnTests {
     /// Plays a host that does not have the range; returns the message that it passes on.
     private func pass(
-        _ message: [UInt8], from sender: Place, at place: Place, to leader: Place
+        _ message: [UInt8], from sender: WorkerAddress, at address: WorkerAddress,
+        to leader: WorkerAddress
     ) -> [UInt8] {
-        let outbox = Outbox()
+        let sendBuffer = SendBuffer()
         let range = RangeDescriptor(
             id: RangeID(store: .inbox, number: 1), bounds: .all, leader: leader,
             voters: [leader.node])
         let host = RangeHost(
-            place: place, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1)
+            address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]), seed: 1)
         host.receive(.inboxCredit, message.span.bytes, from: sender, now: Instant(nanoseconds: 1))
         // Behind the frame's length and kind.
-        return Array(outbox.block(to: leader).bytes.array.dropFirst(5))
+        return Array(sendBuffer.block(to: leader).bytes.array.dropFirst(5))
     }
 
     @Test("name their author to whoever answers, over however many hosts they come")
     func author() throws {
-        let places = (1...4).map { Place(node: NodeID($0), worker: WorkerIndex(2)) }
+        let addresses = (1...4).map { WorkerAddress(node: NodeID($0), worker: WorkerIndex(2)) }
         var writer = ByteWriter()
         MachineMessage.encodeHead(
             range: RangeID(store: .inbox, number: 1), boundaryVersion: 1,
@@ -30,27 +31,32 @@ struct PassingOnTests {
         writer.append(UInt8(0xCC))
         var message = Array(writer.bytes)
         for at in 1...2 {
-            message = pass(message, from: places[at - 1], at: places[at], to: places[at + 1])
+            message = pass(
+                message, from: addresses[at - 1], at: addresses[at], to: addresses[at + 1])
             let bytes = message.span.bytes
             var reader = ByteReader(bytes)
             let head = try MachineMessage(bytes, reader: &reader)
             #expect(head.hops == at)
-            #expect(head.author == places[0])
+            #expect(head.author == addresses[0])
             #expect(message.last == 0xCC)
         }
     }
 
     @Test("are not delivered behind newer ones of their author, if they are never repeated")
     func overtaken() throws {
-        let places = (1...4).map { Place(node: NodeID($0), worker: WorkerIndex(0)) }
+        let addresses = (1...4).map { WorkerAddress(node: NodeID($0), worker: WorkerIndex(0)) }
         let range = RangeDescriptor(
-            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: places[0],
-            voters: [places[0].node])
+            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: addresses[0],
+            voters: [addresses[0].node])
         let host = RangeHost(
-            place: places[0], workers: 1, outbox: Outbox(), map: RangeMap([range]), seed: 1)
+            address: addresses[0], workers: 1, sendBuffer: SendBuffer(), map: RangeMap([range]),
+            seed: 1)
         let machine = JournalMachine()
         host.add(range, machine: machine)
-        func hear(_ kind: MessageKind, _ number: UInt64, of author: Place, by sender: Place) {
+        func hear(
+            _ kind: MessageKind, _ number: UInt64, of author: WorkerAddress,
+            by sender: WorkerAddress
+        ) {
             var message = ByteWriter()
             let epoch = LivenessEpoch(number / 100)
             MachineMessage.encodeHead(
@@ -60,16 +66,16 @@ struct PassingOnTests {
             host.receive(kind, message.array.span.bytes, from: sender, now: .zero)
             while host.turn(now: .zero, wallTime: .zero) {}
         }
-        hear(.inboxUnlogged, 101, of: places[1], by: places[3])
-        hear(.inboxUnlogged, 103, of: places[1], by: places[2])
+        hear(.inboxUnlogged, 101, of: addresses[1], by: addresses[3])
+        hear(.inboxUnlogged, 103, of: addresses[1], by: addresses[2])
         #expect(machine.messages == 2)
-        hear(.inboxUnlogged, 102, of: places[1], by: places[3])
+        hear(.inboxUnlogged, 102, of: addresses[1], by: addresses[3])
         #expect(machine.messages == 2 && host.metrics.overtaken == 1)
-        hear(.inboxUnlogged, 101, of: places[2], by: places[3])
-        hear(.inboxCredit, 0, of: places[1], by: places[3])
+        hear(.inboxUnlogged, 101, of: addresses[2], by: addresses[3])
+        hear(.inboxCredit, 0, of: addresses[1], by: addresses[3])
         #expect(machine.messages == 4)
         // The author's node has started again, and counts anew.
-        hear(.inboxUnlogged, 201, of: places[1], by: places[1])
+        hear(.inboxUnlogged, 201, of: addresses[1], by: addresses[1])
         #expect(machine.messages == 5 && host.metrics.overtaken == 1)
     }
 
@@ -87,18 +93,18 @@ struct PassingOnTests {
 
     @Test("find room in a full queue, but for QoS 0: nobody would repeat them")
     func fullQueue() {
-        let place = Place(node: NodeID(1), worker: WorkerIndex(0))
+        let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         let range = RangeDescriptor(
-            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: place,
-            voters: [place.node])
+            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: address,
+            voters: [address.node])
         let host = RangeHost(
-            place: place, workers: 1, outbox: Outbox(), map: RangeMap([range]), seed: 1)
+            address: address, workers: 1, sendBuffer: SendBuffer(), map: RangeMap([range]), seed: 1)
         let machine = JournalMachine()
         host.add(range, machine: machine)
         let large = message(0x21, to: range)
         let small = message(0x21, to: range, byteCount: 0)
         func hear(_ kind: MessageKind, _ message: [UInt8]) {
-            host.receive(kind, message.span.bytes, from: place, now: .zero)
+            host.receive(kind, message.span.bytes, from: address, now: .zero)
         }
         let count = RangeLimits.hostQueueBytesMax >> 20
         for _ in 0..<count { hear(.inboxUnlogged, large) }
@@ -114,15 +120,15 @@ struct PassingOnTests {
 
     @Test("are taken by their size, and a range with many does not keep the others waiting")
     func fairness() {
-        let place = Place(node: NodeID(1), worker: WorkerIndex(0))
+        let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         let bounds = [KeyBounds(start: [], end: [0x80]), KeyBounds(start: [0x80], end: nil)]
         let ranges = bounds.enumerated().map { number, bounds in
             RangeDescriptor(
                 id: RangeID(store: .inbox, number: UInt64(number + 1)), bounds: bounds,
-                leader: place, voters: [place.node])
+                leader: address, voters: [address.node])
         }
         let host = RangeHost(
-            place: place, workers: 1, outbox: Outbox(), map: RangeMap(ranges), seed: 1)
+            address: address, workers: 1, sendBuffer: SendBuffer(), map: RangeMap(ranges), seed: 1)
         let machines = ranges.map { range in
             let machine = JournalMachine()
             host.add(range, machine: machine)
@@ -130,8 +136,8 @@ struct PassingOnTests {
         }
         let flood = message(0x21, to: ranges[0])
         let other = message(0x91, to: ranges[1], byteCount: 0)
-        for _ in 0..<3 { host.receive(.inboxUnlogged, flood.span.bytes, from: place, now: .zero) }
-        host.receive(.inboxUnlogged, other.span.bytes, from: place, now: .zero)
+        for _ in 0..<3 { host.receive(.inboxUnlogged, flood.span.bytes, from: address, now: .zero) }
+        host.receive(.inboxUnlogged, other.span.bytes, from: address, now: .zero)
         #expect(host.turn(now: .zero, wallTime: .zero))
         #expect(machines.map(\.messages) == [1, 0])
         #expect(host.turn(now: .zero, wallTime: .zero))
@@ -142,18 +148,20 @@ struct PassingOnTests {
 
     @Test("are not passed on to a new leader behind newer ones that the last one has had")
     func overtakenAtLastLeader() {
-        let outbox = Outbox()
-        let places = (1...3).map { Place(node: NodeID($0), worker: WorkerIndex(0)) }
-        let (own, heir, author) = (places[0], places[1], places[2])
-        let consensus = Place(node: own.node, worker: .consensus)
+        let sendBuffer = SendBuffer()
+        let addresses = (1...3).map { WorkerAddress(node: NodeID($0), worker: WorkerIndex(0)) }
+        let (own, heir, author) = (addresses[0], addresses[1], addresses[2])
+        let consensus = WorkerAddress(node: own.node, worker: .consensus)
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: own.node, workers: 1)[0]
         range.voters = [own.node, heir.node]
         let host = RangeHost(
-            place: own, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1,
+            address: own, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]), seed: 1,
             consensus: consensus)
         let machine = JournalMachine()
         host.open(AppliedState(range), machine: machine)
-        func tell(_ kind: MessageKind, from sender: Place, _ write: (inout ByteWriter) -> Void) {
+        func tell(
+            _ kind: MessageKind, from sender: WorkerAddress, _ write: (inout ByteWriter) -> Void
+        ) {
             var writer = ByteWriter()
             write(&writer)
             host.receive(kind, writer.array.span.bytes, from: sender, now: .zero)
@@ -168,13 +176,13 @@ struct PassingOnTests {
             }
         }
         for (term, leader, numbers) in [(2, own, [2]), (3, heir, [1, 3])] {
-            let news = Leadership(
+            let update = Leadership(
                 range: range.id, term: UInt64(term), isHere: leader == own, leader: leader.node)
-            tell(.leadership, from: consensus) { news.encode(into: &$0) }
+            tell(.leadership, from: consensus) { update.encode(into: &$0) }
             for number in numbers { hear(UInt64(number)) }
         }
         var passedOn = 0
-        _ = Outbox.forEachFrame(in: outbox.block(to: heir).bytes.bytes) { kind, _ in
+        _ = SendBuffer.forEachFrame(in: sendBuffer.block(to: heir).bytes.bytes) { kind, _ in
             if kind == .inboxUnlogged { passedOn += 1 }
         }
         #expect(machine.messages == 1 && host.metrics.overtaken == 1 && passedOn == 1)
@@ -184,29 +192,29 @@ struct PassingOnTests {
         "reach the leader from a replica that does not lead, if they are for leaders",
         arguments: [MessageKind.inboxCredit, .groupCredit, .routePatchApplied])
     func follower(kind: MessageKind) {
-        let outbox = Outbox()
-        let own = Place(node: NodeID(1), worker: WorkerIndex(0))
-        let consensus = Place(node: NodeID(1), worker: .consensus)
-        let leader = Place(node: NodeID(2), worker: WorkerIndex(0))
+        let sendBuffer = SendBuffer()
+        let own = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+        let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
+        let leader = WorkerAddress(node: NodeID(2), worker: WorkerIndex(0))
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: own.node, workers: 1)[0]
         range.voters = [own.node, leader.node]
         let host = RangeHost(
-            place: own, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1,
+            address: own, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]), seed: 1,
             consensus: consensus)
         host.open(AppliedState(range), machine: JournalMachine())
-        var news = ByteWriter()
+        var update = ByteWriter()
         Leadership(range: range.id, term: 2, isHere: false, leader: leader.node)
-            .encode(into: &news)
+            .encode(into: &update)
         var message = ByteWriter()
         MachineMessage.encodeHead(
             range: range.id, boundaryVersion: range.boundaryVersion,
             key: [UInt8]([0x21]).span.bytes, into: &message)
-        host.receive(.leadership, news.array.span.bytes, from: consensus, now: .zero)
+        host.receive(.leadership, update.array.span.bytes, from: consensus, now: .zero)
         host.receive(kind, message.array.span.bytes, from: own, now: .zero)
         while host.turn(now: .zero, wallTime: .zero) {}
         var kinds: [MessageKind] = []
-        for block in outbox.blocks where block.place == leader {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, _ in kinds.append(kind) }
+        for block in sendBuffer.blocks where block.address == leader {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in kinds.append(kind) }
         }
         #expect(kinds == (kind.isForLeader ? [kind] : []))
     }

@@ -4,15 +4,15 @@ import RangeSimulation
 import Testing
 
 struct PositionTests {
-    private let place = Place(node: NodeID(9), worker: WorkerIndex(0))
+    private let address = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
 
     @Test("Commands of one batch have one index and rising places in it, from 0 in each batch")
     func ordinals() {
         let range = RangeDescriptor(
-            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: place,
-            voters: [place.node])
+            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: address,
+            voters: [address.node])
         let host = RangeHost(
-            place: place, workers: 1, outbox: Outbox(), map: RangeMap([range]), seed: 1)
+            address: address, workers: 1, sendBuffer: SendBuffer(), map: RangeMap([range]), seed: 1)
         let machine = JournalMachine()
         host.add(range, machine: machine)
         propose(3, number: 1, to: host, range)
@@ -44,7 +44,7 @@ struct PositionTests {
             frame.append(lengthPrefixed32: key.span.bytes)
             body.withSpan { frame.append(lengthPrefixed32: $0) }
         }
-        let sender = Place(node: NodeID(1), worker: WorkerIndex(1))
+        let sender = WorkerAddress(node: NodeID(1), worker: WorkerIndex(1))
         frame.withSpan {
             host.receive(.proposal, $0, from: sender, now: Instant(nanoseconds: 1))
         }

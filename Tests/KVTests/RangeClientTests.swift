@@ -6,12 +6,12 @@ import Testing
 
 /// The proposer's promises, one story each: bounds, time limits, order, messages.
 struct RangeClientTests {
-    static let here = Place(node: NodeID(7), worker: WorkerIndex(0))
+    static let here = WorkerAddress(node: NodeID(7), worker: WorkerIndex(0))
 
     /// A client whose frames go nowhere unless a test answers them.
     final class Lonely {
         let client: RangeClient
-        let outbox = Outbox()
+        let sendBuffer = SendBuffer()
         let completions = CompletionList()
         var now = Instant(nanoseconds: 1_000_000_000)
         /// Who was sent the last proposal.
@@ -21,7 +21,7 @@ struct RangeClientTests {
             let list = RangeMap.initialRanges(
                 store: .inbox, count: 1, node: NodeID(7), workers: 1)
             client = RangeClient(
-                place: here, epoch: LivenessEpoch(1), map: map ?? RangeMap(list), seed: 3)
+                address: here, epoch: LivenessEpoch(1), map: map ?? RangeMap(list), seed: 3)
         }
 
         func propose(_ token: UInt64, size: Int = 8) -> ProposalRefusal? {
@@ -33,15 +33,15 @@ struct RangeClientTests {
         /// Numbers of the proposals sent since the last call.
         func sent() -> [UInt64] {
             var numbers: [UInt64] = []
-            client.flush(outbox, now: now)
-            for block in outbox.blocks {
-                _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+            client.flush(sendBuffer, now: now)
+            for block in sendBuffer.blocks {
+                _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                     var reader = ByteReader(body)
                     guard kind == .proposal,
                         let head = try? CommandEnvelope(body, reader: &reader)
                     else { return }
                     numbers.append(head.number)
-                    receiver = block.place
+                    receiver = block.address
                 }
                 block.bytes.removeAll()
             }
@@ -51,11 +51,11 @@ struct RangeClientTests {
         /// The ranges that were sent questions since the last call.
         func asked() -> [RangeID] {
             var ranges: [RangeID] = []
-            client.flush(outbox, now: now)
-            for block in outbox.blocks {
-                _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+            client.flush(sendBuffer, now: now)
+            for block in sendBuffer.blocks {
+                _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                     var reader = ByteReader(body)
-                    guard kind == .query, let head = try? Question(body, reader: &reader) else {
+                    guard kind == .query, let head = try? Query(body, reader: &reader) else {
                         return
                     }
                     ranges.append(head.range)
@@ -68,15 +68,16 @@ struct RangeClientTests {
         func learn(_ ranges: [RangeDescriptor]) {
             var writer = ByteWriter()
             RangeMapMessage.encode(ranges, into: &writer)
-            writer.withSpan { news in
+            writer.withSpan { update in
                 client.receive(
-                    .rangeMap, news, from: here, now: now, completions: completions)
+                    .rangeMap, update, from: here, now: now, completions: completions)
             }
         }
 
-        func answer(
-            _ number: UInt64, _ status: ProposalStatus, results: Int = 1, hint: Place? = nil,
-            from sender: Place = here
+        func respond(
+            _ number: UInt64, _ status: ProposalStatus, results: Int = 1,
+            hint: WorkerAddress? = nil,
+            from sender: WorkerAddress = here
         ) {
             let envelope = CommandEnvelope(
                 range: RangeID(store: .inbox, number: 1), boundaryVersion: 1,
@@ -84,28 +85,28 @@ struct RangeClientTests {
                     node: NodeID(7), epoch: LivenessEpoch(1), worker: WorkerIndex(0)),
                 number: number, time: .zero, count: results)
             var writer = ByteWriter()
-            ProposalAnswer(status, to: envelope, nextNumber: number + 1).encode(into: &writer)
+            ProposalResponse(status, to: envelope, nextNumber: number + 1).encode(into: &writer)
             if status == .applied {
                 writer.append(bigEndian: UInt32(results))
                 for _ in 0..<results { writer.append(lengthPrefixed32: [UInt8(9)].span.bytes) }
             }
             if status == .notLeader {
                 writer.append(hint == nil ? 0 : 1)
-                if let hint { writer.append(place: hint) }
+                if let hint { writer.append(address: hint) }
             }
             writer.withSpan { body in
                 client.receive(
-                    .proposalAnswer, body, from: sender, now: now, completions: completions)
+                    .proposalResponse, body, from: sender, now: now, completions: completions)
             }
         }
 
-        func answerQuestion(_ request: UInt64, to range: RangeID) {
-            let question = Question(
+        func serveQuery(_ request: UInt64, to range: RangeID) {
+            let query = Query(
                 range: range, boundaryVersion: 1, epoch: LivenessEpoch(1), request: request)
             var writer = ByteWriter()
-            QuestionAnswer(.answered, to: question).encode(into: &writer)
+            QueryResponse(.answered, to: query).encode(into: &writer)
             writer.withSpan {
-                client.receive(.queryAnswer, $0, from: here, now: now, completions: completions)
+                client.receive(.queryResponse, $0, from: here, now: now, completions: completions)
             }
         }
 
@@ -135,7 +136,7 @@ struct RangeClientTests {
         let lonely = Lonely()
         for token in 1...3 as ClosedRange<UInt64> { #expect(lonely.propose(token) == nil) }
         #expect(lonely.sent() == [1])
-        lonely.answer(1, .applied, results: 3)
+        lonely.respond(1, .applied, results: 3)
         #expect(lonely.taken() == ["1 done", "2 done", "3 done"])
         lonely.now = lonely.client.nextDeadline
         lonely.tick()
@@ -151,9 +152,9 @@ struct RangeClientTests {
             sent += lonely.sent()
         }
         #expect(sent == Array(1...16))
-        lonely.answer(2, .applied)
+        lonely.respond(2, .applied)
         #expect(lonely.sent() == [])
-        lonely.answer(1, .applied)
+        lonely.respond(1, .applied)
         // What waited meanwhile has become one batch.
         #expect(lonely.sent() == [17])
         #expect(lonely.taken() == ["2 done", "1 done"])
@@ -168,14 +169,14 @@ struct RangeClientTests {
         #expect(lonely.sent() == [1])
         #expect(lonely.propose(2) == nil)
         #expect(lonely.sent() == [2])
-        lonely.answer(1, status)
+        lonely.respond(1, status)
         #expect(lonely.propose(3) == nil)
         #expect(lonely.sent() == [], "3 must not overtake 1")
         #expect(lonely.client.nextDeadline < lonely.now + .milliseconds(10))
         lonely.now = lonely.now + .milliseconds(10)
         lonely.tick()
         #expect(lonely.sent() == [1, 2])
-        lonely.answer(1, .applied)
+        lonely.respond(1, .applied)
         #expect(lonely.sent() == [3])
         #expect(lonely.taken() == ["1 done"])
     }
@@ -196,8 +197,8 @@ struct RangeClientTests {
         for gap in gaps[...3] { #expect(gap >= .milliseconds(375) && gap <= .milliseconds(625)) }
         for gap in gaps { #expect(gap <= .milliseconds(6250)) }
         #expect(gaps[13] >= .milliseconds(3750))
-        lonely.answer(1, .applied)
-        lonely.answer(1, .applied)
+        lonely.respond(1, .applied)
+        lonely.respond(1, .applied)
         #expect(lonely.taken() == ["1 done"])
     }
 
@@ -225,7 +226,7 @@ struct RangeClientTests {
         let lonely = Lonely(map: RangeMap([range]))
         // Node 8 is silent: node 9 is tried, which does not lead yet and does not answer either.
         lonely.proposeInVain()
-        range.leader = Place(node: NodeID(9), worker: WorkerIndex(0))
+        range.leader = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         range.leaderTerm += 1
         for _ in 0..<2 { lonely.learn([range]) }
         #expect(lonely.sent() == [1])
@@ -237,7 +238,7 @@ struct RangeClientTests {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
         let lonely = Lonely(map: RangeMap([range]))
-        let dead = Place(node: NodeID(8), worker: WorkerIndex(0))
+        let dead = WorkerAddress(node: NodeID(8), worker: WorkerIndex(0))
         #expect(lonely.propose(1) == nil)
         var asked: [UInt64] = []
         for _ in 0..<12 where lonely.receiver != Self.here || asked.isEmpty {
@@ -245,7 +246,7 @@ struct RangeClientTests {
                 asked.append(lonely.receiver.node.rawValue)
                 // Node 9 takes the dead node for the leader, which is node 7.
                 if lonely.receiver.node == NodeID(9) {
-                    lonely.answer(1, .notLeader, hint: dead, from: lonely.receiver)
+                    lonely.respond(1, .notLeader, hint: dead, from: lonely.receiver)
                 }
             }
             lonely.now = lonely.client.nextDeadline
@@ -261,18 +262,20 @@ struct RangeClientTests {
         let lonely = Lonely(map: RangeMap([range]))
         // Node 7 is slow: node 8 is tried.
         lonely.proposeInVain()
-        lonely.answer(1, .applied)
+        lonely.respond(1, .applied)
         let key: [UInt8] = [1, 2]
         #expect(
-            lonely.client.send(.groupCredit, .inbox, key: key.span.bytes, outbox: lonely.outbox) {
+            lonely.client.send(
+                .groupCredit, .inbox, key: key.span.bytes, sendBuffer: lonely.sendBuffer
+            ) {
                 $0.append(UInt8(0))
             })
-        let receivers = lonely.outbox.blocks.filter { $0.bytes.count > 0 }.map(\.place)
+        let receivers = lonely.sendBuffer.blocks.filter { $0.bytes.count > 0 }.map(\.address)
         #expect(receivers == [Self.here])
     }
 
     @Test("a leader that answers questions is sent at once what is in flight to somebody else")
-    func leaderFoundByQuestion() {
+    func leaderFoundByQuery() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
         let lonely = Lonely(map: RangeMap([range]))
@@ -281,14 +284,14 @@ struct RangeClientTests {
             lonely.client.query(.inbox, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil
         )
         #expect(lonely.sent() == [])
-        lonely.answerQuestion(0, to: range.id)
+        lonely.serveQuery(0, to: range.id)
         #expect(lonely.taken() == ["4 done"])
         #expect(lonely.sent() == [1])
         #expect(lonely.receiver == Self.here)
     }
 
     @Test("a silent leader is doubted although the node's own replica answers questions")
-    func ownReplicaAnswers() {
+    func ownReplicaResponses() {
         var range = RangeMap.initialRanges(store: .dist, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(8), NodeID(9), NodeID(7)]
         let lonely = Lonely(map: RangeMap([range]))
@@ -298,7 +301,7 @@ struct RangeClientTests {
         #expect(lonely.sent() == [1])
         lonely.now = client.nextDeadline + RangeLimits.retryAfter
         #expect(client.query(.dist, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil)
-        lonely.answerQuestion(0, to: range.id)
+        lonely.serveQuery(0, to: range.id)
         #expect(lonely.taken() == ["4 done"])
         lonely.tick()
         #expect(lonely.sent() == [1])
@@ -315,13 +318,13 @@ struct RangeClientTests {
         range.boundaryVersion += 1
         range.voters = [NodeID(9)]
         range.configurationVersion += 2
-        range.leader = Place(node: NodeID(9), worker: WorkerIndex(0))
+        range.leader = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         range.leaderTerm += 1
         lonely.learn([range])
         #expect(lonely.sent() == [1])
         #expect(lonely.receiver == range.leader)
         // It still bears the version that it was numbered under.
-        lonely.answer(1, .applied, from: lonely.receiver)
+        lonely.respond(1, .applied, from: lonely.receiver)
         #expect(lonely.taken() == ["1 done"])
     }
 
@@ -330,7 +333,7 @@ struct RangeClientTests {
         let lonely = Lonely()
         #expect(lonely.propose(1) == nil)
         #expect(lonely.sent() == [1])
-        lonely.answer(1, .busy)
+        lonely.respond(1, .busy)
         #expect(lonely.propose(2) == nil)
         #expect(lonely.sent() == [])
         lonely.now = lonely.now + RangeLimits.unproposedTimeMax
@@ -342,10 +345,10 @@ struct RangeClientTests {
         // The lane still needs the answer: nothing may overtake number 1.
         #expect(lonely.propose(3) == nil)
         #expect(lonely.sent() == [1])
-        lonely.answer(1, .applied)
+        lonely.respond(1, .applied)
         #expect(lonely.taken() == [])
         #expect(lonely.sent() == [2])
-        lonely.answer(2, .applied)
+        lonely.respond(2, .applied)
         #expect(lonely.taken() == ["3 done"])
     }
 
@@ -355,7 +358,7 @@ struct RangeClientTests {
         #expect(lonely.propose(1) == nil)
         #expect(lonely.sent() == [1])
         // Nothing follows a batch that was refused.
-        lonely.answer(1, .busy)
+        lonely.respond(1, .busy)
         #expect(lonely.propose(2) == nil)
         lonely.now = lonely.now + RangeLimits.unproposedTimeMax / 2
         #expect(lonely.propose(3) == nil)
@@ -404,7 +407,7 @@ struct RangeClientTests {
         #expect(lonely.propose(1) == nil)
         #expect(lonely.sent() == [1])
         #expect(lonely.propose(2) == nil)
-        lonely.answer(1, .fenced)
+        lonely.respond(1, .fenced)
         #expect(lonely.taken() == ["1 unknown", "2 unavailable"])
         #expect(lonely.client.isFenced && lonely.propose(3) == .fenced)
         #expect(lonely.sent() == [])
@@ -427,24 +430,24 @@ struct RangeClientTests {
             _ = lonely.sent()
         }
         #expect(lonely.taken() == ["4 unavailable"])
-        #expect(lonely.now - start >= RangeLimits.questionTimeMax)
+        #expect(lonely.now - start >= RangeLimits.queryTimeMax)
         var writer = ByteWriter()
-        QuestionAnswer(
+        QueryResponse(
             .answered,
-            to: Question(
+            to: Query(
                 range: RangeID(store: .inbox, number: 1), boundaryVersion: 1,
                 epoch: LivenessEpoch(1), request: 0)
         ).encode(into: &writer)
         writer.withSpan {
             lonely.client.receive(
-                .queryAnswer, $0, from: Self.here, now: lonely.now,
+                .queryResponse, $0, from: Self.here, now: lonely.now,
                 completions: lonely.completions)
         }
         #expect(lonely.taken() == [])
     }
 
     @Test("a question that was under way when its range was cut is put to both halves")
-    func cutUnderWay() {
+    func cutInFlight() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8)]
         let lonely = Lonely(map: RangeMap([range]))
@@ -460,14 +463,14 @@ struct RangeClientTests {
         (range.boundaryVersion, upper.boundaryVersion) = (2, 2)
         lonely.learn([range, upper])
         // The leader dies before it has answered.
-        range.leader = Place(node: NodeID(8), worker: WorkerIndex(0))
+        range.leader = WorkerAddress(node: NodeID(8), worker: WorkerIndex(0))
         range.leaderTerm += 1
         lonely.learn([range])
         #expect(lonely.asked() == [range.id, upper.id])
     }
 
     @Test("random answers never trap a client", arguments: 1...4 as ClosedRange<UInt64>)
-    func randomAnswers(seed: UInt64) {
+    func randomResponses(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let lonely = Lonely()
         for token in 0..<3000 as Range<UInt64> {
@@ -475,7 +478,7 @@ struct RangeClientTests {
             _ = lonely.client.query(.inbox, key: [1], token: token, now: lonely.now) { _ in }
             _ = lonely.sent()
             var frame = ByteWriter()
-            let kind: MessageKind = [.proposalAnswer, .queryAnswer, .rangeMap][random.below(3)]
+            let kind: MessageKind = [.proposalResponse, .queryResponse, .rangeMap][random.below(3)]
             frame.append([1, UInt8(random.below(6)), 2])
             for value in [1, 1, 1, token, 1 + token] {
                 frame.append(bigEndian: random.chance(percent: 5) ? random.next() : value)
@@ -510,7 +513,7 @@ struct RangeClientTests {
         // Sent by the old map in the very turn of the cut: passed on to the heir.
         let sent = keys.filter { key in
             key.withRawSpan { key in
-                client.send(.inboxCredit, .inbox, key: key, outbox: net.workers[0].outbox) {
+                client.send(.inboxCredit, .inbox, key: key, sendBuffer: net.workers[0].sendBuffer) {
                     $0.append(bigEndian: UInt64(0))
                 }
             }
@@ -528,8 +531,8 @@ struct RangeClientTests {
             #expect(refusal == nil)
         }
         #expect(net.run { net.workers[0].completions.count == 12 })
-        for answer in net.take(0) {
-            #expect(answer.bytes == [0, 0, 0, 0, 0, 0, 0, UInt8(100 + answer.token)])
+        for response in net.take(0) {
+            #expect(response.bytes == [0, 0, 0, 0, 0, 0, 0, UInt8(100 + response.token)])
         }
     }
 }

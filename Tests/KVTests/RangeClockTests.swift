@@ -57,9 +57,9 @@ struct RangeClockTests {
 
     /// A replica on a node whose clock is ahead; something is due in its range.
     private final class FastNode {
-        private let place = Place(node: NodeID(1), worker: WorkerIndex(0))
-        private let consensus = Place(node: NodeID(1), worker: .consensus)
-        private let outbox = Outbox()
+        private let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+        private let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
+        private let sendBuffer = SendBuffer()
         private let host: RangeHost
         private let state: AppliedState
         private let ahead: UInt64
@@ -67,11 +67,12 @@ struct RangeClockTests {
         init(ahead: UInt64, due: WallTime) {
             self.ahead = ahead
             var range = RangeMap.initialRanges(
-                store: .inbox, count: 1, node: place.node, workers: 1)[0]
+                store: .inbox, count: 1, node: address.node, workers: 1)[0]
             range.voters = (1...3).map { NodeID($0) }
             state = AppliedState(range)
             host = RangeHost(
-                place: place, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1,
+                address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]),
+                seed: 1,
                 consensus: consensus)
             let machine = JournalMachine()
             var command = ByteWriter()
@@ -79,7 +80,8 @@ struct RangeClockTests {
             let position = ApplyPosition(
                 index: 1, time: RangeClockTests.wall(0), term: 1, isLeader: false)
             machine.apply(
-                command.array.span.bytes, at: position, output: MachineOutput(outbox: Outbox()))
+                command.array.span.bytes, at: position,
+                output: MachineOutput(sendBuffer: SendBuffer()))
             host.open(state, machine: machine)
         }
 
@@ -97,24 +99,24 @@ struct RangeClockTests {
             entry.append(EntryKind.begin.rawValue)
             entry.append(bigEndian: UInt64(2))
             entry.append(bigEndian: UInt16(0))
-            entry.append(bigEndian: place.node.rawValue)
+            entry.append(bigEndian: address.node.rawValue)
             entry.append(bigEndian: UInt64(1))
-            var news = ByteWriter()
+            var update = ByteWriter()
             CommittedEntry(range: state.descriptor.id, index: state.logIndex + 1, term: 2)
-                .encode(entry.array, into: &news)
+                .encode(entry.array, into: &update)
             host.receive(
-                .entryCommitted, news.array.span.bytes, from: consensus,
+                .entryCommitted, update.array.span.bytes, from: consensus,
                 now: RangeClockTests.instant(0))
             turn(after: 0)
         }
 
         /// Takes the lead, and has something to write.
         func lead(after passed: UInt64) {
-            var news = ByteWriter()
-            Leadership(range: state.descriptor.id, term: 3, isHere: true, leader: place.node)
-                .encode(into: &news)
+            var update = ByteWriter()
+            Leadership(range: state.descriptor.id, term: 3, isHere: true, leader: address.node)
+                .encode(into: &update)
             host.receive(
-                .leadership, news.array.span.bytes, from: consensus,
+                .leadership, update.array.span.bytes, from: consensus,
                 now: RangeClockTests.instant(passed))
             host.fence(NodeID(3), through: LivenessEpoch(1))
             turn(after: passed)
@@ -123,8 +125,8 @@ struct RangeClockTests {
         /// The times of the entries that were proposed since this was last asked.
         func takeProposals() -> [WallTime] {
             var times: [WallTime] = []
-            let block = outbox.block(to: consensus)
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+            let block = sendBuffer.block(to: consensus)
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                 guard kind == .entryProposal else { return }
                 var reader = ByteReader(body)
                 _ = try? reader.readRangeID(body)

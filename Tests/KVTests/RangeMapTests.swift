@@ -11,7 +11,7 @@ struct RangeMapTests {
         RangeDescriptor(
             id: RangeID(store: .inbox, number: number), bounds: KeyBounds(start: start, end: end),
             boundaryVersion: version,
-            leader: Place(node: Self.node, worker: WorkerIndex(0)), voters: [Self.node])
+            leader: WorkerAddress(node: Self.node, worker: WorkerIndex(0)), voters: [Self.node])
     }
 
     @Test(
@@ -46,15 +46,15 @@ struct RangeMapTests {
         var stored = range(1, [], nil)
         stored.leaderTerm = 5
         var told = stored
-        told.leader = Place(node: NodeID(9), worker: WorkerIndex(0))
+        told.leader = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         var map = RangeMap(homes: [stored])
         #expect(map[.inbox][0].leader == stored.leader)
-        let isNews = map.insert([told])
-        #expect(isNews && map[.inbox] == [told])
+        let isNew = map.insert([told])
+        #expect(isNew && map[.inbox] == [told])
     }
 
     @Test("late news of a range that was cut change nothing")
-    func lateNews() {
+    func lateUpdate() {
         let whole = range(1, [], nil)
         let halves = [range(1, [], [5], version: 2), range(9, [5], nil, version: 2)]
         var map = RangeMap([whole])
@@ -68,12 +68,12 @@ struct RangeMapTests {
         var random = SeededRandom(seed: seed)
         // A history of cuts, each announced with both of its halves.
         var live = [range(1, [], nil)]
-        var news = [live]
+        var update = [live]
         for number in 2...12 {
             let index = random.below(live.count)
             let old = live[index]
             let cut = [UInt8(random.below(250) + 1), UInt8(random.below(250))]
-            guard old.bounds.canBeCut(at: cut) else { continue }
+            guard old.bounds.canBeSplit(at: cut) else { continue }
             var lower = old
             var upper = old
             lower.bounds.end = cut
@@ -83,11 +83,11 @@ struct RangeMapTests {
             upper.boundaryVersion += 1
             live[index] = lower
             live.append(upper)
-            news.append([lower, upper])
+            update.append([lower, upper])
         }
         live.sort { KeyOrder.compare($0.bounds.start, $1.bounds.start) < 0 }
         var map = RangeMap()
-        for set in news.shuffled(using: &random) { map.insert(set) }
+        for set in update.shuffled(using: &random) { map.insert(set) }
         #expect(map[.inbox] == live, "seed \(seed)")
         for descriptor in live {
             #expect(map.descriptor(.inbox, at: descriptor.bounds.start) == descriptor)
@@ -99,7 +99,7 @@ struct RangeMapTests {
         var map = RangeMap([range(1, [], nil)])
         var newer = range(1, [], nil)
         newer.leaderTerm = 3
-        newer.leader = Place(node: NodeID(2), worker: WorkerIndex(1))
+        newer.leader = WorkerAddress(node: NodeID(2), worker: WorkerIndex(1))
         let changes = [map.insert([newer]), map.insert([range(1, [], nil)])]
         #expect(changes == [true, false])
         #expect(map.descriptor(.inbox, at: [7])?.leader?.node == NodeID(2))

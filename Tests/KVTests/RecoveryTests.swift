@@ -74,7 +74,7 @@ struct RecoveryTests {
     @Test("who knows the term of an imposed entry and lacks the entry does not stand for election")
     func abstains() {
         var options = RaftOptions(id: ReplicaID(1))
-        options.imposedTermLeap = 100
+        options.forcedTermLeap = 100
         for term in [101, 102] as [UInt64] {
             let log = MemoryLog(
                 hardState: HardState(term: term, vote: .none, commit: 5),

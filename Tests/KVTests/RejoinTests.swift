@@ -6,20 +6,21 @@ import Testing
 
 /// One node's consensus over a log whose writes are done at once; the others are the test.
 private final class LoneMachine {
-    static let home = Place(node: NodeID(2), worker: WorkerIndex(0))
+    static let home = WorkerAddress(node: NodeID(2), worker: WorkerIndex(0))
     static let range = RangeID(store: .inbox, number: 1)
     static let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: NodeID(2))
 
     let disk: SimulatedDisk
     private let log: PromptLog
-    private let outbox = Outbox()
+    private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
 
     init(_ disk: SimulatedDisk, awaited: Set<RangeID> = []) throws {
         self.disk = disk
         log = try PromptLog(disk, as: Self.identity)
         machine = ConsensusMachine(
-            place: Place(node: NodeID(2), worker: .consensus), outbox: outbox, door: log,
+            address: WorkerAddress(node: NodeID(2), worker: .consensus), sendBuffer: sendBuffer,
+            logPort: log,
             recovery: log.recovery, awaited: awaited)
     }
 
@@ -38,8 +39,8 @@ private final class LoneMachine {
         receive(.replicaOpened, writer.array, from: Self.home)
     }
 
-    func receive(_ kind: KV.MessageKind, _ bytes: [UInt8], from place: Place) {
-        machine.receive(kind, bytes.span.bytes, from: place)
+    func receive(_ kind: KV.MessageKind, _ bytes: [UInt8], from address: WorkerAddress) {
+        machine.receive(kind, bytes.span.bytes, from: address)
         log.endTurn(of: machine)
     }
 
@@ -58,28 +59,28 @@ private final class LoneMachine {
         message.encode(into: &writer)
         receive(
             .raft, writer.array,
-            from: Place(node: NodeID(message.from.rawValue), worker: .consensus))
+            from: WorkerAddress(node: NodeID(message.from.rawValue), worker: .consensus))
     }
 
     /// Whether another node is sent anything of the group.
     func writes(to node: NodeID) -> Bool {
-        outbox.blocks.contains { $0.place.node == node && !$0.bytes.isEmpty }
+        sendBuffer.blocks.contains { $0.address.node == node && !$0.bytes.isEmpty }
     }
 
     /// Kinds of what waits for a place, in order.
-    func mail(to place: Place) -> [KV.MessageKind] {
+    func mail(to address: WorkerAddress) -> [KV.MessageKind] {
         var kinds: [KV.MessageKind] = []
-        for block in outbox.blocks where block.place == place {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, _ in kinds.append(kind) }
+        for block in sendBuffer.blocks where block.address == address {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in kinds.append(kind) }
         }
         return kinds
     }
 
     /// What a node is told of replicas that have gone.
-    func departures(toldTo place: Place) -> [ReplicaName] {
+    func departures(toldTo address: WorkerAddress) -> [ReplicaName] {
         var names: [ReplicaName] = []
-        for block in outbox.blocks where block.place == place {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+        for block in sendBuffer.blocks where block.address == address {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                 var reader = ByteReader(body)
                 guard kind == .replicaGone else { return }
                 if let name = try? ReplicaName(body, reader: &reader) { names.append(name) }
@@ -90,30 +91,30 @@ private final class LoneMachine {
 
     /// Whether the replica votes for another; nil if it says nothing.
     func votes(for candidate: UInt64, term: UInt64, index: UInt64) -> Bool? {
-        let question = RaftMessage(
+        let query = RaftMessage(
             .vote, to: ReplicaID(2), from: ReplicaID(candidate), term: term, index: index,
             logTerm: term - 1)
-        return answer(to: question).flatMap { $0.kind == .voteResponse ? !$0.isRejected : nil }
+        return respond(to: query).flatMap { $0.kind == .voteResponse ? !$0.isRejected : nil }
     }
 
-    func answer(toHeartbeatOf leader: UInt64, term: UInt64) -> RaftMessage? {
-        answer(to: RaftMessage(.heartbeat, to: ReplicaID(2), from: ReplicaID(leader), term: term))
+    func respond(toHeartbeatOf leader: UInt64, term: UInt64) -> RaftMessage? {
+        respond(to: RaftMessage(.heartbeat, to: ReplicaID(2), from: ReplicaID(leader), term: term))
     }
 
-    func answer(to message: RaftMessage) -> RaftMessage? {
-        for block in outbox.blocks { block.bytes.removeAll() }
+    func respond(to message: RaftMessage) -> RaftMessage? {
+        for block in sendBuffer.blocks { block.bytes.removeAll() }
         take(message)
-        var answers: [RaftMessage] = []
-        for block in outbox.blocks {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+        var responses: [RaftMessage] = []
+        for block in sendBuffer.blocks {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                 var reader = ByteReader(body)
                 guard kind == .raft, (try? reader.readRangeID(body)) != nil else { return }
-                let answer = try? RaftMessage(
+                let response = try? RaftMessage(
                     decoding: body.extracting(reader.offset..<reader.end))
-                if let answer, answer.to == message.from { answers.append(answer) }
+                if let response, response.to == message.from { responses.append(response) }
             }
         }
-        return answers.first
+        return responses.first
     }
 
     var stored: LogRecovery.Range? {
@@ -188,12 +189,12 @@ struct RejoinTests {
         let machine = try LoneMachine(
             try Self.diskWithEntries(), awaited: [RangeID(store: .inbox, number: awaited)])
         for _ in 0..<3 {
-            _ = machine.answer(toHeartbeatOf: 1, term: 3)
+            _ = machine.respond(toHeartbeatOf: 1, term: 3)
             machine.wait()
         }
         #expect(machine.stored?.entries.count == 5)
         machine.open(1, term: 1)
-        #expect(machine.answer(toHeartbeatOf: 1, term: 3)?.kind == .heartbeatResponse)
+        #expect(machine.respond(toHeartbeatOf: 1, term: 3)?.kind == .heartbeatResponse)
     }
 
     /// It was cut off another one since the last checkpoint, and the home has not come to the cut.
@@ -202,14 +203,14 @@ struct RejoinTests {
         for returns in [true, false] {
             let machine = try LoneMachine(try Self.diskWithEntries())
             for _ in 0..<4 {
-                #expect(machine.answer(toHeartbeatOf: 1, term: 3) == nil)
+                #expect(machine.respond(toHeartbeatOf: 1, term: 3) == nil)
                 machine.wait()
             }
             if returns { machine.open(1, term: 1) } else { for _ in 0..<20 { machine.wait() } }
-            let answer = machine.answer(toHeartbeatOf: 1, term: 3)
-            #expect((answer?.kind == .heartbeatResponse) == returns)
+            let response = machine.respond(toHeartbeatOf: 1, term: 3)
+            #expect((response?.kind == .heartbeatResponse) == returns)
             #expect(machine.stored?.entries.count == (returns ? 5 : nil))
-            let leader = Place(node: NodeID(1), worker: .consensus)
+            let leader = WorkerAddress(node: NodeID(1), worker: .consensus)
             #expect(machine.departures(toldTo: leader).isEmpty == returns)
         }
     }
@@ -257,12 +258,12 @@ struct RejoinTests {
         machine.take(heartbeat)
         let append = RaftMessage(
             .append, to: ReplicaID(2), from: ReplicaID(1), term: 3, index: 7, logTerm: 3)
-        #expect(machine.answer(to: append) == nil)
+        #expect(machine.respond(to: append) == nil)
         machine.wait(ticks: 40)
         // What is sent first may be a question of its own.
         for _ in 0..<2 { #expect(machine.votes(for: 3, term: 4, index: 6) == nil) }
         #expect(machine.votes(for: 1, term: 4, index: 7) == true)
-        #expect(machine.answer(toHeartbeatOf: 1, term: 4)?.kind == .heartbeatResponse)
+        #expect(machine.respond(toHeartbeatOf: 1, term: 4)?.kind == .heartbeatResponse)
     }
 
     @Test("a replica gives way if a leader, whose voters lost entries, replaces what is applied")
@@ -289,7 +290,7 @@ struct RejoinTests {
     func toldAgain() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
-        _ = machine.answer(toHeartbeatOf: 1, term: 2)
+        _ = machine.respond(toHeartbeatOf: 1, term: 2)
         let before = machine.mail(to: LoneMachine.home).count { $0 == .leadership }
         machine.open(1, term: 1)
         #expect(machine.mail(to: LoneMachine.home).count { $0 == .leadership } == before + 1)
@@ -343,7 +344,7 @@ struct RejoinTests {
     @Test("a learner that begins anew says so until it hears of a leader")
     func learnerSeeksLeader() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
-        let other = Place(node: NodeID(3), worker: .consensus)
+        let other = WorkerAddress(node: NodeID(3), worker: .consensus)
         machine.open(1, term: 1, on: [1, 3, 4], learners: [2])
         machine.wait()
         let asked = machine.mail(to: other).count { $0 == .raft }
@@ -359,9 +360,9 @@ struct RejoinTests {
         _ = machine.votes(for: 1, term: 5, index: 60)
         machine.wait()
         #expect(machine.votes(for: 1, term: 5, index: 60) == true)
-        #expect(machine.answer(toHeartbeatOf: 3, term: 4)?.kind == .appendResponse)
-        #expect(machine.answer(toHeartbeatOf: 3, term: 4)?.term == 5)
-        #expect(machine.answer(toHeartbeatOf: 1, term: 5)?.kind == .heartbeatResponse)
+        #expect(machine.respond(toHeartbeatOf: 3, term: 4)?.kind == .appendResponse)
+        #expect(machine.respond(toHeartbeatOf: 3, term: 4)?.term == 5)
+        #expect(machine.respond(toHeartbeatOf: 1, term: 5)?.kind == .heartbeatResponse)
     }
 
     /// A split among those entries leaves the upper half here, which others may count on.
@@ -378,7 +379,7 @@ struct RejoinTests {
         ReplicaName(
             range: LoneMachine.range, replica: ReplicaID(2), lastIndex: 6, history: history
         ).encode(into: &writer)
-        let other = Place(node: NodeID(1), worker: .consensus)
+        let other = WorkerAddress(node: NodeID(1), worker: .consensus)
         machine.receive(.replicaGone, writer.array, from: other)
         let mail = machine.mail(to: LoneMachine.home)
         let known = [KV.MessageKind](repeating: .entryCommitted, count: 4) + [.replicaRemoved]
@@ -400,7 +401,7 @@ struct RejoinTests {
         let gone = ReplicaName(
             range: LoneMachine.range, replica: ReplicaID(2), lastIndex: end.index,
             history: TermHistory(from: end))
-        let other = Place(node: NodeID(3), worker: .consensus)
+        let other = WorkerAddress(node: NodeID(3), worker: .consensus)
         #expect(machine.departures(toldTo: other) == [gone])
     }
 
@@ -417,13 +418,13 @@ struct RejoinTests {
             ])
         message.commit = 2
         machine.take(message)
-        let other = Place(node: NodeID(1), worker: .consensus)
-        #expect(!machine.mail(to: other).contains(.replicaQuestion))
+        let other = WorkerAddress(node: NodeID(1), worker: .consensus)
+        #expect(!machine.mail(to: other).contains(.replicaQuery))
         // Whoever has not heard of it wants its vote, and may have the shorter log.
         _ = machine.votes(for: 1, term: 3, index: 1)
         #expect(machine.mail(to: other).contains(.replicaGone))
         for _ in 0..<20 { machine.wait() }
-        #expect(machine.mail(to: other).contains(.replicaQuestion))
+        #expect(machine.mail(to: other).contains(.replicaQuery))
     }
 
     /// One that stays may not know of the change yet, and need their votes.
@@ -444,8 +445,8 @@ struct RejoinTests {
         machine.take(message)
         var writer = ByteWriter()
         ReplicaName(range: LoneMachine.range, replica: ReplicaID(3)).encode(into: &writer)
-        let other = Place(node: NodeID(3), worker: .consensus)
-        machine.receive(.replicaQuestion, writer.array, from: other)
+        let other = WorkerAddress(node: NodeID(3), worker: .consensus)
+        machine.receive(.replicaQuery, writer.array, from: other)
         #expect(!machine.mail(to: other).contains(.replicaGone))
         // It is removed itself: the test would prove nothing otherwise.
         _ = machine.votes(for: 3, term: 3, index: 1)
@@ -465,7 +466,7 @@ struct RejoinTests {
             range: LoneMachine.range, replica: ReplicaID(3), lastIndex: 4, history: history
         ).encode(into: &writer)
         machine.receive(
-            .replicaGone, writer.array, from: Place(node: NodeID(3), worker: .consensus))
+            .replicaGone, writer.array, from: WorkerAddress(node: NodeID(3), worker: .consensus))
         let mail = machine.mail(to: LoneMachine.home)
         // Not the fifth and sixth, which the other has not seen committed.
         #expect(mail.filter { $0 == .entryCommitted }.count == 3)

@@ -12,7 +12,7 @@ struct RemoteRangesTests {
     ) -> RangeDescriptor {
         RangeDescriptor(
             id: RangeID(store: .inbox, number: number), bounds: bounds, boundaryVersion: version,
-            leader: Place(node: NodeID(1), worker: WorkerIndex(0)), voters: [NodeID(1)])
+            leader: WorkerAddress(node: NodeID(1), worker: WorkerIndex(0)), voters: [NodeID(1)])
     }
 
     private static func report(sessions: Int) -> RangeReport {

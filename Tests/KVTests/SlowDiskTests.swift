@@ -4,7 +4,7 @@ import RangeSimulation
 import Testing
 
 /// A state store that takes a checkpoint and is not done with it.
-private final class StuckDoor: StateDoor {
+private final class StalledLogPort: StateStorePort {
     var checkpoints = 0
     var tickets: [UInt64] = []
     var installs = 0
@@ -18,18 +18,18 @@ private final class StuckDoor: StateDoor {
 
 /// What a worker holds in memory while its disk is slow.
 struct SlowDiskTests {
-    private static let place = Place(node: NodeID(1), worker: WorkerIndex(0))
-    private static let consensus = Place(node: NodeID(1), worker: .consensus)
+    private static let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+    private static let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
 
     /// A host that leads one range; whatever it proposes is committed at once.
     private final class Rig {
-        let door = StuckDoor()
-        let outbox = Outbox()
+        let logPort = StalledLogPort()
+        let sendBuffer = SendBuffer()
         let host: RangeHost
         let machine = JournalMachine()
         let range: RangeID
         /// What became of questions.
-        private(set) var answers: [QuestionStatus] = []
+        private(set) var responses: [QueryStatus] = []
         private var index = AppliedState.firstIndex
         private var number: UInt64 = 1
 
@@ -37,8 +37,8 @@ struct SlowDiskTests {
             let list = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(1), workers: 1)
             range = list[0].id
             host = RangeHost(
-                place: place, workers: 1, outbox: outbox, map: RangeMap(list), seed: 1,
-                consensus: consensus, door: door)
+                address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap(list), seed: 1,
+                consensus: consensus, logPort: logPort)
             host.layerBytesMax = 10_000
             host.makeMachine = { _ in JournalMachine() }
             host.open(AppliedState(list[0]), machine: machine)
@@ -77,7 +77,7 @@ struct SlowDiskTests {
         /// Asks a range for a list that only the disk may have.
         func ask(_ range: RangeDescriptor) {
             hear(.query) { writer in
-                Question(
+                Query(
                     range: range.id, boundaryVersion: range.boundaryVersion,
                     epoch: LivenessEpoch(1), request: 1
                 ).encode(into: &writer)
@@ -90,11 +90,11 @@ struct SlowDiskTests {
             var status: ProposalStatus?
             for _ in 0..<3 {
                 _ = host.turn(now: .zero, wallTime: WallTime(milliseconds: 5))
-                for block in outbox.blocks {
+                for block in sendBuffer.blocks {
                     let bytes = block.bytes.array
                     block.bytes.removeAll()
                     _ = bytes.withUnsafeBytes { frames in
-                        Outbox.forEachFrame(in: frames) { status = take($0, $1) ?? status }
+                        SendBuffer.forEachFrame(in: frames) { status = take($0, $1) ?? status }
                     }
                 }
             }
@@ -103,11 +103,11 @@ struct SlowDiskTests {
 
         private func take(_ kind: MessageKind, _ body: RawSpan) -> ProposalStatus? {
             var reader = ByteReader(body)
-            if kind == .proposalAnswer {
-                return try? ProposalAnswer(body, reader: &reader).status
+            if kind == .proposalResponse {
+                return try? ProposalResponse(body, reader: &reader).status
             }
-            if kind == .queryAnswer, let answer = try? QuestionAnswer(body, reader: &reader) {
-                answers.append(answer.status)
+            if kind == .queryResponse, let response = try? QueryResponse(body, reader: &reader) {
+                responses.append(response.status)
             }
             guard kind == .entryProposal, let range = try? reader.readRangeID(body) else {
                 return nil
@@ -128,11 +128,11 @@ struct SlowDiskTests {
         while rig.propose() == .applied, taken < 1_000 { taken += 1 }
         #expect(rig.propose() == .busy)
         let limit = rig.host.layerBytesMax * RangeLimits.layersWaitingMax
-        #expect(rig.door.checkpoints == 1)
+        #expect(rig.logPort.checkpoints == 1)
         #expect(rig.host.layerBytes > limit && rig.host.layerBytes < limit + 5_000)
         // The disk has caught up: the next checkpoint takes what has gathered.
         rig.host.completeCheckpoint()
-        #expect(rig.propose() == .busy || rig.door.checkpoints == 2)
+        #expect(rig.propose() == .busy || rig.logPort.checkpoints == 2)
         #expect(rig.propose() == .applied)
     }
 
@@ -165,33 +165,33 @@ struct SlowDiskTests {
         }
         rig.ask(half)
         _ = rig.turns()
-        try #require(rig.door.tickets.count == 1)
-        rig.host.completeRead(rig.door.tickets[0], [nil])
+        try #require(rig.logPort.tickets.count == 1)
+        rig.host.completeRead(rig.logPort.tickets[0], [nil])
         _ = rig.turns()
-        try #require(rig.door.tickets.count == 2)
+        try #require(rig.logPort.tickets.count == 2)
         rig.machine.isWhole = true
-        rig.host.completeRead(rig.door.tickets[1], [nil])
+        rig.host.completeRead(rig.logPort.tickets[1], [nil])
         _ = rig.turns()
-        #expect(rig.door.tickets.count == 2)
+        #expect(rig.logPort.tickets.count == 2)
     }
 
     @Test("what a machine was asked and has not answered is refused when it leads no longer")
-    func refusesOpenQuestions() throws {
+    func refusesOpenQueries() throws {
         let rig = Rig()
         _ = rig.turns()
         rig.ask(try #require(rig.host.ranges.first))
         _ = rig.turns()
-        try #require(rig.door.tickets.count == 1 && rig.answers.isEmpty)
+        try #require(rig.logPort.tickets.count == 1 && rig.responses.isEmpty)
         rig.hear(.leadership) {
             Leadership(range: rig.range, term: 2, isHere: false, leader: NodeID(2))
                 .encode(into: &$0)
         }
         _ = rig.turns()
-        #expect(rig.answers == [.notLeader])
+        #expect(rig.responses == [.notLeader])
         // The machine's own answer comes late.
-        rig.host.completeRead(rig.door.tickets[0], [nil])
+        rig.host.completeRead(rig.logPort.tickets[0], [nil])
         _ = rig.turns()
-        #expect(rig.answers == [.notLeader])
+        #expect(rig.responses == [.notLeader])
     }
 
     /// Its rows lie among those that the store takes for the replica's.
@@ -206,10 +206,10 @@ struct SlowDiskTests {
             CoveredEntries(range: rig.range, index: 99, term: 1).encode(into: &$0)
         }
         _ = rig.turns()
-        #expect(rig.door.checkpoints == 1 && rig.door.installs == 0)
+        #expect(rig.logPort.checkpoints == 1 && rig.logPort.installs == 0)
         rig.host.completeCheckpoint()
         _ = rig.turns()
-        #expect(rig.door.installs == 1)
+        #expect(rig.logPort.installs == 1)
         // What the replica's tenants hold is counted by the one that takes its place.
         #expect(rig.machine.usageReturns == 0)
         var state = AppliedState(try #require(rig.host.ranges.first { $0.id == rig.range }))
@@ -231,9 +231,9 @@ struct SlowDiskTests {
         }
         _ = rig.turns()
         rig.host.completeRemoval(rig.range)
-        #expect(rig.host.metrics.removals == 1 && rig.door.installs == 0)
+        #expect(rig.host.metrics.removals == 1 && rig.logPort.installs == 0)
         _ = rig.turns()
-        #expect(rig.door.installs == 1)
+        #expect(rig.logPort.installs == 1)
     }
 
     @Test("a checkpoint that was asked for is reached, though the range goes on changing")

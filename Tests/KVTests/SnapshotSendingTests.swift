@@ -5,7 +5,7 @@ import RangeSimulation
 import Testing
 
 /// A disk that has read a piece of a snapshot when the test says so.
-private final class PatientDoor: SnapshotDoor {
+private final class DeferredSnapshotPort: SnapshotPort {
     /// Snapshots of which a piece is wanted.
     var numbers: [UInt64] = []
     func read(_ range: RangeID, number: UInt64, at offset: UInt64) { numbers.append(number) }
@@ -18,12 +18,12 @@ private final class PatientDoor: SnapshotDoor {
 /// plays for the first of them.
 private final class LoneLeader {
     static let range = RangeID(store: .inbox, number: 1)
-    private static let home = Place(node: NodeID(1), worker: WorkerIndex(0))
-    private static let learner = Place(node: NodeID(2), worker: .consensus)
+    private static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+    private static let learner = WorkerAddress(node: NodeID(2), worker: .consensus)
 
     let machine: ConsensusMachine
-    private let door = PatientDoor()
-    private let outbox = Outbox()
+    private let logPort = DeferredSnapshotPort()
+    private let sendBuffer = SendBuffer()
     private let log: PromptLog
 
     init() throws {
@@ -32,8 +32,9 @@ private final class LoneLeader {
         var options = ConsensusOptions()
         options.logMemoryMax = 100_000
         machine = ConsensusMachine(
-            place: Place(node: NodeID(1), worker: .consensus), outbox: outbox, door: log,
-            snapshots: door, recovery: log.recovery, options: options)
+            address: WorkerAddress(node: NodeID(1), worker: .consensus), sendBuffer: sendBuffer,
+            logPort: log,
+            snapshots: logPort, recovery: log.recovery, options: options)
         for number in 1...10 {
             let start = OpenedReplica(
                 covered: CoveredEntries(
@@ -45,7 +46,7 @@ private final class LoneLeader {
     }
 
     private func receive(
-        _ kind: KV.MessageKind, from sender: Place, _ encode: (inout ByteWriter) -> Void
+        _ kind: KV.MessageKind, from sender: WorkerAddress, _ encode: (inout ByteWriter) -> Void
     ) {
         var writer = ByteWriter()
         encode(&writer)
@@ -63,8 +64,8 @@ private final class LoneLeader {
     /// What the learner has been sent of the log, from the beginning.
     var appends: [RaftMessage] {
         var found: [RaftMessage] = []
-        for block in outbox.blocks where block.place == Self.learner {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+        for block in sendBuffer.blocks where block.address == Self.learner {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                 var reader = ByteReader(body)
                 guard kind == .raft, (try? reader.readRangeID(body)) == Self.range else { return }
                 let message = try? RaftMessage(
@@ -83,10 +84,10 @@ private final class LoneLeader {
             .appendResponse, to: append.from, from: append.to, term: append.term,
             index: append.index)
         refusal.isRejected = true
-        let answer = refusal
+        let response = refusal
         receive(.raft, from: Self.learner) { writer in
             writer.append(rangeID: Self.range)
-            answer.encode(into: &writer)
+            response.encode(into: &writer)
         }
         return LogPosition(index: append.index + 1, term: append.term)
     }
@@ -101,8 +102,8 @@ private final class LoneLeader {
     /// The pieces that are wanted have been read. Returns the number of the last one's snapshot.
     @discardableResult
     func read(_ last: LogPosition) -> UInt64? {
-        let numbers = door.numbers
-        door.numbers = []
+        let numbers = logPort.numbers
+        logPort.numbers = []
         for number in numbers {
             machine.completeRead(
                 number, SnapshotPart(position: last, offset: 0, sum: 0, isLast: true, bytes: [7]))
@@ -130,19 +131,19 @@ private final class LoneLeader {
     }
 
     /// How often the other node was told of a snapshot that it sends.
-    var newsCount: Int {
+    var updateCount: Int {
         var count = 0
-        for block in outbox.blocks where block.place == Self.learner {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, _ in
-                if kind == .snapshotNews { count += 1 }
+        for block in sendBuffer.blocks where block.address == Self.learner {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in
+                if kind == .snapshotStatus { count += 1 }
             }
         }
         return count
     }
 
     func hearInstalled(_ number: UInt64) {
-        receive(.snapshotNews, from: Self.learner) {
-            SnapshotNews(.installed, range: Self.range, replica: ReplicaID(2), number: number)
+        receive(.snapshotStatus, from: Self.learner) {
+            SnapshotStatus(.installed, range: Self.range, replica: ReplicaID(2), number: number)
                 .encode(into: &$0)
         }
     }
@@ -173,10 +174,10 @@ struct SnapshotSendingTests {
         node.offer(range, number: 7)
         #expect(node.machine.snapshotMoments == [.writing])
         node.machine.completeTake(range, number: 7, end: 1, .postponed)
-        #expect(node.machine.snapshotMoments.isEmpty && node.newsCount == 0)
+        #expect(node.machine.snapshotMoments.isEmpty && node.updateCount == 0)
         node.offer(range, number: 7)
         node.machine.completeTake(range, number: 7, end: 1, .more)
-        #expect(node.newsCount == 1)
+        #expect(node.updateCount == 1)
     }
 
     @Test("a snapshot waits for the own disk however long it takes, for the other node it does not")

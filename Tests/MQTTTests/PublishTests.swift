@@ -94,7 +94,7 @@ struct PublishTests {
 }
 
 @Suite("Answers")
-struct AnswerTests {
+struct ResponseTests {
     static let reason = Array("because".utf8)
     static var user: UserProperties {
         var user = UserProperties()
@@ -182,11 +182,11 @@ struct AnswerTests {
             (2_097_151, "FF FF 7F"), (2_097_152, "80 80 80 01"), (268_435_455, "FF FF FF 7F"),
         ]
         for (value, expected) in edges {
-            var place: [UInt8] = [0, 0, 0, 0]
-            let size = place.withUnsafeMutableBytes {
+            var position: [UInt8] = [0, 0, 0, 0]
+            let size = position.withUnsafeMutableBytes {
                 VariableByteInteger.write(value, to: $0.baseAddress!)
             }
-            #expect(Array(place.prefix(size)) == bytes(expected))
+            #expect(Array(position.prefix(size)) == bytes(expected))
             #expect(VariableByteInteger.size(of: value) == size)
         }
     }

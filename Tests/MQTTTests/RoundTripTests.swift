@@ -66,13 +66,13 @@ struct RoundTripTests {
                         try UnsubscribePacket.decode(header, span, options).request(span)
                     } == unsubscribe)
                 for type in [PacketType.suback, .unsuback] {
-                    let answer = packets.suback(type, version)
+                    let response = packets.suback(type, version)
                     #expect(
                         decode(
                             .client(version),
                             { writer in
-                                _ = answer.encode(type, version, limit: .max, into: &writer)
-                            }, SubackPacket.decode) == answer)
+                                _ = response.encode(type, version, limit: .max, into: &writer)
+                            }, SubackPacket.decode) == response)
                 }
             }
         }

@@ -38,12 +38,12 @@ struct TextTests {
     @Test("U+0000 and wildcards are found at every place of texts of every length")
     func everyPlace() {
         for count in 1..<40 {
-            for place in 0..<count {
+            for position in 0..<count {
                 for (byte, expected) in [(0, .null), (0x2B, .wildcard), (0x23, .wildcard)]
                     as [(UInt8, TextScan.Verdict)]
                 {
                     var text = [UInt8](repeating: 0x61, count: count)
-                    text[place] = byte
+                    text[position] = byte
                     #expect(verdict(text, .topicName) == expected)
                     #expect(verdict(text, .payload) == .valid)
                 }
@@ -52,7 +52,7 @@ struct TextTests {
     }
 
     @Test("bytes just beside zero and the wildcards are no alarm")
-    func neighbours() {
+    func peers() {
         for byte in 1...0x7F as ClosedRange<UInt8> where byte != 0x2B && byte != 0x23 {
             for count in 1...17 {
                 let text = [UInt8](repeating: byte, count: count)

@@ -65,10 +65,10 @@ import Testing
     func `a slip in the file is told`(text: String, words: String) {
         // Fields after BROKER are fields of it.
         var text = text
-        if let place = text.range(of: "BROKER,\"") {
+        if let position = text.range(of: "BROKER,\"") {
             let end = text.lastIndex(of: "]") ?? text.endIndex
-            let fields = "," + text[text.index(place.upperBound, offsetBy: -1)..<end]
-            text.replaceSubrange(place.lowerBound..<end, with: Self.broker)
+            let fields = "," + text[text.index(position.upperBound, offsetBy: -1)..<end]
+            text.replaceSubrange(position.lowerBound..<end, with: Self.broker)
             text = text.replacing("MORE", with: fields)
         }
         text = text.replacing("BROKER", with: Self.broker).replacing("MORE", with: "")

@@ -204,7 +204,7 @@ struct ComparisonTests {
         let spec = try #require(file.brokers.first { $0.name == "mosquitto" })
         let directory = try TemporaryDirectory()
         let broker = try StartedBroker.start(spec, in: directory.path)
-        #expect(broker.facts.version?.hasPrefix("mosquitto version ") == true)
+        #expect(broker.description.version?.hasPrefix("mosquitto version ") == true)
         broker.end()
         #expect(Self.isGone(broker.pid) && Self.contents(directory) == [])
     }

@@ -24,13 +24,13 @@ import Testing
         #expect(table.base == "a")
         let block = try #require(table.blocks.first)
         #expect(block.broker == "b" && block.rounds == 3)
-        let received = try #require(block.rows.first { $0.figure == .received })
+        let received = try #require(block.rows.first { $0.metric == .received })
         #expect(received.ratio?.median == 1 && received.ratio?.low == 0.5)
         #expect(received.ratio?.high == 3 && received.base.median == 100)
         #expect(received.above == 1 && received.below == 1)
-        let cpu = try #require(block.rows.first { $0.figure == .cpu })
+        let cpu = try #require(block.rows.first { $0.metric == .cpu })
         #expect(cpu.ratio?.low == 0.125 && cpu.ratio?.high == 0.25 && cpu.below == 2)
-        #expect(!block.rows.contains { $0.figure == .memory })
+        #expect(!block.rows.contains { $0.metric == .memory })
     }
 
     @Test func `the table is lines for a terminal`() {
@@ -58,14 +58,14 @@ import Testing
             ])
     }
 
-    @Test func `runs without messages have no figures of messages`() {
+    @Test func `runs without messages have no results of messages`() {
         let runs = ["a", "b"].map { broker in
             var run = Self.run(broker, 0, 5)
             run.end?.received = 0
             run.end?.bytesPerConnection = 700
             return run
         }
-        #expect(RatioTable(runs).blocks.first?.rows.map(\.figure) == [.bytesPerConnection])
+        #expect(RatioTable(runs).blocks.first?.rows.map(\.metric) == [.bytesPerConnection])
     }
 
     @Test func `one broker alone, no runs, runs without an end and equal runs have no ratios`() {

@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test(arguments: names)
-    func `a page is whole, says nothing that is no figure, and fetches nothing`(name: String) throws
+    func `a page is whole, says nothing that is no metric, and fetches nothing`(name: String) throws
     {
         let html = ReportPage(runs: Self.runs(name), writtenAt: "2026-01-02T03:04:05Z").html()
         if let folder = ProcessInfo.processInfo.environment["APUS_WRITE_PAGES"] {

@@ -133,7 +133,7 @@ import Testing
         #expect(error?.description == "/nowhere/f cannot be read")
     }
 
-    @Test func `figures that are no numbers survive`() throws {
+    @Test func `results that are no numbers survive`() throws {
         var run = Self.sampleRun()
         run.end?.bytesPerConnection = .infinity
         run.samples[0].brokerCPUCores = .nan
@@ -156,12 +156,13 @@ import Testing
         #expect(none.points.isEmpty && none.value(at: 50) == nil)
     }
 
-    @Test func `the facts of this machine are found`() {
-        let facts = MachineFacts.gather()
-        #expect(facts.kernel.hasPrefix("Linux "))
-        #expect(facts.cpuCount >= 1)
-        #expect((facts.memoryBytes ?? 0) > 1 << 20)
-        #expect(facts.sysctls["net.ipv4.ip_local_port_range"]?.split(separator: " ").count == 2)
+    @Test func `the description of this machine are found`() {
+        let description = MachineDescription.gather()
+        #expect(description.kernel.hasPrefix("Linux "))
+        #expect(description.cpuCount >= 1)
+        #expect((description.memoryBytes ?? 0) > 1 << 20)
+        #expect(
+            description.sysctls["net.ipv4.ip_local_port_range"]?.split(separator: " ").count == 2)
     }
 
     @Test func `a broker that somebody else started is described by what the system knows`() throws
@@ -169,24 +170,26 @@ import Testing
         let process = try ChildProcess(path: "/bin/sleep", arguments: ["1000"])
         defer { process.terminate() }
         // Until it is sleep it is a copy of this program, and for a moment neither.
-        var facts = BrokerFacts()
+        var description = BrokerDescription()
         let deadline = ContinuousClock.now + Patience.span
-        while facts.name != "sleep" || facts.configuration != "/bin/sleep 1000" {
-            try #require(process.isRunning && ContinuousClock.now < deadline, "\(facts)")
-            facts = BrokerFacts()
-            facts.describe(process: process.pid)
+        while description.name != "sleep" || description.configuration != "/bin/sleep 1000" {
+            try #require(process.isRunning && ContinuousClock.now < deadline, "\(description)")
+            description = BrokerDescription()
+            description.describe(process: process.pid)
         }
-        #expect(facts.pid == process.pid)
-        facts.name = "a"
-        facts.configuration = "b"
-        facts.describe(process: process.pid)
-        #expect(facts.name == "a" && facts.configuration == "b")
+        #expect(description.pid == process.pid)
+        description.name = "a"
+        description.configuration = "b"
+        description.describe(process: process.pid)
+        #expect(description.name == "a" && description.configuration == "b")
     }
 
-    @Test func `facts that cannot be read are left out`() throws {
+    @Test func `description that cannot be read are left out`() throws {
         let directory = try TemporaryDirectory()
-        let facts = MachineFacts.gather(root: directory.path)
-        #expect(facts.kernel.isEmpty && facts.sysctls.isEmpty && facts.memoryBytes == nil)
+        let description = MachineDescription.gather(root: directory.path)
+        #expect(
+            description.kernel.isEmpty && description.sysctls.isEmpty
+                && description.memoryBytes == nil)
     }
 
     @Test func `a control group's quota is told in cores`() throws {
@@ -194,8 +197,8 @@ import Testing
         let folder = directory.path + "/sys/fs/cgroup"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         try "150000 100000\n".write(toFile: folder + "/cpu.max", atomically: true, encoding: .utf8)
-        #expect(MachineFacts.gather(root: directory.path).cpuQuotaCores == 1.5)
+        #expect(MachineDescription.gather(root: directory.path).cpuQuotaCores == 1.5)
         try "max 100000\n".write(toFile: folder + "/cpu.max", atomically: true, encoding: .utf8)
-        #expect(MachineFacts.gather(root: directory.path).cpuQuotaCores == nil)
+        #expect(MachineDescription.gather(root: directory.path).cpuQuotaCores == nil)
     }
 }

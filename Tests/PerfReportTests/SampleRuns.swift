@@ -27,7 +27,7 @@ enum SampleRuns {
         head.broker.version = broker == "mosquitto" ? "2.0.11" : "0.2.0"
         head.broker.configuration = "listener 0 127.0.0.1\nallow_anonymous true\n"
         head.broker.pid = broker == "mosquitto" ? 4_321 : 4_322
-        head.machine = MachineFacts()
+        head.machine = MachineDescription()
         head.machine.kernel = "Linux 6.1.0-13-amd64 #1 SMP PREEMPT_DYNAMIC Debian 6.1.55-1"
         head.machine.cpuModel = "Some Processor at 2.60GHz"
         head.machine.cpuCount = 2

@@ -78,13 +78,13 @@ private final class FaultyHandler: LoopHandler {
             FixedHeader.decode($0, offset: offset, maximumPacketSize: .max)
         }) {
             let packet = Array(all[offset..<offset + header.totalSize])
-            answer(connection, header.type, packet)
+            respond(connection, header.type, packet)
             offset += header.totalSize
         }
         return offset
     }
 
-    private func answer(_ connection: ConnectionID, _ type: PacketType, _ bytes: [UInt8]) {
+    private func respond(_ connection: ConnectionID, _ type: PacketType, _ bytes: [UInt8]) {
         if type == .connect { return send(connection, [0x20, 2, 0, 0]) }
         let decoded = bytes.withRawSpan { span -> Packet? in
             guard

@@ -32,10 +32,10 @@ final class PingingHandler: LoopHandler {
         {
             let frame = Array(rest.prefix(header.count + Int(header.payloadCount)))
             rest = rest.dropFirst(frame.count)
-            var answer = ByteWriter()
-            ClientFrameEncoder.append(.pong, Self.payload, mask: header.mask, to: &answer)
+            var response = ByteWriter()
+            ClientFrameEncoder.append(.pong, Self.payload, mask: header.mask, to: &response)
             // CONNACK.
-            if frame == answer.array { send(connection, .binary, [0x20, 2, 0, 0]) }
+            if frame == response.array { send(connection, .binary, [0x20, 2, 0, 0]) }
         }
         return all.count - rest.count
     }

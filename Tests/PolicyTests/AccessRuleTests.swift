@@ -113,7 +113,8 @@ struct AccessRuleTests {
             authoriser.judge(.subscribe(filter: "plant/open/#", qos: 0), of: guest) { _ in }
                 == .allowed(needsDeliveryCheck: false))
         #expect(
-            authoriser.judge(.subscribe(filter: "plant/#", qos: 0), of: Self.client("c")) { _ in }
+            authoriser.judge(.subscribe(filter: "plant/#", qos: 0), of: Self.client("c")) { _ in
+            }
                 == .allowed(needsDeliveryCheck: false))
     }
 

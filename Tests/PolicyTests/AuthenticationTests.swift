@@ -36,7 +36,7 @@ struct AuthenticationTests {
         var request = AuthenticationRequest()
         request.peerAddress = peer
         let authenticator = AnonymousAuthenticator(allowsRemote: allowsRemote, rule: TenantRule())
-        #expect(Answer(authenticator.authenticate(request) { _ in }).isAccepted == isAccepted)
+        #expect(Response(authenticator.authenticate(request) { _ in }).isAccepted == isAccepted)
     }
 
     @Test("a certificate's field is the user")
@@ -44,11 +44,11 @@ struct AuthenticationTests {
         var request = AuthenticationRequest()
         let byName = CertificateAuthenticator(field: .commonName, rule: TenantRule())
         let byAlternative = CertificateAuthenticator(field: .alternativeName, rule: TenantRule())
-        #expect(Answer(byName.authenticate(request) { _ in }) == .notMine)
+        #expect(Response(byName.authenticate(request) { _ in }) == .notMine)
         request.certificate = PeerCertificate()
         request.certificate?.commonName = "device-1"
-        #expect(Answer(byName.authenticate(request) { _ in }) == .accepted("device-1"))
-        #expect(Answer(byAlternative.authenticate(request) { _ in }) == .refused(0x87))
+        #expect(Response(byName.authenticate(request) { _ in }) == .accepted("device-1"))
+        #expect(Response(byAlternative.authenticate(request) { _ in }) == .refused(0x87))
     }
 
     @Test("passwords are checked on the pool, and the right one is remembered")
@@ -192,7 +192,7 @@ struct AuthenticationTests {
 
     private func ask(
         _ authenticator: any Authenticator, _ username: String?, _ password: String?
-    ) -> Answer {
+    ) -> Response {
         var request = AuthenticationRequest()
         request.username = username
         request.password = password.map { Array($0.utf8) }
@@ -202,14 +202,14 @@ struct AuthenticationTests {
     /// Waits for an answer that comes from another thread.
     private func ask(
         _ authenticator: any Authenticator, _ request: AuthenticationRequest
-    ) -> Answer {
-        let later = Guarded<Answer?>(nil)
+    ) -> Response {
+        let later = Guarded<Response?>(nil)
         let now = authenticator.authenticate(request) { result in
-            later.withLock { $0 = Answer(result) }
+            later.withLock { $0 = Response(result) }
         }
-        if let now { return Answer(now) }
+        if let now { return Response(now) }
         while true {
-            if let answer = later.withLock({ $0 }) { return answer }
+            if let response = later.withLock({ $0 }) { return response }
             sched_yield()
         }
     }
@@ -226,7 +226,7 @@ private struct Later: Authenticator {
 }
 
 /// A result in a form that can be compared.
-private enum Answer: Equatable, Sendable {
+private enum Response: Equatable, Sendable {
     case accepted(String)
     case refused(UInt8)
     case challenge

@@ -44,7 +44,7 @@ struct MosquittoFileTests {
         func verdict(_ filter: String, isShared: Bool = false) -> AccessVerdict {
             client("c", "").withAccessIdentity(format: .mosquitto) { identity in
                 Array(filter.utf8).withRawSpan {
-                    permissions.judgeSubscribe($0, qos: 1, isShared: isShared, identity)
+                    permissions.authorizeSubscribe($0, qos: 1, isShared: isShared, identity)
                 }
             }
         }

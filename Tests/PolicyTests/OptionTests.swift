@@ -27,11 +27,11 @@ struct OptionTests {
     private static func merged(_ entries: [OptionEntry]) -> [OptionEntry] {
         var result: [OptionEntry] = []
         for entry in entries {
-            if let place = result.firstIndex(where: { $0.name == entry.name }),
-                case .map(let old, let mark) = result[place].value,
+            if let position = result.firstIndex(where: { $0.name == entry.name }),
+                case .map(let old, let mark) = result[position].value,
                 case .map(let new, _) = entry.value
             {
-                result[place].value = .map(merged(old + new), mark)
+                result[position].value = .map(merged(old + new), mark)
             } else {
                 result.append(entry)
             }

@@ -46,8 +46,9 @@ struct HostileTests {
         message.hint = near(node.committedIndex)
         message.isRejected = random.chance(percent: 30)
         message.isTransfer = random.chance(percent: 30)
-        for place in 0..<random.below(3) {
-            let index = random.chance(percent: 90) ? message.index &+ 1 &+ UInt64(place) : near(3)
+        for position in 0..<random.below(3) {
+            let index =
+                random.chance(percent: 90) ? message.index &+ 1 &+ UInt64(position) : near(3)
             message.entries.append(
                 RaftEntry(
                     term: near(message.logTerm), index: index,

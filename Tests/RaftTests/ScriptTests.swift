@@ -81,8 +81,8 @@ struct ScriptTests {
         print("--- line \(command.line): \(command.name)")
         for change in new.difference(from: old) {
             switch change {
-            case .remove(let place, let line, _): print("- \(place + 1): \(line)")
-            case .insert(let place, let line, _): print("+ \(place + 1): \(line)")
+            case .remove(let position, let line, _): print("- \(position + 1): \(line)")
+            case .insert(let position, let line, _): print("+ \(position + 1): \(line)")
             }
         }
     }

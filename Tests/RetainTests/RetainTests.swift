@@ -7,7 +7,7 @@ import Testing
 /// A retain machine with a store of its keys.
 final class RetainBench {
     var machine = RetainMachine()
-    var output = MachineOutput(outbox: Outbox())
+    var output = MachineOutput(sendBuffer: SendBuffer())
     var pairs: [[UInt8]: [UInt8]] = [:]
     let engine = MemoryEngine()
     var time: WallTime = WallTime(milliseconds: 1_000_000)
@@ -68,17 +68,17 @@ final class RetainBench {
 
     /// One answer; reads that it needs are served from the pairs.
     func ask(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
-        var question = ByteWriter()
-        write(&question)
-        question.withSpan { machine.query($0, ticket: QueryTicket(1), output: output) }
+        var query = ByteWriter()
+        write(&query)
+        query.withSpan { machine.query($0, ticket: QueryTicket(1), output: output) }
         for read in output.reads {
             let values = read.keys.map { pairs[$0] }
             recordsRead += values.count
             machine.completeRead(read.token, values: values, output: output)
         }
-        let answer = [UInt8](output.answerBytes.bytes)
+        let response = [UInt8](output.responseBytes.bytes)
         output.removeAll()
-        return answer
+        return response
     }
 
     /// All pages: record by record.
@@ -91,14 +91,14 @@ final class RetainBench {
         var pages = 0
         var twice = false
         while true {
-            let answer = ask {
-                RetainQuestion.writeMatch(
+            let response = ask {
+                RetainQuery.writeMatch(
                     tenant: tenant, filter: filter, cursor: cursor, messagesMax: messagesMax,
                     bytesMax: bytesMax, into: &$0)
             }
             pages += 1
-            let page = answer.withRawSpan { span -> RetainAnswer? in
-                guard let page = RetainAnswer(span) else { return nil }
+            let page = response.withRawSpan { span -> RetainResponse? in
+                guard let page = RetainResponse(span) else { return nil }
                 for item in page.items {
                     let old = records.updateValue(item.version, forKey: span.array(item.record))
                     if old != nil { twice = true }
@@ -314,10 +314,10 @@ struct RetainTests {
         #expect(set("a", 60) == .replaced)
         #expect(set("a", 10) == .replaced)
         #expect(set("a", 55) == .replaced, "what a record replaces does not count twice")
-        let answer = bench.ask {
-            RetainQuestion.writeList(tenant: [1], filter: Array("#".utf8), into: &$0)
+        let response = bench.ask {
+            RetainQuery.writeList(tenant: [1], filter: Array("#".utf8), into: &$0)
         }
-        let page = answer.withRawSpan { RetainAnswer($0) }
+        let page = response.withRawSpan { RetainResponse($0) }
         #expect(page?.items.map(\.recordBytes) == [55, 40])
         #expect(set("", 1) == .malformed)
     }
@@ -352,12 +352,12 @@ struct RetainTests {
             }
         }
         bench.pairs = [:]
-        let answer = bench.ask {
-            RetainQuestion.writeList(
+        let response = bench.ask {
+            RetainQuery.writeList(
                 tenant: [1], filter: Array("a/+".utf8), messagesMax: 4, into: &$0)
         }
-        answer.withRawSpan { span in
-            let page = RetainAnswer(span)
+        response.withRawSpan { span in
+            let page = RetainResponse(span)
             #expect(page?.items.map { span.string($0.topic) } == ["a/0", "a/1", "a/2", "a/3"])
             #expect(page?.items.map(\.recordBytes) == [0, 1, 2, 3])
             #expect(page?.hasMore == true)
@@ -415,9 +415,9 @@ struct RetainTests {
                 tenant: [1], topic: topic(&random), record: ([1, 2] as [UInt8]).span.bytes,
                 expirySeconds: 1)
             command.clear(tenant: [1], topic: topic(&random))
-            var question = ByteWriter()
-            RetainQuestion.writeMatch(tenant: [1], filter: filter(&random), into: &question)
-            for var bytes in [[UInt8](command.writer.bytes), [UInt8](question.bytes)] {
+            var query = ByteWriter()
+            RetainQuery.writeMatch(tenant: [1], filter: filter(&random), into: &query)
+            for var bytes in [[UInt8](command.writer.bytes), [UInt8](query.bytes)] {
                 bytes[random.below(bytes.count)] = UInt8(random.below(256))
                 if random.chance(percent: 30) { bytes.removeLast(random.below(bytes.count)) }
                 bytes.withRawSpan {

@@ -20,8 +20,8 @@ struct DataDirectoryTests {
     }
 
     private static func permissions(_ path: String) throws -> Int {
-        let facts = try FileManager.default.attributesOfItem(atPath: path)
-        return try #require(facts[.posixPermissions] as? Int)
+        let metadata = try FileManager.default.attributesOfItem(atPath: path)
+        return try #require(metadata[.posixPermissions] as? Int)
     }
 
     @Test("a node keeps its id, and every start has an epoch of its own")

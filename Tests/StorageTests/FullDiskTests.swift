@@ -6,15 +6,15 @@ import Testing
 
 /// A node's range over a log and a state store that share one small disk, on one thread. The first
 /// thing that cannot be written ends it, as it ends the process.
-private final class SmallNode: LogDoor, StateDoor {
-    static let home = Place(node: NodeID(1), worker: WorkerIndex(0))
-    static let consensusPlace = Place(node: NodeID(1), worker: .consensus)
+private final class SmallNode: LogPort, StateStorePort {
+    static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+    static let consensusAddress = WorkerAddress(node: NodeID(1), worker: .consensus)
 
     private let log: EntryLog
     private let store: RocksStateStore
     private let range: RangeID
-    private let outbox = Outbox()
-    private let consensusOutbox = Outbox()
+    private let sendBuffer = SendBuffer()
+    private let consensusSendBuffer = SendBuffer()
     private var host: RangeHost?
     private var consensus: ConsensusMachine?
     private var written: [LogBatch] = []
@@ -38,12 +38,13 @@ private final class SmallNode: LogDoor, StateDoor {
         }
         range = states[0].descriptor.id
         let host = RangeHost(
-            place: Self.home, workers: 1, outbox: outbox, map: RangeMap(), seed: 1,
-            consensus: Self.consensusPlace, door: self)
+            address: Self.home, workers: 1, sendBuffer: sendBuffer, map: RangeMap(), seed: 1,
+            consensus: Self.consensusAddress, storePort: self)
         host.layerBytesMax = 150_000
         self.host = host
         consensus = ConsensusMachine(
-            place: Self.consensusPlace, outbox: consensusOutbox, door: self, recovery: recovery)
+            address: Self.consensusAddress, sendBuffer: consensusSendBuffer, storePort: self,
+            recovery: recovery)
         states[0].summary.withRawSpan { machine.load(summary: $0) }
         let rows = try store.scan(
             states[0].storedBounds, ScanLimits(bytesMax: .max, rowsMax: .max))
@@ -101,21 +102,23 @@ private final class SmallNode: LogDoor, StateDoor {
             host?.completeCheckpoint()
         }
         _ = host?.turn(now: .zero, wallTime: WallTime(milliseconds: 1_000_000))
-        carry(outbox) { consensus?.receive($0, $1, from: Self.home) }
+        carry(sendBuffer) { consensus?.receive($0, $1, from: Self.home) }
         let done = written
         written = []
         for batch in done { consensus?.complete(batch) }
         consensus?.endTurn()
-        carry(consensusOutbox) { host?.receive($0, $1, from: Self.consensusPlace, now: .zero) }
+        carry(consensusSendBuffer) {
+            host?.receive($0, $1, from: Self.consensusAddress, now: .zero)
+        }
     }
 
-    private func carry(_ outbox: Outbox, _ receive: (MessageKind, RawSpan) -> Void) {
-        for block in outbox.blocks where !block.bytes.isEmpty {
+    private func carry(_ sendBuffer: SendBuffer, _ receive: (MessageKind, RawSpan) -> Void) {
+        for block in sendBuffer.blocks where !block.bytes.isEmpty {
             let bytes = block.bytes.array
             block.bytes.removeAll()
             _ = bytes.withUnsafeBytes { frames in
-                Outbox.forEachFrame(in: frames) { kind, body in
-                    if kind == .proposalAnswer { note(body) } else { receive(kind, body) }
+                SendBuffer.forEachFrame(in: frames) { kind, body in
+                    if kind == .proposalResponse { note(body) } else { receive(kind, body) }
                 }
             }
         }
@@ -123,9 +126,10 @@ private final class SmallNode: LogDoor, StateDoor {
 
     private func note(_ body: RawSpan) {
         var reader = ByteReader(body)
-        guard let answer = try? ProposalAnswer(body, reader: &reader), answer.status == .applied
+        guard let response = try? ProposalResponse(body, reader: &reader),
+            response.status == .applied
         else { return }
-        acknowledged.insert(answer.number)
+        acknowledged.insert(response.number)
     }
 
     /// Appends a number to a key of its own that no compression makes small.

@@ -34,10 +34,10 @@ struct LogDamageTests {
         let file = try OpenFile(path, for: .creating)
         try file.truncate(to: size)
         try disk.truncate(1, to: size)
-        var facts = stat()
-        let code = stat(path, &facts)
+        var metadata = stat()
+        let code = stat(path, &metadata)
         #expect(code == 0)
-        #expect(Int(facts.st_size) == size && Int(facts.st_blocks) * 512 >= size)
+        #expect(Int(metadata.st_size) == size && Int(metadata.st_blocks) * 512 >= size)
     }
 
     @Test("real files hold what was written")

@@ -6,18 +6,18 @@ import TestKit
 import Testing
 
 /// A node of one worker and one range over real files, driven by hand.
-private final class HandNode: LogDoor {
-    static let home = Place(node: NodeID(1), worker: WorkerIndex(0))
+private final class HandNode: LogPort {
+    static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let cluster = WorkerIndex(1)
 
     let store: NodeStore
     let host: RangeHost
-    private let outbox = Outbox()
-    private let door: WorkerDoor
+    private let sendBuffer = SendBuffer()
+    private let storePort: StateStoreClient
     private var consensus: ConsensusMachine?
-    private let consensusOutbox = Outbox()
+    private let consensusSendBuffer = SendBuffer()
     private var number: UInt64 = 0
-    private(set) var answers: [ProposalStatus] = []
+    private(set) var responses: [ProposalStatus] = []
     private var now = Instant(nanoseconds: 1_000_000_000)
 
     init(_ path: String, logBytesMax: Int) throws {
@@ -28,13 +28,14 @@ private final class HandNode: LogDoor {
         store = try NodeStore(options, loops: 2) { node in
             RangeMap.initialRanges(store: .inbox, count: 1, node: node, workers: 1)
         }
-        door = store.door(of: Self.home.worker)
-        let place = Place(node: NodeID(1), worker: .consensus)
+        storePort = store.storePort(of: Self.home.worker)
+        let address = WorkerAddress(node: NodeID(1), worker: .consensus)
         host = RangeHost(
-            place: Self.home, workers: 1, outbox: outbox, map: RangeMap(), seed: 1,
-            consensus: place, door: door)
+            address: Self.home, workers: 1, sendBuffer: sendBuffer, map: RangeMap(), seed: 1,
+            consensus: address, storePort: storePort)
         consensus = ConsensusMachine(
-            place: place, outbox: consensusOutbox, door: self, recovery: store.recovery)
+            address: address, sendBuffer: consensusSendBuffer, storePort: self,
+            recovery: store.recovery)
         for state in store.states {
             let machine = JournalMachine()
             store.load(state, into: machine)
@@ -46,22 +47,22 @@ private final class HandNode: LogDoor {
 
     func turn() {
         now = now + .milliseconds(1)
-        door.deliver(to: host)
+        storePort.deliver(to: host)
         _ = host.turn(now: now, wallTime: WallTime(milliseconds: 1_000_000))
-        carry(outbox) { consensus?.receive($0, $1, from: Self.home) }
+        carry(sendBuffer) { consensus?.receive($0, $1, from: Self.home) }
         for (_, batch) in store.written.take(Self.cluster) { consensus?.complete(batch) }
         consensus?.endTurn()
-        carry(consensusOutbox) { host.receive($0, $1, from: Self.home, now: now) }
+        carry(consensusSendBuffer) { host.receive($0, $1, from: Self.home, now: now) }
         sched_yield()
     }
 
-    private func carry(_ outbox: Outbox, _ receive: (MessageKind, RawSpan) -> Void) {
-        for block in outbox.blocks where !block.bytes.isEmpty {
+    private func carry(_ sendBuffer: SendBuffer, _ receive: (MessageKind, RawSpan) -> Void) {
+        for block in sendBuffer.blocks where !block.bytes.isEmpty {
             let bytes = block.bytes.array
             block.bytes.removeAll()
             _ = bytes.withUnsafeBytes { frames in
-                Outbox.forEachFrame(in: frames) { kind, body in
-                    if kind == .proposalAnswer { note(body) } else { receive(kind, body) }
+                SendBuffer.forEachFrame(in: frames) { kind, body in
+                    if kind == .proposalResponse { note(body) } else { receive(kind, body) }
                 }
             }
         }
@@ -69,7 +70,9 @@ private final class HandNode: LogDoor {
 
     private func note(_ body: RawSpan) {
         var reader = ByteReader(body)
-        if let answer = try? ProposalAnswer(body, reader: &reader) { answers.append(answer.status) }
+        if let response = try? ProposalResponse(body, reader: &reader) {
+            responses.append(response.status)
+        }
     }
 
     /// Appends to a key, and waits until that is answered.
@@ -85,10 +88,10 @@ private final class HandNode: LogDoor {
         ).encode(into: &writer)
         writer.append(lengthPrefixed32: key.span.bytes)
         writer.append(lengthPrefixed32: command.array.span.bytes)
-        let count = answers.count
+        let count = responses.count
         let bytes = writer.array
         host.receive(.proposal, bytes.span.bytes, from: Self.home, now: now)
-        while answers.count == count { turn() }
+        while responses.count == count { turn() }
     }
 }
 
@@ -102,7 +105,7 @@ struct NodeStoreTests {
         for number in 0..<120 {
             node.append([UInt8(number)] + Array(repeating: 7, count: 20_000))
         }
-        #expect(node.answers.allSatisfy { $0 == .applied })
+        #expect(node.responses.allSatisfy { $0 == .applied })
         #expect(node.store.log.status.byteCount > 1 << 20)
         #expect(node.host.metrics.checkpoints == 0)
         node.store.limitLog()

@@ -125,12 +125,12 @@ struct SnapshotStageTests {
         var random = seed.random()
         for _ in 0..<30 {
             var damaged = parts
-            let place = random.below(parts.count)
+            let position = random.below(parts.count)
             switch random.below(3) {
-            case 0 where !damaged[place].bytes.isEmpty:
-                damaged[place].bytes[random.below(damaged[place].bytes.count)] ^= 1 << 3
-            case 1: damaged.insert(damaged[place], at: place)
-            default: damaged.remove(at: place)
+            case 0 where !damaged[position].bytes.isEmpty:
+                damaged[position].bytes[random.below(damaged[position].bytes.count)] ^= 1 << 3
+            case 1: damaged.insert(damaged[position], at: position)
+            default: damaged.remove(at: position)
             }
             // The first piece may come twice: it begins anew.
             if damaged == parts || damaged.dropFirst() == parts[...] { continue }

@@ -7,7 +7,7 @@ import Testing
 @Suite("Reads for loops", .timeLimit(.minutes(1)))
 struct StateReaderTests {
     @Test("answers come through the closure, and a full queue refuses")
-    func answers() throws {
+    func responses() throws {
         let store = MemoryStateStore()
         store.ingest { writer in
             for key in 1...5 as ClosedRange<UInt8> {
@@ -26,14 +26,14 @@ struct StateReaderTests {
             })
         isBusy.wait()
         #expect(
-            reader.get([[2], [9]]) { answer in
-                found.withLock { $0 += (try? answer.get()) ?? [] }
+            reader.get([[2], [9]]) { response in
+                found.withLock { $0 += (try? response.get()) ?? [] }
                 answered.signal()
             })
         let bounds = KeyBounds(start: [3], end: nil)
         #expect(
-            reader.scan(bounds, ScanLimits(bytesMax: 1 << 10, rowsMax: 2)) { answer in
-                found.withLock { $0.append((try? answer.get())?.next) }
+            reader.scan(bounds, ScanLimits(bytesMax: 1 << 10, rowsMax: 2)) { response in
+                found.withLock { $0.append((try? response.get())?.next) }
                 answered.signal()
             })
         #expect(!reader.get([[1]]) { _ in })

@@ -121,7 +121,7 @@ enum CallRules {
     private static func applies(_ ban: Ban, to file: SourceFile) -> Bool {
         if ban.allowed.contains(where: file.path.hasPrefix) { return false }
         guard file.isInSources else { return ban.inTests }
-        let floor = file.module.flatMap(FloorPlan.row)?.floor ?? 0
+        let floor = file.module.flatMap(Layers.row)?.floor ?? 0
         return floor < ban.belowFloor
     }
 
@@ -164,8 +164,8 @@ enum CallRules {
         let claims = ["@unchecked Sendable", "nonisolated(unsafe)", "@unsafe"]
         return file.code.indices.filter { index in
             guard claims.contains(where: file.code[index].contains) else { return false }
-            let place = max(0, index - 3)...index
-            return !place.contains { file.lines[$0].contains("//") }
+            let position = max(0, index - 3)...index
+            return !position.contains { file.lines[$0].contains("//") }
         }.map {
             file.violation(
                 $0 + 1, "tells the compiler to trust it about threads without saying why",

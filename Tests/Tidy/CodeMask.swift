@@ -42,8 +42,8 @@ struct CodeMask {
     }
 
     private mutating func blank(_ count: Int) {
-        for place in index..<min(index + count, bytes.count) where bytes[place] != 10 {
-            output[place] = 32
+        for position in index..<min(index + count, bytes.count) where bytes[position] != 10 {
+            output[position] = 32
         }
         index += count
     }

@@ -62,10 +62,10 @@ enum ContentRules {
 
     static let mapPage = "Docs/ARCHITECTURE.md"
 
-    /// A name in back quotes on the map, such as `QueryDoor` or `Worker+Drain`, is that of a file,
-    /// a folder or a module; so is one with a plus on any page and in the sources.
+    /// A name in back quotes on the map, such as `AdminGateway` or `Worker+Drain`, is that of a
+    /// file, a folder or a module; so is one with a plus on any page and in the sources.
     static let map = Rule(name: "the map names sources that exist") { repository in
-        var known = Set(FloorPlan.rows.map(\.module) + FloorPlan.shims)
+        var known = Set(Layers.rows.map(\.module) + Layers.shims)
         for file in repository.files {
             known.formUnion(file.components)
             if file.isSwift, let name = file.components.last {

@@ -5,7 +5,7 @@
 /// hold several of a kind: `[MQTT-4.3.3-8, MQTT-4.3.3-11]`, `[refusal P01, P02]`.
 struct Coverage: Sendable {
     /// Where a tag stands.
-    struct Place: Sendable, CustomStringConvertible {
+    struct Location: Sendable, CustomStringConvertible {
         let path: String
         let line: Int
         /// The string with the tag, without its tags.
@@ -15,7 +15,7 @@ struct Coverage: Sendable {
     }
 
     /// Places by id: `MQTT-3.1.2-3`, `v3 MQTT-3.1.2-3`, `refusal C05`.
-    private(set) var places: [String: [Place]] = [:]
+    private(set) var locations: [String: [Location]] = [:]
 
     init(of repository: Repository) {
         let tests = repository.swift.filter {
@@ -29,12 +29,12 @@ struct Coverage: Sendable {
     }
 
     /// Ids of `required` that no test names.
-    func missing(of required: [String]) -> [String] { required.filter { places[$0] == nil } }
+    func missing(of required: [String]) -> [String] { required.filter { locations[$0] == nil } }
 
     /// Ids with the prefix that stand in a test and not in `known`: misspelt or outdated.
-    func unknown(prefix: String, known: Set<String>) -> [(id: String, place: Place)] {
-        places.filter { $0.key.hasPrefix(prefix) && !known.contains($0.key) }
-            .flatMap { id, places in places.map { (id, $0) } }
+    func unknown(prefix: String, known: Set<String>) -> [(id: String, position: Location)] {
+        locations.filter { $0.key.hasPrefix(prefix) && !known.contains($0.key) }
+            .flatMap { id, locations in locations.map { (id, $0) } }
             .sorted { $0.id < $1.id }
     }
 
@@ -42,10 +42,10 @@ struct Coverage: Sendable {
         let line = file.lines[index]
         guard !line.drop(while: { $0 == " " }).hasPrefix("//") else { return }
         for tag in Self.tags(in: line) {
-            let place = Place(
+            let position = Location(
                 path: file.path, line: index + 1,
                 title: Self.title(of: Self.string(around: index, of: file.lines)))
-            for id in Self.ids(of: tag) { places[id, default: []].append(place) }
+            for id in Self.ids(of: tag) { locations[id, default: []].append(position) }
         }
     }
 

@@ -24,8 +24,8 @@ struct CoverageTests {
         let statements = try statements()
         let known = Set(statements.rows.map(\.id))
         for prefix in ["MQTT-", "v3 MQTT-"] {
-            for (id, place) in Self.coverage.unknown(prefix: prefix, known: known) {
-                Issue.record("\(place): \(id) is no statement; see \(Statements.path)")
+            for (id, position) in Self.coverage.unknown(prefix: prefix, known: known) {
+                Issue.record("\(position): \(id) is no statement; see \(Statements.path)")
             }
         }
         report("statements", required: statements.idsThatNeedTests)
@@ -103,8 +103,8 @@ struct CoverageTests {
         #expect(required.count > 30, "the list of \(what) was not read")
         #expect(Set(required).count == required.count, "something stands twice among the \(what)")
         let ids = required.map { "\(tag) \($0)" }
-        for (id, place) in Self.coverage.unknown(prefix: "\(tag) ", known: Set(ids)) {
-            Issue.record("\(place): there is no \(id)")
+        for (id, position) in Self.coverage.unknown(prefix: "\(tag) ", known: Set(ids)) {
+            Issue.record("\(position): there is no \(id)")
         }
         report(what, required: ids)
     }
@@ -137,11 +137,11 @@ struct CoverageRuleTests {
     func tagsAreRead() {
         let coverage = Coverage(of: tests)
         #expect(
-            Set(coverage.places.keys) == [
+            Set(coverage.locations.keys) == [
                 "MQTT-1.5.4-1", "MQTT-1.5.4-2", "v3 MQTT-1.5.3-1", "refusal C01", "refusal C02",
             ])
-        #expect(coverage.places["MQTT-1.5.4-2"]?.first?.title == "a string is checked")
-        #expect(coverage.places["refusal C02"]?.first?.title == "nothing comes")
+        #expect(coverage.locations["MQTT-1.5.4-2"]?.first?.title == "a string is checked")
+        #expect(coverage.locations["refusal C02"]?.first?.title == "nothing comes")
         #expect(coverage.missing(of: ["MQTT-1.5.4-1", "MQTT-1.5.4-3"]) == ["MQTT-1.5.4-3"])
         #expect(coverage.unknown(prefix: "refusal ", known: ["refusal C01"]).count == 1)
     }
@@ -157,8 +157,8 @@ struct CoverageRuleTests {
                 \"\"\", arguments: all)
             """
         let coverage = Coverage(of: Repository(samples: [("Tests/MQTTTests/B.swift", text)]))
-        #expect(coverage.places["MQTT-1.5.4-1"]?.first?.title == "a long title")
-        #expect(coverage.places["MQTT-1.5.4-2"]?.first?.title == "a long title")
+        #expect(coverage.locations["MQTT-1.5.4-1"]?.first?.title == "a long title")
+        #expect(coverage.locations["MQTT-1.5.4-2"]?.first?.title == "a long title")
     }
 
     @Test("the lists of what needs a test are read from where it is declared")

@@ -5,13 +5,13 @@ enum ImportRules {
     /// The module an import line names.
     static func importedModule(_ line: String) -> String? {
         let words = Tokens.words(line)
-        guard let place = words.firstIndex(of: "import"),
-            words[..<place].allSatisfy({ attributes.contains($0) })
+        guard let position = words.firstIndex(of: "import"),
+            words[..<position].allSatisfy({ attributes.contains($0) })
         else { return nil }
         let kinds: Set<String> = [
             "struct", "class", "enum", "protocol", "func", "var", "typealias",
         ]
-        let rest = words[(place + 1)...].drop { kinds.contains($0) }
+        let rest = words[(position + 1)...].drop { kinds.contains($0) }
         return rest.first
     }
 
@@ -36,8 +36,8 @@ enum ImportRules {
         of file: SourceFile, importing module: String
     ) -> (String, String)? {
         if file.isInSources { return faultInSources(file, module) }
-        let isHouse = FloorPlan.row(module) != nil || FloorPlan.shims.contains(module)
-        if isHouse || FloorPlan.librariesOfTests.contains(module) { return nil }
+        let isHouse = Layers.row(module) != nil || Layers.shims.contains(module)
+        if isHouse || Layers.librariesOfTests.contains(module) { return nil }
         if file.path == "Package.swift" && module == "PackageDescription" { return nil }
         return (
             "imports \(module), which no test or tool of this repository needs",
@@ -48,18 +48,18 @@ enum ImportRules {
     private static func faultInSources(
         _ file: SourceFile, _ module: String
     ) -> (String, String)? {
-        guard let name = file.module, let row = FloorPlan.row(name) else {
+        guard let name = file.module, let row = Layers.row(name) else {
             return (
                 "belongs to no module of the floor plan", "add a row to FloorPlan.rows, or move it"
             )
         }
         if row.imports.contains(module) { return nil }
-        if row.floor >= 8 && FloorPlan.librariesFromFloor8.contains(module) { return nil }
-        if row.floor >= 9 && FloorPlan.librariesOfExecutable.contains(module) { return nil }
-        if let other = FloorPlan.row(module) {
-            let place = other.floor == row.floor ? "the same floor" : "floor \(other.floor)"
+        if row.floor >= 8 && Layers.librariesFromFloor8.contains(module) { return nil }
+        if row.floor >= 9 && Layers.librariesOfExecutable.contains(module) { return nil }
+        if let other = Layers.row(module) {
+            let position = other.floor == row.floor ? "the same floor" : "floor \(other.floor)"
             return (
-                "\(name) (floor \(row.floor)) imports \(module) (\(place))",
+                "\(name) (floor \(row.floor)) imports \(module) (\(position))",
                 "move the shared part to a lower floor, or pass a value in from above"
             )
         }
@@ -76,7 +76,7 @@ enum ImportRules {
         "Core decides without loops, files and clocks",
         where: { $0.isSwift && $0.isInSources && $0.components.dropFirst(2).first == "Core" },
         { file in
-            imports(of: file).filter { FloorPlan.forbiddenInCore.contains($0.module) }.map {
+            imports(of: file).filter { Layers.forbiddenInCore.contains($0.module) }.map {
                 file.violation(
                     $0.line, "Core imports \($0.module)",
                     "let Core return an action and carry it out in Shell")
@@ -86,8 +86,8 @@ enum ImportRules {
     static let folders = Rule.perFile(
         "a module from floor 4 to 7 has Core and Shell", where: { $0.isSwift && $0.isInSources }
     ) { file in
-        guard let name = file.module, let row = FloorPlan.row(name),
-            (FloorPlan.firstFloorWithCore...FloorPlan.lastFloorWithCore).contains(row.floor),
+        guard let name = file.module, let row = Layers.row(name),
+            (Layers.firstFloorWithCore...Layers.lastFloorWithCore).contains(row.floor),
             file.components.last != "Placeholder.swift",
             !["Core", "Shell"].contains(file.components[2])
         else { return [] }
@@ -109,7 +109,7 @@ enum ImportRules {
     static let manifest = Rule(name: "Package.swift agrees with the floor plan") { repository in
         guard let file = repository.file("Package.swift") else { return [] }
         return moduleRows(of: file).flatMap { entry -> [Violation] in
-            guard let row = FloorPlan.row(entry.module) else {
+            guard let row = Layers.row(entry.module) else {
                 return [
                     file.violation(
                         entry.line, "\(entry.module) has no row in the floor plan",

@@ -52,8 +52,9 @@ enum InliningRules {
 
     private static func extendedType(_ line: String) -> String? {
         let words = Tokens.words(line)
-        guard let place = words.firstIndex(of: "extension"), place + 1 < words.count, place < 2
+        guard let position = words.firstIndex(of: "extension"), position + 1 < words.count,
+            position < 2
         else { return nil }
-        return words[place + 1]
+        return words[position + 1]
     }
 }

@@ -24,13 +24,13 @@ enum NamingRules {
     /// A type that a line declares, with the words before its keyword.
     static func declaredType(_ line: String) -> (name: String, modifiers: [String])? {
         let words = Tokens.words(line)
-        guard let place = words.firstIndex(where: typeKeywords.contains),
-            place + 1 < words.count,
-            words[..<place].allSatisfy({ modifiers.contains($0) })
+        guard let position = words.firstIndex(where: typeKeywords.contains),
+            position + 1 < words.count,
+            words[..<position].allSatisfy({ modifiers.contains($0) })
         else { return nil }
-        let name = words[place + 1]
+        let name = words[position + 1]
         guard !["func", "var", "let", "subscript", "override"].contains(name) else { return nil }
-        return (name, Array(words[..<place]))
+        return (name, Array(words[..<position]))
     }
 
     static let endings = Rule.perFile("a type's name says what it is", where: \.isSwift) { file in

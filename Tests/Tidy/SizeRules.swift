@@ -66,16 +66,16 @@ enum FunctionScanner {
     /// The name if the line declares a function, an initializer or a computed property.
     static func declaredName(_ line: String) -> String? {
         let words = Tokens.words(line)
-        guard let place = words.firstIndex(where: { keywords.contains($0) || $0 == "var" }),
-            words[..<place].allSatisfy({ modifiers.contains($0) })
+        guard let position = words.firstIndex(where: { keywords.contains($0) || $0 == "var" }),
+            words[..<position].allSatisfy({ modifiers.contains($0) })
         else { return nil }
-        let keyword = words[place]
+        let keyword = words[position]
         let trimmed = line.reversed().drop { $0 == " " }
         if keyword == "var" {
-            return trimmed.first == "{" ? words[place...].dropFirst().first : nil
+            return trimmed.first == "{" ? words[position...].dropFirst().first : nil
         }
         if keyword == "func" {
-            return words[place...].dropFirst().first ?? "operator"
+            return words[position...].dropFirst().first ?? "operator"
         }
         return startsWithDot(line, keyword) ? nil : keyword
     }

@@ -106,9 +106,9 @@ struct Statements: Sendable {
     /// Without line numbers: the page changes with the tests' titles, not with every edit.
     private func cell(_ row: Row, _ coverage: Coverage) -> String {
         guard row.role.needsTest else { return row.remark }
-        guard let places = coverage.places[row.id] else { return "**none yet**" }
+        guard let locations = coverage.locations[row.id] else { return "**none yet**" }
         var seen: Set<String> = []
-        return places.map { "\($0.title) (`\($0.path)`)" }.filter { seen.insert($0).inserted }
+        return locations.map { "\($0.title) (`\($0.path)`)" }.filter { seen.insert($0).inserted }
             .joined(separator: "; ")
     }
 }

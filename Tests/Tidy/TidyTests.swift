@@ -19,9 +19,9 @@ struct TidyTests {
 
     @Test("no row of the floor plan looks sideways or up")
     func floorPlanDescends() {
-        for row in FloorPlan.rows {
-            for name in row.imports where !FloorPlan.shims.contains(name) {
-                let other = FloorPlan.row(name)
+        for row in Layers.rows {
+            for name in row.imports where !Layers.shims.contains(name) {
+                let other = Layers.row(name)
                 #expect(other != nil, "\(row.module) names \(name), which has no row")
                 #expect((other?.floor ?? 99) < row.floor, "\(row.module) looks up at \(name)")
             }

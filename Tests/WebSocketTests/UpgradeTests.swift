@@ -23,9 +23,9 @@ struct UpgradeTests {
         #expect(request.subprotocol == .mqtt)
         var output = ByteWriter()
         UpgradeEncoder.appendAccept(request, to: &output)
-        let answer = String(decoding: output.array, as: UTF8.self)
+        let response = String(decoding: output.array, as: UTF8.self)
         #expect(
-            answer
+            response
                 == "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
                 + "Connection: Upgrade\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"
                 + "Sec-WebSocket-Protocol: mqtt\r\n\r\n")
@@ -139,10 +139,10 @@ struct UpgradeTests {
         #expect(refusal.status.hasPrefix("\(status) "))
         var output = ByteWriter()
         UpgradeEncoder.appendRefusal(refusal, to: &output)
-        let answer = String(decoding: output.array, as: UTF8.self)
-        #expect(answer.hasPrefix("HTTP/1.1 \(status) "))
-        #expect(answer.hasSuffix("\r\n\r\n" + refusal.reason + "\n"))
-        if status == 426 { #expect(answer.contains("\r\nSec-WebSocket-Version: 13\r\n")) }
+        let response = String(decoding: output.array, as: UTF8.self)
+        #expect(response.hasPrefix("HTTP/1.1 \(status) "))
+        #expect(response.hasSuffix("\r\n\r\n" + refusal.reason + "\n"))
+        if status == 426 { #expect(response.contains("\r\nSec-WebSocket-Version: 13\r\n")) }
     }
 
     @Test("a missing subprotocol passes where the listener says so")

@@ -50,8 +50,8 @@ struct ClusterProcessTests {
     }
 
     private func nodes(at address: String?) throws -> [[String: Any]] {
-        let answer = try request("GET", "/api/v1/cluster/nodes", at: address)
-        return (answer.body as? [String: Any])?["nodes"] as? [[String: Any]] ?? []
+        let response = try request("GET", "/api/v1/cluster/nodes", at: address)
+        return (response.body as? [String: Any])?["nodes"] as? [[String: Any]] ?? []
     }
 
     /// Whether every node has a vote in every range: two may then go on without the third.
@@ -182,12 +182,12 @@ struct ClusterProcessTests {
         let second = try serve("second", join)
         _ = try listeners("second", second)
         let third = try serve("third", join + arguments)
-        let places = try listeners("third", third)
+        let addresses = try listeners("third", third)
         #expect(try Patience.waits { try isSafe(at: http) })
         let id = try #require(
-            try nodes(at: places["http"]).first { $0["isAnswering"] as? Bool == true }?["id"]
+            try nodes(at: addresses["http"]).first { $0["isAnswering"] as? Bool == true }?["id"]
                 as? Int)
-        try prepare(third, places)
+        try prepare(third, addresses)
         third.send(signal: SIGSTOP)
         let isGivenUp = try Patience.waits {
             try nodes(at: http).contains {
@@ -228,9 +228,9 @@ struct ClusterProcessTests {
     func endForGood() throws {
         var clients: [BlockingSocket] = []
         let slowly = ["shutdown.disconnectRate=1", "shutdown.drainTimeout=1h"]
-        try holdUp(slowly.flatMap { ["--set", $0] }) { node, places in
+        try holdUp(slowly.flatMap { ["--set", $0] }) { node, addresses in
             let port = try #require(
-                places["tcp"]?.split(separator: ":").last.flatMap { UInt16($0) })
+                addresses["tcp"]?.split(separator: ":").last.flatMap { UInt16($0) })
             // CONNECT of MQTT 3.1.1, up to the client id of two digits.
             let connect: [UInt8] = [0x10, 14, 0, 4, 77, 81, 84, 84, 4, 2, 0, 0, 0, 2]
             for number in 0..<100 as Range<UInt8> {
@@ -251,11 +251,11 @@ struct ClusterProcessTests {
     @Test("a reload that is asked for while a node waits for others comes when it serves")
     func lateReload() throws {
         let list = ["one", "two"].map { "unix:" + directory.file("links-" + $0) }
-        let founding = ["--set", "cluster.nodes=" + list.joined(separator: ",")]
-        let one = try serve("one", founding)
+        let bootstrap = ["--set", "cluster.nodes=" + list.joined(separator: ",")]
+        let one = try serve("one", bootstrap)
         #expect(one.waitForOutput("to found the cluster"))
         one.send(signal: SIGHUP)
-        let two = try serve("two", founding)
+        let two = try serve("two", bootstrap)
         _ = try listeners("one", one)
         #expect(one.waitForOutput("'users, rules and tenants'"))
         withExtendedLifetime(two) {}
@@ -271,17 +271,17 @@ struct ClusterProcessTests {
                 "--set", "cluster.nodes=" + nodes.joined(separator: ","), "--set",
                 "listeners.http=unix:" + http,
             ])
-        var answer = ""
+        var response = ""
         let isAnswered = try Patience.waits {
             let curl = try ChildProcess(
                 path: "/usr/bin/curl",
                 arguments: ["-s", "--unix-socket", http, "http://localhost/readyz"])
             _ = curl.waitForExit()
-            answer = curl.output
-            return !answer.isEmpty
+            response = curl.output
+            return !response.isEmpty
         }
         #expect(isAnswered)
-        #expect(answer.contains("notReady") && answer.contains("starting"), "\(answer)")
+        #expect(response.contains("notReady") && response.contains("starting"), "\(response)")
         #expect(node.terminate() == 0)
     }
 }

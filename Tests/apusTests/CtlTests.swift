@@ -73,10 +73,10 @@ struct CtlTests {
     }
 
     /// A figure of a node, as `b` lists it.
-    private func figure(_ field: String, of name: String) throws -> Int? {
+    private func metric(_ field: String, of name: String) throws -> Int? {
         let text = try ctl("cluster status --json", at: "b")
-        let answer = try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any]
-        let nodes = answer?["nodes"] as? [[String: Any]]
+        let response = try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any]
+        let nodes = response?["nodes"] as? [[String: Any]]
         return nodes?.first { $0["address"] as? String == links(name) }?[field] as? Int
     }
 
@@ -114,7 +114,7 @@ struct CtlTests {
         }
         try waitFor(#""ready""#) { try get("/readyz", at: "b") }
         #expect(try ctl("cluster status", at: "b").contains("tolerates 0 failures."))
-        let id = try #require(try figure("id", of: "a"))
+        let id = try #require(try metric("id", of: "a"))
         #expect(nodes[0].terminate() == 0)
         nodes[0] = try serve("a")
         try ctl("cluster init", at: "a", ends: 1)
@@ -133,7 +133,7 @@ struct CtlTests {
         #expect(verdict(client) == "0")
         try ctl("node drain \(links("a")) --wait", at: "b")
         #expect(verdict(client) == "9c b c")
-        #expect(try figure("rangesLed", of: "a") == 0)
+        #expect(try metric("rangesLed", of: "a") == 0)
         #expect(try get("/readyz", at: "a").contains(#""code":"drained""#))
         #expect(try get("/metrics", at: "a").contains("\napus_cluster_tolerated_failures 1\n"))
         #expect(verdict(try connect(nodes[0])) == "9c b c")
@@ -145,7 +145,7 @@ struct CtlTests {
         #expect(verdict(try connect(nodes[0], level: 4)) == "3")
         try ctl("node undrain \(links("a"))", at: "c")
         try waitFor("0") { verdict(try connect(nodes[0])) }
-        #expect(try Patience.waits { try figure("rangesLed", of: "a") != 0 })
+        #expect(try Patience.waits { try metric("rangesLed", of: "a") != 0 })
         withExtendedLifetime(nodes) {}
     }
 
@@ -155,7 +155,7 @@ struct CtlTests {
         try ctl("node leave self --wait", at: "a", ends: 64)
         for name in ["a", "c"] { try ctl("node drain self --wait", at: name) }
         try ctl("node leave \(links("a")) --wait", at: "b")
-        #expect(try figure("id", of: "a") == nil)
+        #expect(try metric("id", of: "a") == nil)
         #expect(nodes[0].waitForExit() == 0)
         withExtendedLifetime(nodes) {}
     }
@@ -163,14 +163,14 @@ struct CtlTests {
     @Test("a dead node uses up the failure that was tolerated, and is evicted")
     func evict() throws {
         let nodes = try cluster()
-        let id = try #require(try figure("id", of: "c"))
+        let id = try #require(try metric("id", of: "c"))
         #expect(try ctl("cluster status", at: "b").contains("tolerates 1 failure."))
         #expect(try ctl("node evict \(id)", at: "b", ends: 1).contains("nodeAlive"))
         nodes[2].send(signal: SIGKILL)
         try waitFor(" down ") { try ctl("cluster status", at: "b") }
         #expect(try ctl("cluster status", at: "b").hasSuffix("tolerates 0 failures.\n"))
         try ctl("node evict \(id)", at: "b")
-        #expect(try Patience.waits { try figure("id", of: "c") == nil })
+        #expect(try Patience.waits { try metric("id", of: "c") == nil })
         withExtendedLifetime(nodes) {}
     }
 

@@ -33,7 +33,7 @@ struct NetworkProcessTests {
         return (child.waitForExit(), child.output)
     }
 
-    private func founder(_ name: String, _ options: [String] = []) throws -> ChildProcess {
+    private func initialMember(_ name: String, _ options: [String] = []) throws -> ChildProcess {
         let nodes = ["one", "two"].map { "unix:" + directory.file("links-" + $0) }
         return try serve(
             name,
@@ -74,12 +74,13 @@ struct NetworkProcessTests {
 
     @Test("at the first 200 of /readyz the MQTT listener accepts")
     func readiness() throws {
-        let nodes = [try founder("one"), try founder("two")]
+        let nodes = [try initialMember("one"), try initialMember("two")]
         let probe = Array(
             "GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n".utf8)
         let connect: [UInt8] = [0x10, 13, 0, 4] + Array("MQTT".utf8) + [4, 2, 0, 0, 0, 1, 0x61]
         for isRestart in [false, true] {
-            let restarted = isRestart ? [try founder("one"), try founder("two")] : nodes
+            let restarted =
+                isRestart ? [try initialMember("one"), try initialMember("two")] : nodes
             #expect(
                 Patience.waits { exchange("http-one", probe).starts(with: "HTTP/1.1 200".utf8) })
             #expect(exchange("tcp-one", connect) == [0x20, 2, 0, 0])
@@ -116,7 +117,7 @@ struct NetworkProcessTests {
     func wrongKey() throws {
         let nodes = try ["one", "two"].map { name in
             let key = try directory.write(String(repeating: name, count: 20), to: "key-" + name)
-            return try founder(name, ["cluster.keyFile=" + key])
+            return try initialMember(name, ["cluster.keyFile=" + key])
         }
         #expect(nodes[0].waitForOutput("the same cluster.keyFile"))
         withExtendedLifetime(nodes) {}

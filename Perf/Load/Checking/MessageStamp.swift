@@ -15,20 +15,20 @@ struct MessageStamp: Equatable {
     var stream: UInt32
     var tag: UInt8
 
-    func write(to place: UnsafeMutableRawPointer) {
-        place.storeBytes(of: intended.littleEndian, as: UInt64.self)
-        place.storeBytes(of: sequence.littleEndian, toByteOffset: 8, as: UInt32.self)
+    func write(to destination: UnsafeMutableRawPointer) {
+        destination.storeBytes(of: intended.littleEndian, as: UInt64.self)
+        destination.storeBytes(of: sequence.littleEndian, toByteOffset: 8, as: UInt32.self)
         let word = stream | UInt32(tag) << 24
-        place.storeBytes(of: word.littleEndian, toByteOffset: 12, as: UInt32.self)
+        destination.storeBytes(of: word.littleEndian, toByteOffset: 12, as: UInt32.self)
     }
 
     /// Of at least `size` bytes.
-    init(_ place: UnsafeRawPointer) {
-        intended = UInt64(littleEndian: place.loadUnaligned(as: UInt64.self))
+    init(_ position: UnsafeRawPointer) {
+        intended = UInt64(littleEndian: position.loadUnaligned(as: UInt64.self))
         sequence = UInt32(
-            littleEndian: place.loadUnaligned(fromByteOffset: 8, as: UInt32.self))
+            littleEndian: position.loadUnaligned(fromByteOffset: 8, as: UInt32.self))
         let word = UInt32(
-            littleEndian: place.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
+            littleEndian: position.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
         stream = word & 0xFF_FFFF
         tag = UInt8(word >> 24)
     }

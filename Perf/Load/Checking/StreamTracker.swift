@@ -33,11 +33,11 @@ package struct StreamTracker {
             next &+= 1
             return .inOrder
         }
-        return noteOther(sequence)
+        return recordOther(sequence)
     }
 
     @inline(never)
-    private mutating func noteOther(_ sequence: UInt32) -> Arrival {
+    private mutating func recordOther(_ sequence: UInt32) -> Arrival {
         if sequence > next {
             guard sequence - next <= Self.gapMax, sequence < .max else { return .impossible }
             reserve(upTo: sequence)

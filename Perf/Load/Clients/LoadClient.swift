@@ -33,7 +33,7 @@ struct LoadClient {
         case idle
         case opening
         case upgrading
-        case greeting
+        case handshake
         case subscribing
         case ready
         /// We have asked for the end.

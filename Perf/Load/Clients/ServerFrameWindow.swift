@@ -85,19 +85,19 @@ enum ClientFraming {
     }
 
     /// Writes the header and masks the payload that stands behind it.
-    static func finish(_ place: UnsafeMutableRawPointer, payload: Int, mask: UInt32) {
-        place.storeBytes(of: 0x82, as: UInt8.self)
+    static func finish(_ position: UnsafeMutableRawPointer, payload: Int, mask: UInt32) {
+        position.storeBytes(of: 0x82, as: UInt8.self)
         let size = headerSize(payload)
         switch size {
-        case 6: place.storeBytes(of: 0x80 | UInt8(payload), toByteOffset: 1, as: UInt8.self)
+        case 6: position.storeBytes(of: 0x80 | UInt8(payload), toByteOffset: 1, as: UInt8.self)
         case 8:
-            place.storeBytes(of: 0x80 | 126, toByteOffset: 1, as: UInt8.self)
-            place.storeBytes(of: UInt16(payload).bigEndian, toByteOffset: 2, as: UInt16.self)
+            position.storeBytes(of: 0x80 | 126, toByteOffset: 1, as: UInt8.self)
+            position.storeBytes(of: UInt16(payload).bigEndian, toByteOffset: 2, as: UInt16.self)
         default:
-            place.storeBytes(of: 0x80 | 127, toByteOffset: 1, as: UInt8.self)
-            place.storeBytes(of: UInt64(payload).bigEndian, toByteOffset: 2, as: UInt64.self)
+            position.storeBytes(of: 0x80 | 127, toByteOffset: 1, as: UInt8.self)
+            position.storeBytes(of: UInt64(payload).bigEndian, toByteOffset: 2, as: UInt64.self)
         }
-        place.storeBytes(of: mask, toByteOffset: size - 4, as: UInt32.self)
-        Mask.apply(mask, from: place + size, to: place + size, count: payload)
+        position.storeBytes(of: mask, toByteOffset: size - 4, as: UInt32.self)
+        Mask.apply(mask, from: position + size, to: position + size, count: payload)
     }
 }

@@ -69,7 +69,7 @@ package struct AdminProbe: Sendable {
         let request = Array(
             "GET /metrics HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n\r\n".utf8)
         let sent = send(descriptor, request, request.count, Int32(MSG_NOSIGNAL))
-        return sent == request.count ? answer(descriptor) : nil
+        return sent == request.count ? respond(descriptor) : nil
     }
 
     private func isConnected(_ descriptor: Int32) -> Bool {
@@ -85,7 +85,7 @@ package struct AdminProbe: Sendable {
         }
     }
 
-    private func answer(_ descriptor: Int32) -> String? {
+    private func respond(_ descriptor: Int32) -> String? {
         var bytes: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 64 << 10)
         while bytes.count < Self.pageBytesMax {

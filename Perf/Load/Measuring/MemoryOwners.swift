@@ -47,10 +47,10 @@ package enum MemoryOwners {
         guard let line = sockstat.split(separator: "\n").first(where: { $0.hasPrefix("TCP:") })
         else { return nil }
         let fields = line.split(separator: " ")
-        guard let place = fields.firstIndex(of: "mem"), place + 1 < fields.count else {
+        guard let position = fields.firstIndex(of: "mem"), position + 1 < fields.count else {
             return nil
         }
-        return Int(fields[place + 1])
+        return Int(fields[position + 1])
     }
 
     package static func growth(from before: [String: Int], to after: [String: Int]) -> [OwnerBytes]

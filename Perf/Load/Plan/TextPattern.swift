@@ -23,7 +23,7 @@ package struct TextPattern: Sendable, Equatable {
         var literal: [UInt8] = []
         var rest = Array(text.utf8)[...]
         while let byte = rest.first {
-            guard byte == UInt8(ascii: "%"), let (part, count) = Self.place(rest) else {
+            guard byte == UInt8(ascii: "%"), let (part, count) = Self.position(rest) else {
                 literal.append(byte)
                 rest = rest.dropFirst()
                 continue
@@ -38,7 +38,7 @@ package struct TextPattern: Sendable, Equatable {
     }
 
     /// The place at the front of the text, and how many bytes name it.
-    private static func place(_ text: ArraySlice<UInt8>) -> (Part, Int)? {
+    private static func position(_ text: ArraySlice<UInt8>) -> (Part, Int)? {
         guard text.count >= 2 else { return nil }
         switch text[text.startIndex + 1] {
         case UInt8(ascii: "i"): return (.number, 2)

@@ -204,8 +204,8 @@ final class LoadWorker: LoopHandler {
                         tracker: trackers[Int(group.checks.sharedBase) + stream]))
             }
         }
-        for place in group.clientBase..<group.clientBase + group.clientCount {
-            let client = clients[Int(place)]
+        for slot in group.clientBase..<group.clientBase + group.clientCount {
+            let client = clients[Int(slot)]
             let index = Int(client.index)
             for position in 0..<group.checks.trackerCount(index: index) {
                 result.trackers.append(

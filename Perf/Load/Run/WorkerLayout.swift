@@ -57,21 +57,21 @@ struct WorkerLayout {
     }
 
     func makeGroups() -> UnsafeMutablePointer<GroupState> {
-        let place = UnsafeMutablePointer<GroupState>.allocate(capacity: max(states.count, 1))
+        let position = UnsafeMutablePointer<GroupState>.allocate(capacity: max(states.count, 1))
         for (index, state) in states.enumerated() {
-            (place + index).initialize(to: state)
+            (position + index).initialize(to: state)
             if state.checks.kind == .shared {
                 let count = Int(state.clientCount) * Int(state.checks.streams)
                 let seen = UnsafeMutablePointer<UInt32>.allocate(capacity: max(count, 1))
                 seen.initialize(repeating: 0, count: max(count, 1))
-                place[index].checks.lastSeen = seen
+                position[index].checks.lastSeen = seen
             }
         }
-        return place
+        return position
     }
 
     func makeClients() -> UnsafeMutablePointer<LoadClient> {
-        let place = UnsafeMutablePointer<LoadClient>.allocate(capacity: max(clientCount, 1))
+        let slot = UnsafeMutablePointer<LoadClient>.allocate(capacity: max(clientCount, 1))
         var tracker = 0
         for (number, state) in states.enumerated() {
             if state.checks.kind == .shared { tracker += Int(state.checks.streams) }
@@ -83,20 +83,20 @@ struct WorkerLayout {
                 }
                 client.tracker = Int32(tracker)
                 tracker += state.checks.trackerCount(index: index)
-                (place + Int(state.clientBase) + position).initialize(to: client)
+                (slot + Int(state.clientBase) + position).initialize(to: client)
             }
         }
-        return place
+        return slot
     }
 
     func makeTrackers() -> UnsafeMutablePointer<StreamTracker> {
-        let place = UnsafeMutablePointer<StreamTracker>.allocate(capacity: max(trackerCount, 1))
-        place.initialize(repeating: StreamTracker(), count: max(trackerCount, 1))
-        return place
+        let position = UnsafeMutablePointer<StreamTracker>.allocate(capacity: max(trackerCount, 1))
+        position.initialize(repeating: StreamTracker(), count: max(trackerCount, 1))
+        return position
     }
 
     func makePublishers() -> (UnsafeMutablePointer<Publisher>, UnsafeMutableRawPointer) {
-        let place = UnsafeMutablePointer<Publisher>.allocate(capacity: max(publisherCount, 1))
+        let slot = UnsafeMutablePointer<Publisher>.allocate(capacity: max(publisherCount, 1))
         var templates = ByteWriter()
         var random = SeededRandom(seed: plan.seed)
         for (number, state) in states.enumerated() where state.publisherBase >= 0 {
@@ -111,13 +111,13 @@ struct WorkerLayout {
                         group.values(index, plan.target, &random), &random)
                     publisher.adopt(topic, state, plan.target.version, &templates)
                 }
-                (place + Int(state.publisherBase) + position).initialize(to: publisher)
+                (slot + Int(state.publisherBase) + position).initialize(to: publisher)
             }
         }
         let bytes = UnsafeMutableRawPointer.allocate(
             byteCount: max(templates.count, 1), alignment: 16)
         bytes.copyMemory(from: templates.bytes.baseAddress!, byteCount: templates.count)
-        return (place, bytes)
+        return (slot, bytes)
     }
 }
 

@@ -50,7 +50,7 @@ package struct Connections {
         let ownersBefore = MemoryOwners.read(broker.pids)
         let tablesBefore = options.admin?.memory()
         var sampler = SecondSampler(run, broker, observer, zero: run.now)
-        var figures = try open(run, observer, &sampler)
+        var results = try open(run, observer, &sampler)
         switch kind {
         case .open, .idle:
             observer.began("holding \(count) connections")
@@ -58,26 +58,26 @@ package struct Connections {
                 sampler.sampleIfDue()
                 return false
             }
-        case .storm: figures = try storm(run, observer, &sampler)
+        case .storm: results = try storm(run, observer, &sampler)
         }
         var end = RunEnd()
-        end.durationSeconds = figures.seconds
+        end.durationSeconds = results.seconds
         end.connections = Int(run.counters.ready)
-        end.connectsPerSecond = Double(figures.opened) / max(figures.seconds, 1e-9)
+        end.connectsPerSecond = Double(results.opened) / max(results.seconds, 1e-9)
         end.memoryBeforeBytes = memoryBefore
         end.memoryAfterBytes = broker.memoryBytes
-        if broker.isWhole { price(&end, figures, ownersBefore) }
+        if broker.isWhole { price(&end, results, ownersBefore) }
         let isMute = tablesBefore.map { kind == .idle && !addTables(&end, $0) } ?? false
         let lost = run.counters.lost
         let outcome = run.finish()
-        end.isGeneratorBound = figures.busiest.isLimit
-        end.warnings = warnings(outcome, figures.busiest, lost: lost, isMute: isMute)
+        end.isGeneratorBound = results.busiest.isLimit
+        end.warnings = warnings(outcome, results.busiest, lost: lost, isMute: isMute)
         observer.end(end, outcome)
         return end
     }
 
     /// How long opening took, for how many clients, at which price.
-    private struct Figures {
+    private struct ConnectionMetrics {
         var seconds = 0.0
         var opened: UInt64 = 0
         var cpu: (seconds: Double, systemShare: Double) = (0, 0)
@@ -87,47 +87,47 @@ package struct Connections {
 
     private func open(
         _ run: LoadRun, _ observer: any RunObserver, _ sampler: inout SecondSampler
-    ) throws -> Figures {
+    ) throws -> ConnectionMetrics {
         observer.began("opening \(count) clients")
         let before = run.counters.opened
         let start = run.now
         let (cpu, threads) = (CPUSpan(of: broker), ThreadSpan())
         try Opening(run, options).open(0) { sampler.sampleIfDue() }
         let seconds = Double((run.now - start).nanoseconds) / 1e9
-        return Figures(
+        return ConnectionMetrics(
             seconds: seconds, opened: run.counters.opened - before, cpu: cpu.elapsed(),
             busiest: threads.busiest(seconds: seconds))
     }
 
     private func storm(
         _ run: LoadRun, _ observer: any RunObserver, _ sampler: inout SecondSampler
-    ) throws -> Figures {
-        var sum = Figures()
+    ) throws -> ConnectionMetrics {
+        var sum = ConnectionMetrics()
         let zero = run.now
         for round in 1...max(rounds, 1) {
             let at = Double((run.now - zero).nanoseconds) / 1e9
             observer.fault(RunFault(atSeconds: at, text: "all clients cut off"))
             Opening(run, options).close(0, isAbrupt: true)
-            let figures = try open(run, observer, &sampler)
+            let results = try open(run, observer, &sampler)
             sampler.sample()
-            observer.began("round \(round): all back after \(figures.seconds) s")
-            sum.seconds += figures.seconds
-            sum.opened += figures.opened
-            sum.cpu.seconds += figures.cpu.seconds
-            sum.cpu.systemShare += figures.cpu.systemShare / Double(max(rounds, 1))
-            sum.busiest.cores = max(sum.busiest.cores, figures.busiest.cores)
+            observer.began("round \(round): all back after \(results.seconds) s")
+            sum.seconds += results.seconds
+            sum.opened += results.opened
+            sum.cpu.seconds += results.cpu.seconds
+            sum.cpu.systemShare += results.cpu.systemShare / Double(max(rounds, 1))
+            sum.busiest.cores = max(sum.busiest.cores, results.busiest.cores)
         }
         return sum
     }
 
     private func price(
-        _ end: inout RunEnd, _ figures: Figures, _ before: [String: Int]
+        _ end: inout RunEnd, _ results: ConnectionMetrics, _ before: [String: Int]
     ) {
-        let micros = figures.cpu.seconds * 1e6 / Double(max(figures.opened, 1))
+        let micros = results.cpu.seconds * 1e6 / Double(max(results.opened, 1))
         end.cpuPerMessage = CPUPerMessage(
-            user: micros * (1 - figures.cpu.systemShare),
-            system: micros * figures.cpu.systemShare)
-        end.brokerCPUCores = figures.cpu.seconds / max(figures.seconds, 1e-9)
+            user: micros * (1 - results.cpu.systemShare),
+            system: micros * results.cpu.systemShare)
+        end.brokerCPUCores = results.cpu.seconds / max(results.seconds, 1e-9)
         if let before = end.memoryBeforeBytes, let after = end.memoryAfterBytes {
             end.bytesPerConnection = Double(after - before) / Double(count)
         }

@@ -131,8 +131,8 @@ enum CodecScenarios {
         _ count: Int, _ version: ProtocolVersion, forwarded: [UInt8]
     ) -> UInt64 {
         let prefixed = [0, UInt8(topic.count)] + topic
-        let place = UnsafeMutableRawPointer.allocate(byteCount: 512, alignment: 16)
-        defer { place.deallocate() }
+        let position = UnsafeMutableRawPointer.allocate(byteCount: 512, alignment: 16)
+        defer { position.deallocate() }
         let ids: [UInt32] = version == .v5 ? [7] : []
         var sum: UInt64 = 0
         ids.withUnsafeBufferPointer { ids in
@@ -149,9 +149,9 @@ enum CodecScenarios {
                                 forwardedSize: forwarded.count, payloadSize: payload.count,
                                 subscriptionIDs: ids)
                             plan.write(
-                                to: place, topic: topic, forwarded: forwarded,
+                                to: position, topic: topic, forwarded: forwarded,
                                 subscriptionIDs: ids, payload: payload)
-                            sum &+= UInt64(place.load(fromByteOffset: 38, as: UInt8.self))
+                            sum &+= UInt64(position.load(fromByteOffset: 38, as: UInt8.self))
                         }
                     }
                 }
@@ -161,17 +161,17 @@ enum CodecScenarios {
     }
 
     private static func encodePuback(_ count: Int) -> UInt64 {
-        let places = UnsafeMutableRawPointer.allocate(byteCount: 1_024, alignment: 16)
-        places.initializeMemory(as: UInt8.self, repeating: 0, count: 1_024)
-        defer { places.deallocate() }
+        let addresses = UnsafeMutableRawPointer.allocate(byteCount: 1_024, alignment: 16)
+        addresses.initializeMemory(as: UInt8.self, repeating: 0, count: 1_024)
+        defer { addresses.deallocate() }
         var sum: UInt64 = 0
         for index in 0..<count {
-            let place = places + (index & 63) * 16
+            let position = addresses + (index & 63) * 16
             // What stood there before is read, so that no store can be left out.
-            sum &+= UInt64(place.load(fromByteOffset: 3, as: UInt8.self))
+            sum &+= UInt64(position.load(fromByteOffset: 3, as: UInt8.self))
             let size = AckEncoding.write(
                 .puback, .v5, packetID: UInt16(truncatingIfNeeded: index),
-                reasonCode: index & 15 == 0 ? .noMatchingSubscribers : .success, to: place)
+                reasonCode: index & 15 == 0 ? .noMatchingSubscribers : .success, to: position)
             sum &+= UInt64(size)
         }
         return sum

@@ -74,12 +74,12 @@ enum DistScenarios {
     private static func matches(filters: Int) -> (Int) -> UInt64 {
         let stage = stage(filters: filters)
         var random = SeededRandom(seed: 3)
-        let questions = ByteList(
-            (0..<1_024).map { _ in stage.question(DistStage.topic(random.below(filters))) })
+        let queries = ByteList(
+            (0..<1_024).map { _ in stage.query(DistStage.topic(random.below(filters))) })
         return { count in
             var sum: UInt64 = 0
             for index in 0..<count {
-                stage.answer(questions[index]) { sum &+= UInt64($0.byteCount) }
+                stage.respond(queries[index]) { sum &+= UInt64($0.byteCount) }
             }
             return sum
         }
@@ -154,9 +154,9 @@ private final class ByteList {
 
     /// Writes a number as the eight letters at a part's end.
     func replaceEnd(of part: UnsafeRawBufferPointer, _ number: UInt64) {
-        let place = UnsafeMutableRawBufferPointer(mutating: part)
+        let slot = UnsafeMutableRawBufferPointer(mutating: part)
         for position in 0..<8 {
-            place[part.count - 1 - position] = 0x61 &+ UInt8(number >> (position * 4) & 15)
+            slot[part.count - 1 - position] = 0x61 &+ UInt8(number >> (position * 4) & 15)
         }
     }
 }
@@ -166,13 +166,15 @@ private final class ByteList {
 /// Of ten filters seven are exact, two have `+`, one has `#`; a topic of the mixture has one to
 /// three receivers. A thousand filters share their first two levels.
 final class DistStage {
-    static let workers = (0..<2).map { Place(node: NodeID(1), worker: WorkerIndex(UInt16($0))) }
+    static let workers = (0..<2).map {
+        WorkerAddress(node: NodeID(1), worker: WorkerIndex(UInt16($0)))
+    }
     static let tenant = Array("tenant-a".utf8)
 
     private let machine: DistMachine
-    private let outbox = Outbox()
+    private let sendBuffer = SendBuffer()
     private let output: MachineOutput
-    private var question = ByteWriter(capacity: 256)
+    private var query = ByteWriter(capacity: 256)
     private var index: UInt64 = 0
 
     init(filters: Int) {
@@ -181,7 +183,7 @@ final class DistStage {
                 stamp: DistRangeStamp(
                     range: RangeID(store: .dist, number: 1), boundaryVersion: 1), startKey: [],
                 workers: Self.workers, seed: 1))
-        output = MachineOutput(outbox: outbox)
+        output = MachineOutput(sendBuffer: sendBuffer)
         for start in stride(from: 0, to: filters, by: 100) {
             _ = apply { command in
                 for number in start..<min(filters, start + 100) { command.add(route(number)) }
@@ -205,7 +207,7 @@ final class DistStage {
         Route(
             tenant: Self.tenant, filter: Self.filter(number),
             receiver: .transient(
-                place: Self.workers[number % 2], epoch: LivenessEpoch(1),
+                address: Self.workers[number % 2], epoch: LivenessEpoch(1),
                 token: UInt64(number) + 1))
     }
 
@@ -218,44 +220,46 @@ final class DistStage {
         command.writer.withSpan { machine.apply($0, at: position, output: output) }
         defer {
             output.removeAll()
-            for block in outbox.blocks { block.bytes.removeAll() }
+            for block in sendBuffer.blocks { block.bytes.removeAll() }
         }
         return UInt64(output.result.count)
     }
 
-    func question(_ topic: [UInt8]) -> [UInt8] {
+    func query(_ topic: [UInt8]) -> [UInt8] {
         var writer = ByteWriter()
-        let mark = DistQuestion.beginMatch(&writer)
+        let mark = DistQuery.beginMatch(&writer)
         topic.withUnsafeBytes {
-            DistQuestion.appendTopic(tenant: Self.tenant, topic: $0, into: &writer)
+            DistQuery.appendTopic(tenant: Self.tenant, topic: $0, into: &writer)
         }
-        DistQuestion.endMatch(&writer, at: mark, count: 1)
+        DistQuery.endMatch(&writer, at: mark, count: 1)
         return writer.array
     }
 
-    func answer(_ question: UnsafeRawBufferPointer, _ body: (RawSpan) -> Void) {
+    func respond(_ query: UnsafeRawBufferPointer, _ body: (RawSpan) -> Void) {
         machine.query(
-            RawSpan(_unsafeBytes: question), ticket: QueryTicket(1), output: output)
-        output.answerBytes.withSpan { body($0) }
+            RawSpan(_unsafeBytes: query), ticket: QueryTicket(1), output: output)
+        output.responseBytes.withSpan { body($0) }
         output.removeAll()
     }
 
     /// Takes a topic that the cache does not know into it; returns its receivers here.
     func resolve(_ topic: UnsafeRawBufferPointer, _ cache: inout RouteCache) -> UInt64 {
         guard case .miss = cache.lookup(tenant: 1, topic: topic),
-            let id = cache.beginQuestion(
+            let id = cache.beginQuery(
                 tenant: 1, tenantName: Self.tenant, topic: topic, parts: 1)
         else { return 0 }
-        question.removeAll()
-        let mark = DistQuestion.beginMatch(&question)
-        cache.writeTopic(id, part: 0, areas: .both, into: &question)
-        DistQuestion.endMatch(&question, at: mark, count: 1)
-        question.withSpan { machine.query($0, ticket: QueryTicket(1), output: output) }
-        output.answerBytes.withSpan { answer in
-            guard var head = MatchAnswer(answer), let part = head.nextTopic(answer) else { return }
-            _ = cache.receiveAnswer(
+        query.removeAll()
+        let mark = DistQuery.beginMatch(&query)
+        cache.writeTopic(id, part: 0, areas: .both, into: &query)
+        DistQuery.endMatch(&query, at: mark, count: 1)
+        query.withSpan { machine.query($0, ticket: QueryTicket(1), output: output) }
+        output.responseBytes.withSpan { response in
+            guard var head = MatchResponse(response), let part = head.nextTopic(response) else {
+                return
+            }
+            _ = cache.receiveResponse(
                 id, part: 0, stamp: head.stamp, patchNumber: head.patchNumber, topic: part,
-                bytes: answer)
+                bytes: response)
         }
         output.removeAll()
         guard case .hit(let plan) = cache.lookup(tenant: 1, topic: topic) else { return 0 }

@@ -41,7 +41,7 @@ enum LinkScenarios {
             _ head: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer, to: WorkerIndex
         ) {}
         func mailBacklog(to worker: WorkerIndex) -> Int { 0 }
-        func deliver(_ block: UnsafeRawBufferPointer, from place: Place) {
+        func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
             sum &+= UInt64(block.count)
         }
         func report(_ event: LinkEvent) {}
@@ -50,15 +50,16 @@ enum LinkScenarios {
     private final class Side {
         let wire = Wire()
         let machine: LinkMachine<Wire>
-        let place: Place
+        let address: WorkerAddress
 
         init(_ node: UInt64) {
-            place = Place(node: NodeID(node), worker: WorkerIndex(0))
+            address = WorkerAddress(node: NodeID(node), worker: WorkerIndex(0))
             var options = LinkOptions()
             options.confirmTime = .milliseconds(1)
             machine = LinkMachine(
                 LinkIdentity(
-                    place: place, incarnation: LivenessEpoch(1), cluster: ClusterID(high: 1, low: 1)
+                    address: address, incarnation: LivenessEpoch(1),
+                    cluster: ClusterID(high: 1, low: 1)
                 ),
                 port: wire, options: options, seed: node, now: Instant(nanoseconds: 1))
         }
@@ -74,8 +75,8 @@ enum LinkScenarios {
     /// A turn of each side for every block, a tenth of a millisecond apart.
     private static func exchange(bytes: Int) -> (Int) -> UInt64 {
         let (near, far) = (Side(1), Side(2))
-        far.machine.setPeer(near.place.node)
-        near.machine.setPeer(far.place.node)
+        far.machine.setPeer(near.address.node)
+        near.machine.setPeer(far.address.node)
         near.wire.dials = true
         near.machine.endTurn()
         near.machine.connected(near.wire.slot)
@@ -90,7 +91,7 @@ enum LinkScenarios {
                 let now = near.machine.now + .microseconds(100)
                 (near.machine.now, far.machine.now) = (now, now)
                 let result = block.withUnsafeBytes {
-                    near.machine.send($0, to: far.place, .lasting)
+                    near.machine.send($0, to: far.address, .lasting)
                 }
                 if result != .taken { Output.fail("not sent: \(result)") }
                 near.machine.endTurn()

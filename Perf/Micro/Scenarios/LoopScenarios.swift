@@ -143,8 +143,8 @@ enum LoopScenarios {
             var sum: UInt64 = 0
             for index in 0..<count {
                 let word = UInt64(index)
-                let place = holder.slab.insert((word, 1, 2, 3, 4, 5, 6, 7))
-                sum &+= holder.slab.remove(place).0
+                let position = holder.slab.insert((word, 1, 2, 3, 4, 5, 6, 7))
+                sum &+= holder.slab.remove(position).0
             }
             return sum
         }

@@ -14,7 +14,7 @@ enum RangeScenarios {
                 what: "the same, one command to a batch", run: { commands($0, batch: 1) }),
             Scenario(
                 name: "range.question",
-                what: "ask, answer and complete; 100 questions to a turn", run: questions),
+                what: "ask, answer and complete; 100 questions to a turn", run: queries),
             Scenario(
                 name: "engine.put", what: "a new key among 100,000, 40 bytes, value 100 bytes",
                 run: { engine($0, .put) }),
@@ -40,12 +40,12 @@ enum RangeScenarios {
         func applyDue(at position: ApplyPosition, output: MachineOutput) {}
         var nextDue: WallTime { .distantFuture }
 
-        func query(_ question: RawSpan, ticket: QueryTicket, output: MachineOutput) {
-            output.answer(ticket) { $0.append(bigEndian: sum) }
+        func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
+            output.respond(ticket) { $0.append(bigEndian: sum) }
         }
 
         func receive(
-            _ kind: MessageKind, _ body: RawSpan, from place: Place, output: MachineOutput
+            _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
         ) {}
         func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {}
         func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {}
@@ -59,8 +59,8 @@ enum RangeScenarios {
 
     /// One worker that talks to itself.
     final class Loop {
-        let place = Place(node: NodeID(1), worker: WorkerIndex(0))
-        let outbox = Outbox()
+        let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+        let sendBuffer = SendBuffer()
         let client: RangeClient
         let host: RangeHost
         let completions = CompletionList()
@@ -68,17 +68,18 @@ enum RangeScenarios {
         var mail = ByteWriter(capacity: 1 << 16)
 
         init() {
-            let list = RangeMap.initialRanges(store: .inbox, count: 8, node: place.node, workers: 1)
+            let list = RangeMap.initialRanges(
+                store: .inbox, count: 8, node: address.node, workers: 1)
             client = RangeClient(
-                place: place, epoch: LivenessEpoch(1), map: RangeMap(list), seed: 1)
+                address: address, epoch: LivenessEpoch(1), map: RangeMap(list), seed: 1)
             host = RangeHost(
-                place: place, workers: 1, outbox: outbox, map: RangeMap(list), seed: 1)
+                address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap(list), seed: 1)
             for descriptor in list { host.add(descriptor, machine: CountingMachine()) }
         }
 
         /// Sends what was collected, has it applied, and takes the answers; returns a checksum.
         func roundTrip() -> UInt64 {
-            client.flush(outbox, now: now)
+            client.flush(sendBuffer, now: now)
             carry()
             _ = host.turn(now: now, wallTime: WallTime(milliseconds: 1))
             carry()
@@ -90,15 +91,15 @@ enum RangeScenarios {
         }
 
         private func carry() {
-            let block = outbox.block(to: place)
+            let block = sendBuffer.block(to: address)
             mail.removeAll()
             mail.append(block.bytes.bytes)
             block.bytes.removeAll()
-            _ = Outbox.forEachFrame(in: mail.bytes) { kind, body in
+            _ = SendBuffer.forEachFrame(in: mail.bytes) { kind, body in
                 if kind == .proposal || kind == .query {
-                    host.receive(kind, body, from: place, now: now)
+                    host.receive(kind, body, from: address, now: now)
                 } else {
-                    client.receive(kind, body, from: place, now: now, completions: completions)
+                    client.receive(kind, body, from: address, now: now, completions: completions)
                 }
             }
         }
@@ -135,17 +136,17 @@ enum RangeScenarios {
     }
 
     @Sendable
-    static func questions(_ count: Int) -> UInt64 {
+    static func queries(_ count: Int) -> UInt64 {
         let loop = Loop()
         var sum: UInt64 = 0
         let keys = (0..<64).map { key($0, bucket: 0x1234) }
-        let question = [UInt8](repeating: 7, count: 32)
+        let query = [UInt8](repeating: 7, count: 32)
         var done = 0
         while done < count {
             for index in 0..<100 {
                 let refusal = loop.client.query(
                     .inbox, key: keys[index & 63], token: UInt64(done + index), now: loop.now
-                ) { $0.append(question) }
+                ) { $0.append(query) }
                 if refusal != nil { sum &+= 1 << 60 }
             }
             sum &+= loop.roundTrip()

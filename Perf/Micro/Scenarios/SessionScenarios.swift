@@ -26,7 +26,7 @@ enum SessionScenarios {
     ]
 
     private final class Holder {
-        var machine = SessionMachine(version: .v5, isStored: false, receiveMaximum: 100)
+        var machine = InflightWindows(version: .v5, isStored: false, receiveMaximum: 100)
     }
 
     private static func inbound(_ qos: QoS) -> (Int) -> UInt64 {

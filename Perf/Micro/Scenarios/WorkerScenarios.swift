@@ -83,8 +83,9 @@ enum WorkerScenarios {
     }
 
     /// Answers to the publishes in `bytes`, which all have the same size.
-    private static func answer(
-        _ bytes: UnsafeRawBufferPointer, _ type: PacketType, _ count: Int, _ place: AnswerPlace
+    private static func respond(
+        _ bytes: UnsafeRawBufferPointer, _ type: PacketType, _ count: Int,
+        _ position: ResponseTarget
     ) -> UnsafeRawBufferPointer {
         let size = bytes.count / count
         for index in 0..<count {
@@ -93,12 +94,12 @@ enum WorkerScenarios {
             let packetID = bytes.loadUnaligned(fromByteOffset: offset, as: UInt16.self)
             _ = AckEncoding.write(
                 type, .v5, packetID: UInt16(bigEndian: packetID), reasonCode: .success,
-                to: place.base + index * 4)
+                to: position.base + index * 4)
         }
-        return UnsafeRawBufferPointer(start: place.base, count: count * 4)
+        return UnsafeRawBufferPointer(start: position.base, count: count * 4)
     }
 
-    private final class AnswerPlace {
+    private final class ResponseTarget {
         let base = UnsafeMutableRawPointer.allocate(byteCount: 4_096, alignment: 16)
         deinit { base.deallocate() }
     }
@@ -129,7 +130,7 @@ enum WorkerScenarios {
         let block: [UInt8]
         let batch: Int
         let qos: QoS
-        let place = AnswerPlace()
+        let position = ResponseTarget()
         let pubrels: [UInt8]
 
         init(
@@ -150,14 +151,14 @@ enum WorkerScenarios {
             switch qos {
             case .atMostOnce: break
             case .atLeastOnce:
-                subscriber.send(answer(delivered, .puback, batch, place))
+                subscriber.send(respond(delivered, .puback, batch, position))
                 publisher.receive(batch * 4)
             case .exactlyOnce:
-                subscriber.send(answer(delivered, .pubrec, batch, place))
+                subscriber.send(respond(delivered, .pubrec, batch, position))
                 publisher.receive(batch * 4)
                 publisher.send(pubrels)
                 let released = subscriber.receive(batch * 4)
-                subscriber.send(answer(released, .pubcomp, batch, place))
+                subscriber.send(respond(released, .pubcomp, batch, position))
                 publisher.receive(batch * 4)
             }
             return UInt64(delivered[delivered.count - 1])
@@ -170,7 +171,7 @@ enum WorkerScenarios {
         let members = (0..<10).map { _ in stage.client() }
         for member in members { member.subscribe(["$share/group/" + topic], qos: .atLeastOnce) }
         let block = publishes(20, .v5, .atLeastOnce)
-        let place = AnswerPlace()
+        let position = ResponseTarget()
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<(count / 20) {
@@ -182,7 +183,7 @@ enum WorkerScenarios {
                     let delivered = member.take()
                     let count = delivered.count / (block.count / 20)
                     guard count > 0 else { continue }
-                    member.send(answer(delivered, .puback, count, place))
+                    member.send(respond(delivered, .puback, count, position))
                     sum &+= UInt64(delivered[delivered.count - 1])
                     left -= count
                 }

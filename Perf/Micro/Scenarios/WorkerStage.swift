@@ -68,7 +68,7 @@ final class WorkerStage {
             version: version, cleanStart: true, keepAlive: 0,
             clientID: Array("client-\(clientCount)".utf8))
         packet.properties.sessionExpiryInterval = expirySeconds
-        client.request({ packet.encode(into: &$0) }, answer: .connack)
+        client.request({ packet.encode(into: &$0) }, response: .connack)
         return client
     }
 
@@ -157,7 +157,7 @@ final class StageClient {
     }
 
     /// Sends a packet and waits for its answer, of whatever size.
-    func request(_ write: (inout ByteWriter) -> Void, answer: PacketType) {
+    func request(_ write: (inout ByteWriter) -> Void, response: PacketType) {
         var writer = ByteWriter()
         write(&writer)
         send(writer.array)
@@ -165,10 +165,10 @@ final class StageClient {
             stage.turn()
             let got = recv(descriptor, input.baseAddress, input.count, 0)
             guard got > 0 else { continue }
-            guard input[0] &>> 4 == answer.rawValue else { break }
+            guard input[0] &>> 4 == response.rawValue else { break }
             return
         }
-        Output.fail("no \(answer)")
+        Output.fail("no \(response)")
     }
 
     func subscribe(_ filters: [String], qos: QoS = .atMostOnce, subscriptionID: UInt32 = 0) {
@@ -181,6 +181,6 @@ final class StageClient {
                 SubscribeRequest.Entry(filter: Array($0.utf8), options: options)
             })
         request.subscriptionID = subscriptionID
-        self.request({ request.encode(version, into: &$0) }, answer: .suback)
+        self.request({ request.encode(version, into: &$0) }, response: .suback)
     }
 }

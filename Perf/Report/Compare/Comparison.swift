@@ -85,7 +85,7 @@ package struct Comparison: Sendable {
         for (index, turn) in turns.enumerated() {
             let broker = try table.broker(brokers[turn], in: options.directory)
             var record = try measure(broker, index + 1)
-            record.head.broker = broker.facts
+            record.head.broker = broker.description
             records.append(record)
             guard broker.isRunning else {
                 throw ComparisonError(

@@ -23,7 +23,7 @@ package struct RatioTable: Sendable {
 
     /// One figure of one broker beside the first.
     package struct Row: Sendable {
-        package var figure: Figure
+        package var metric: Metric
         package var base: Spread
         package var other: Spread
         /// Nil if the first broker's figure is zero.
@@ -71,16 +71,16 @@ package struct RatioTable: Sendable {
         let pairs = zip(bases, others).compactMap { base, other in
             base.end.flatMap { base in other.end.map { (base, $0) } }
         }
-        let rows = Figure.allCases.compactMap { figure -> Row? in
+        let rows = Metric.allCases.compactMap { metric -> Row? in
             let values = pairs.compactMap { base, other in
-                figure.value(base).flatMap { base in figure.value(other).map { (base, $0) } }
+                metric.value(base).flatMap { base in metric.value(other).map { (base, $0) } }
             }
             guard let base = Spread(values.map(\.0)), let other = Spread(values.map(\.1)) else {
                 return nil
             }
             let ratios = values.filter { $0.0 > 0 }.map { $0.1 / $0.0 }
             return Row(
-                figure: figure, base: base, other: other, ratio: Spread(ratios),
+                metric: metric, base: base, other: other, ratio: Spread(ratios),
                 above: ratios.count { $0 > 1 }, below: ratios.count { $0 < 1 })
         }
         return Block(broker: name, rounds: pairs.count, rows: rows)
@@ -89,7 +89,7 @@ package struct RatioTable: Sendable {
     private static func totals(_ records: [RunRecord]) -> String {
         let ends = records.compactMap(\.end)
         func sum(_ field: KeyPath<RunEnd, Int>) -> String {
-            FigureText.fixed(ends.reduce(0) { $0 + Double($1[keyPath: field]) }, 0)
+            NumberText.fixed(ends.reduce(0) { $0 + Double($1[keyPath: field]) }, 0)
         }
         var words =
             "\(sum(\.lost)) lost, \(sum(\.duplicates)) duplicates, "
@@ -105,7 +105,7 @@ package struct RatioTable: Sendable {
         for block in blocks {
             lines.append("\(block.broker) / \(base), \(block.rounds) rounds")
             var cells = [["", base, block.broker, "ratio", "spread", "above 1", "chance"]]
-            cells += block.rows.map { row in [row.figure.title] + Self.cells(row) }
+            cells += block.rows.map { row in [row.metric.title] + Self.cells(row) }
             lines += Self.aligned(cells) + [""]
         }
         if blocks.contains(where: { $0.rounds < Self.roundsForSignTest }) {
@@ -124,14 +124,14 @@ package struct RatioTable: Sendable {
     /// Medians, ratio, spread, rounds above one, chance.
     static func cells(_ row: Row) -> [String] {
         let spread = row.ratio.map {
-            "\(FigureText.number($0.low)) … \(FigureText.number($0.high))"
+            "\(NumberText.number($0.low)) … \(NumberText.number($0.high))"
         }
         let decided = row.above + row.below
         return [
-            row.figure.text(row.base.median), row.figure.text(row.other.median),
-            FigureText.number(row.ratio?.median), spread ?? FigureText.none,
-            decided > 0 ? "\(row.above) of \(decided)" : FigureText.none,
-            decided > 0 ? FigureText.number(row.chance) : FigureText.none,
+            row.metric.text(row.base.median), row.metric.text(row.other.median),
+            NumberText.number(row.ratio?.median), spread ?? NumberText.none,
+            decided > 0 ? "\(row.above) of \(decided)" : NumberText.none,
+            decided > 0 ? NumberText.number(row.chance) : NumberText.none,
         ]
     }
 
@@ -149,7 +149,7 @@ package struct RatioTable: Sendable {
     }
 
     /// What is compared.
-    package enum Figure: CaseIterable, Sendable {
+    package enum Metric: CaseIterable, Sendable {
         case received, p50, p99, p999, cpu, cpuUser, syscalls, cores, memory, bytesPerConnection
         case connects
 
@@ -189,10 +189,10 @@ package struct RatioTable: Sendable {
 
         func text(_ value: Double) -> String {
             switch self {
-            case .received, .connects: FigureText.rate(value)
-            case .p50, .p99, .p999: FigureText.latency(value)
-            case .cpu, .cpuUser, .syscalls, .cores, .bytesPerConnection: FigureText.number(value)
-            case .memory: FigureText.bytes(value)
+            case .received, .connects: NumberText.rate(value)
+            case .p50, .p99, .p999: NumberText.latency(value)
+            case .cpu, .cpuUser, .syscalls, .cores, .bytesPerConnection: NumberText.number(value)
+            case .memory: NumberText.bytes(value)
             }
         }
     }

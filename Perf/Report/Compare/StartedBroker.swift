@@ -10,7 +10,7 @@ package final class StartedBroker: Sendable {
     package let host = "127.0.0.1"
     package let port: UInt16
     package let directory: String
-    package let facts: BrokerFacts
+    package let description: BrokerDescription
     private let process: SpawnedProcess
 
     package var pid: Int32 { process.pid }
@@ -25,17 +25,18 @@ package final class StartedBroker: Sendable {
         self.port = port
         self.directory = directory
         self.process = process
-        var facts = BrokerFacts()
-        facts.name = spec.name
-        facts.pid = process.pid
-        facts.address = "127.0.0.1:\(port)"
-        facts.loops = spec.loops
-        facts.poller = spec.poller
-        facts.version = spec.version.isEmpty ? nil : CommandOutput.firstLine(of: spec.version)
+        var description = BrokerDescription()
+        description.name = spec.name
+        description.pid = process.pid
+        description.address = "127.0.0.1:\(port)"
+        description.loops = spec.loops
+        description.poller = spec.poller
+        description.version = spec.version.isEmpty ? nil : CommandOutput.firstLine(of: spec.version)
         // As it stands in the file: ports and directories differ from run to run.
         let files = spec.files.sorted { $0.key < $1.key }.map { "# \($0.key)\n\($0.value)" }
-        facts.configuration = ([spec.start.joined(separator: " ")] + files).joined(separator: "\n")
-        self.facts = facts
+        description.configuration = ([spec.start.joined(separator: " ")] + files).joined(
+            separator: "\n")
+        self.description = description
     }
 
     deinit { end() }
@@ -112,7 +113,7 @@ package final class StartedBroker: Sendable {
             guard MonotonicClock.milliseconds() < deadline else {
                 throw ComparisonError(
                     subject: spec.name,
-                    reason: "was not ready within \(FigureText.number(spec.readySeconds)) seconds"
+                    reason: "was not ready within \(NumberText.number(spec.readySeconds)) seconds"
                         + said(in: directory))
             }
             poll(nil, 0, 10)

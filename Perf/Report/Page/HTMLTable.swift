@@ -8,7 +8,7 @@ struct HTMLTable {
     /// A column in which nothing is known is left out.
     func markup() -> Markup {
         let shown = columns.indices.filter { column in
-            column == 0 || rows.contains { $0.cells[column - 1] != FigureText.none }
+            column == 0 || rows.contains { $0.cells[column - 1] != NumberText.none }
         }
         var result: Markup = """
             <div class="scroll" role="region" tabindex="0" aria-label="\(caption)">\

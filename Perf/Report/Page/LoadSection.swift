@@ -38,9 +38,9 @@ enum LoadSection {
             title: "Latency against offered load",
             summary: groups.map { "\($0.0.label): \($0.1.count) rates" }.joined(separator: "; "),
             x: isWide
-                ? .log(title, values: rates, label: FigureText.rate)
-                : .linear(title, values: rates, ticksMax: 8, label: FigureText.rate),
-            y: .log("latency", values: values, label: FigureText.latency))
+                ? .log(title, values: rates, label: NumberText.rate)
+                : .linear(title, values: rates, ticksMax: 8, label: NumberText.rate),
+            y: .log("latency", values: values, label: NumberText.latency))
         for (group, steps) in groups {
             for (level, shape) in [(99.0, PlotSeries.Shape.lineWithDots), (50, .thinLineWithDots)] {
                 let points = steps.map {
@@ -55,7 +55,7 @@ enum LoadSection {
             explanation: """
                 Messages are sent at fixed rates, whatever the broker does. Thick: 99th \
                 percentile; thin: median. A hollow dot is a rate that was not kept up: less than \
-                \(FigureText.number(sharePassed * 100)) per cent of it arrived.
+                \(NumberText.number(sharePassed * 100)) per cent of it arrived.
                 """,
             legend: groups.map { .init(label: $0.0.label, style: $0.0.style) },
             tables: [table(groups)])
@@ -89,12 +89,12 @@ enum LoadSection {
                     (
                         HTMLTable.name(group.label, group.style),
                         [
-                            FigureText.rate(step.offered),
-                            FigureText.rate(step.median(\.receivedPerSecond)),
-                            FigureText.latency(percentile(step, 50)),
-                            FigureText.latency(percentile(step, 99)),
-                            FigureText.latency(percentile(step, 99.9)),
-                            FigureText.number(step.median { $0.cpuPerMessage?.whole }),
+                            NumberText.rate(step.offered),
+                            NumberText.rate(step.median(\.receivedPerSecond)),
+                            NumberText.latency(percentile(step, 50)),
+                            NumberText.latency(percentile(step, 99)),
+                            NumberText.latency(percentile(step, 99.9)),
+                            NumberText.number(step.median { $0.cpuPerMessage?.whole }),
                             step.keptUp ? "yes" : "no",
                         ]
                     ))

@@ -30,7 +30,7 @@ package struct Markup: ExpressibleByStringInterpolation, Sendable, Equatable {
         package mutating func appendInterpolation(_ number: Int) { html += String(number) }
         /// A coordinate.
         package mutating func appendInterpolation(_ number: Double) {
-            html += FigureText.coordinate(number)
+            html += NumberText.coordinate(number)
         }
     }
 

@@ -17,7 +17,7 @@ enum MemorySection {
             title: "Memory against connections",
             summary: clouds.map { "\($0.group.label): \(slope($0))" }.joined(separator: "; "),
             x: .linear("connections", values: points.map(\.x), ticksMax: 8) {
-                FigureText.fixed($0, 0)
+                NumberText.fixed($0, 0)
             },
             y: bytesAxis("resident memory of the broker", values: points.map(\.y)))
         for cloud in clouds {
@@ -69,7 +69,7 @@ enum MemorySection {
     }
 
     private static func slope(_ cloud: Cloud) -> String {
-        "\(FigureText.number(cloud.line?.slope)) bytes per connection"
+        "\(NumberText.number(cloud.line?.slope)) bytes per connection"
     }
 
     /// Ticks at round numbers of a binary unit.
@@ -77,7 +77,7 @@ enum MemorySection {
         var unit = 1.0
         while (values.max() ?? 0) >= unit * 1_024, unit < 1e12 { unit *= 1_024 }
         var axis = PlotAxis.linear(title, values: values.map { $0 / unit }) {
-            FigureText.bytes($0 * unit)
+            NumberText.bytes($0 * unit)
         }
         axis.low *= unit
         axis.high *= unit
@@ -97,10 +97,10 @@ enum MemorySection {
                 (
                     HTMLTable.name(cloud.group.label, cloud.group.style),
                     [
-                        FigureText.fixed(first.x, 0), FigureText.bytes(first.y),
-                        FigureText.fixed(last.x, 0), FigureText.bytes(last.y),
-                        FigureText.count(cloud.points.count),
-                        FigureText.number(cloud.line?.slope),
+                        NumberText.fixed(first.x, 0), NumberText.bytes(first.y),
+                        NumberText.fixed(last.x, 0), NumberText.bytes(last.y),
+                        NumberText.count(cloud.points.count),
+                        NumberText.number(cloud.line?.slope),
                     ]
                 ))
         }

@@ -29,10 +29,10 @@ enum OwnerSection {
             let each = owner.count.flatMap { $0 > 0 ? Double(owner.bytes) / Double($0) : nil }
             let width = max(0, Double(owner.bytes) / largest * 100)
             result += """
-                <tr><th scope="row"><bdi>\(FigureText.short(owner.owner))</bdi></th>\
-                <td>\(FigureText.bytes(Double(owner.bytes)))</td>\
-                <td>\(owner.count.map { FigureText.count($0) } ?? FigureText.none)</td>\
-                <td>\(FigureText.number(each))</td>\
+                <tr><th scope="row"><bdi>\(NumberText.short(owner.owner))</bdi></th>\
+                <td>\(NumberText.bytes(Double(owner.bytes)))</td>\
+                <td>\(owner.count.map { NumberText.count($0) } ?? NumberText.none)</td>\
+                <td>\(NumberText.number(each))</td>\
                 <td class="wide"><span class="bar b\(entry.style.index % SeriesStyle.colours)" \
                 style="width:\(width)%"></span></td></tr>
 
@@ -42,7 +42,7 @@ enum OwnerSection {
             let rest = owners.dropFirst(ownersMax).reduce(0.0) { $0 + Double($1.bytes) }
             result += """
                 <tr><th scope="row">\(owners.count - ownersMax) others</th>\
-                <td>\(FigureText.bytes(rest))</td><td></td><td></td><td class="wide"></td></tr>
+                <td>\(NumberText.bytes(rest))</td><td></td><td></td><td class="wide"></td></tr>
 
                 """
         }

@@ -14,7 +14,7 @@ enum PercentileSection {
             title: "Latency by percentile",
             summary: summary(entries),
             x: .percentiles("percentile", ninesMax: nines),
-            y: .log("latency", values: values, label: FigureText.latency))
+            y: .log("latency", values: values, label: NumberText.latency))
         plot.series = entries.map { entry in
             PlotSeries(style: entry.style, points: points(entry))
         }
@@ -43,7 +43,7 @@ enum PercentileSection {
 
     private static func summary(_ entries: [ReportRuns.Entry]) -> String {
         entries.map {
-            let p99 = FigureText.latency(curve($0)?.value(at: 99))
+            let p99 = NumberText.latency(curve($0)?.value(at: 99))
             return "\($0.title): 99% within \(p99)"
         }.joined(separator: "; ")
     }
@@ -51,7 +51,7 @@ enum PercentileSection {
     private static func table(_ entries: [ReportRuns.Entry]) -> HTMLTable {
         var table = HTMLTable(
             caption: "Latency by percentile",
-            columns: ["run"] + tabled.map { FigureText.percentile($0) } + [
+            columns: ["run"] + tabled.map { NumberText.percentile($0) } + [
                 "max", "mean", "messages",
             ]
         )
@@ -60,14 +60,14 @@ enum PercentileSection {
             // Beyond the last message there is no percentile.
             let cells = tabled.map {
                 Double(curve.count) * (100 - $0) >= 100
-                    ? FigureText.latency(curve.value(at: $0)) : FigureText.none
+                    ? NumberText.latency(curve.value(at: $0)) : NumberText.none
             }
             table.rows.append(
                 (
                     HTMLTable.name(entry.title, entry.style),
                     cells + [
-                        FigureText.latency(curve.max), FigureText.latency(curve.mean),
-                        FigureText.count(curve.count),
+                        NumberText.latency(curve.max), NumberText.latency(curve.mean),
+                        NumberText.count(curve.count),
                     ]
                 ))
         }

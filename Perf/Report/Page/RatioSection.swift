@@ -27,10 +27,10 @@ enum RatioSection {
                 "figure", short(base), short(block.broker), "ratio", "spread", "above 1", "chance",
             ])
         for row in block.rows {
-            table.rows.append((Markup(text: row.figure.title), RatioTable.cells(row)))
+            table.rows.append((Markup(text: row.metric.title), RatioTable.cells(row)))
         }
         return table
     }
 
-    private static func short(_ name: String) -> String { FigureText.short(name, 30) }
+    private static func short(_ name: String) -> String { NumberText.short(name, 30) }
 }

@@ -11,7 +11,7 @@ package struct ReportPage {
     package init(runs: [RunRecord], title: String = "", writtenAt: String = "") {
         self.runs = ReportRuns(runs.map { $0.bounded() })
         let names = Set(runs.map(\.head.name))
-        let own = names.count == 1 ? names.first.map { FigureText.short($0) } ?? "" : ""
+        let own = names.count == 1 ? names.first.map { NumberText.short($0) } ?? "" : ""
         self.title = [title, own].first { !$0.isEmpty } ?? "Performance report"
         self.writtenAt = writtenAt
     }
@@ -60,12 +60,12 @@ package struct ReportPage {
             let (name, version) = (head.broker.name, head.broker.version ?? "")
             // Some say their name with their version.
             let words = version.hasPrefix(name) ? [version] : [name, version]
-            let text = FigureText.short(
+            let text = NumberText.short(
                 words.filter { !$0.isEmpty }.joined(separator: " "), 40)
             if !text.isEmpty, !brokers.contains(text) { brokers.append(text) }
         }
         let times = heads.map(\.startedAt).filter { !$0.isEmpty }.sorted()
-        let span = times.first.map { FigureText.short($0, 30) } ?? ""
+        let span = times.first.map { NumberText.short($0, 30) } ?? ""
         let named = brokers.prefix(6).joined(separator: ", ") + (brokers.count > 6 ? "…" : "")
         return [named, span].filter { !$0.isEmpty }.joined(separator: " · ")
     }

@@ -59,13 +59,13 @@ struct ReportRuns: Sendable {
     }
 
     private static func grouped(_ entries: [Entry]) -> [Group] {
-        var places: [String: Int] = [:]
+        var addresses: [String: Int] = [:]
         var groups: [Group] = []
         for entry in entries {
-            if let place = places[entry.key] {
-                groups[place].entries.append(entry)
+            if let position = addresses[entry.key] {
+                groups[position].entries.append(entry)
             } else {
-                places[entry.key] = groups.count
+                addresses[entry.key] = groups.count
                 groups.append(Group(label: entry.label, style: entry.style, entries: [entry]))
             }
         }
@@ -75,7 +75,7 @@ struct ReportRuns: Sendable {
     /// The key, or if nothing differs the name of the broker.
     private static func label(_ key: String, _ record: RunRecord) -> String {
         let names = [key, record.head.broker.name, record.head.name, "run"]
-        return FigureText.short(names.first { !$0.isEmpty } ?? "run", 80)
+        return NumberText.short(names.first { !$0.isEmpty } ?? "run", 80)
     }
 }
 
@@ -111,12 +111,12 @@ enum RunTrait: CaseIterable, Sendable {
         case .protocolVersion: Self.word(head.protocolVersion)
         case .transport: Self.word(head.transport)
         case .qos: "QoS \(head.qos)"
-        case .payload: "\(FigureText.count(head.payloadBytes)) B"
-        case .publishers: head.publishers.map { "\(FigureText.count($0)) publishers" }
-        case .subscribers: head.subscribers.map { "\(FigureText.count($0)) subscribers" }
+        case .payload: "\(NumberText.count(head.payloadBytes)) B"
+        case .publishers: head.publishers.map { "\(NumberText.count($0)) publishers" }
+        case .subscribers: head.subscribers.map { "\(NumberText.count($0)) subscribers" }
         case .generatorLoops: head.generatorLoops.map { "\($0) generator loops" }
         case .rate:
-            head.offeredPerSecond.map { FigureText.rate($0) } ?? "no limit"
+            head.offeredPerSecond.map { NumberText.rate($0) } ?? "no limit"
         }
     }
 

@@ -18,12 +18,12 @@ enum ScalingSection {
         var plot = Plot(
             title: "Scaling over loops",
             summary: groups.map { "\($0.0.label): \($0.1.count) sizes" }.joined(separator: "; "),
-            x: .linear("loops of the broker", values: loops) { FigureText.number($0) },
+            x: .linear("loops of the broker", values: loops) { NumberText.number($0) },
             y: .linear(
                 "messages received", values: groups.flatMap { ideal($0.1).map(\.y) },
-                label: FigureText.rate))
+                label: NumberText.rate))
         plot.x.ticks = Set(loops).sorted().map {
-            PlotAxis.Tick(value: $0, label: FigureText.fixed($0, 0))
+            PlotAxis.Tick(value: $0, label: NumberText.fixed($0, 0))
         }
         for (group, steps) in groups {
             plot.series.append(
@@ -82,9 +82,9 @@ enum ScalingSection {
                     (
                         HTMLTable.name(group.label, group.style),
                         [
-                            FigureText.count(step.loops), FigureText.rate(step.rate),
-                            FigureText.fixed(step.rate / ideal.y * 100, 0) + "%",
-                            FigureText.number(step.cpu), FigureText.number(ratio),
+                            NumberText.count(step.loops), NumberText.rate(step.rate),
+                            NumberText.fixed(step.rate / ideal.y * 100, 0) + "%",
+                            NumberText.number(step.cpu), NumberText.number(ratio),
                         ]
                     ))
             }

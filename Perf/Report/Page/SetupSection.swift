@@ -3,7 +3,7 @@ enum SetupSection {
     private static let valueScalarsMax = 4_000
 
     static func make(_ runs: ReportRuns) -> Markup {
-        let all = runs.entries.map { facts(of: $0.record) }
+        let all = runs.entries.map { description(of: $0.record) }
         var names: [String] = []
         var seen: Set<String> = []
         for name in all.flatMap({ $0.map(\.name) }) where seen.insert(name).inserted {
@@ -27,7 +27,7 @@ enum SetupSection {
             }
             result += "<h3>What is the same</h3>\n"
         }
-        result += list(same.map { ($0, values.first?[$0] ?? FigureText.none) })
+        result += list(same.map { ($0, values.first?[$0] ?? NumberText.none) })
         result += "</section>\n"
         return result
     }
@@ -36,40 +36,41 @@ enum SetupSection {
 
     /// What repetitions have in common once, what they have not in the order of the runs.
     private static func joined(_ values: [String?]) -> String {
-        let texts = values.map { $0 ?? FigureText.none }
-        if Set(texts).count <= 1 { return texts.first ?? FigureText.none }
+        let texts = values.map { $0 ?? NumberText.none }
+        if Set(texts).count <= 1 { return texts.first ?? NumberText.none }
         let rest = texts.count > repetitionsShown ? ", …" : ""
         return texts.prefix(repetitionsShown).joined(separator: ", ") + rest
     }
 
-    private static func list(_ facts: [(name: String, value: String)]) -> Markup {
+    private static func list(_ description: [(name: String, value: String)]) -> Markup {
         var result: Markup = "<dl>\n"
-        for fact in facts {
-            let value = FigureText.short(fact.value, valueScalarsMax)
-            let text: Markup = fact.value.contains("\n") ? "<pre>\(value)</pre>" : "\(value)"
-            result += "<dt>\(fact.name)</dt><dd>\(text)</dd>\n"
+        for metadataEntry in description {
+            let value = NumberText.short(metadataEntry.value, valueScalarsMax)
+            let text: Markup =
+                metadataEntry.value.contains("\n") ? "<pre>\(value)</pre>" : "\(value)"
+            result += "<dt>\(metadataEntry.name)</dt><dd>\(text)</dd>\n"
         }
         result += "</dl>\n"
         return result
     }
 
     /// What is not known is left out.
-    private static func facts(of run: RunRecord) -> [(name: String, value: String)] {
+    private static func description(of run: RunRecord) -> [(name: String, value: String)] {
         let (head, machine) = (run.head, run.head.machine)
         let optional: [(String, String?)] =
             [
                 ("name", head.name), ("scenario", head.scenario), ("started", head.startedAt),
-            ] + brokerFacts(head.broker) + [
+            ] + brokerDescription(head.broker) + [
                 ("protocol", head.protocolVersion), ("transport", head.transport),
                 ("QoS", "\(head.qos)"),
-                ("payload", "\(FigureText.count(head.payloadBytes)) bytes"),
-                ("offered rate", head.offeredPerSecond.map { FigureText.rate($0) } ?? "no limit"),
-                ("publishers", head.publishers.map { FigureText.count($0) }),
-                ("subscribers", head.subscribers.map { FigureText.count($0) }),
+                ("payload", "\(NumberText.count(head.payloadBytes)) bytes"),
+                ("offered rate", head.offeredPerSecond.map { NumberText.rate($0) } ?? "no limit"),
+                ("publishers", head.publishers.map { NumberText.count($0) }),
+                ("subscribers", head.subscribers.map { NumberText.count($0) }),
                 ("generator loops", head.generatorLoops.map(String.init)),
                 ("seed", head.seed.map(String.init)),
-                ("warm-up", head.warmUpSeconds.map { FigureText.time($0) }),
-                ("measured", run.end.map { FigureText.time($0.durationSeconds) }),
+                ("warm-up", head.warmUpSeconds.map { NumberText.time($0) }),
+                ("measured", run.end.map { NumberText.time($0.durationSeconds) }),
                 (
                     "apus-perf options",
                     Redaction.arguments(head.options).map(quoted).joined(separator: " ")
@@ -77,9 +78,9 @@ enum SetupSection {
                 ("apus-perf commit", head.commit), ("kernel", machine.kernel),
                 ("processor", machine.cpuModel), ("processors", "\(machine.cpuCount)"),
                 ("processor governor", machine.cpuGovernor),
-                ("processor quota", machine.cpuQuotaCores.map { "\(FigureText.number($0)) cores" }),
-                ("memory", machine.memoryBytes.map { FigureText.bytes(Double($0)) }),
-                ("open files", machine.openFilesMax.map { FigureText.count($0) }),
+                ("processor quota", machine.cpuQuotaCores.map { "\(NumberText.number($0)) cores" }),
+                ("memory", machine.memoryBytes.map { NumberText.bytes(Double($0)) }),
+                ("open files", machine.openFilesMax.map { NumberText.count($0) }),
             ]
         let sysctls = machine.sysctls.sorted { $0.key < $1.key }.prefix(200)
         return (optional + sysctls.map { ($0.key, $0.value) }).compactMap { name, value in
@@ -87,7 +88,7 @@ enum SetupSection {
         }
     }
 
-    private static func brokerFacts(_ broker: BrokerFacts) -> [(String, String?)] {
+    private static func brokerDescription(_ broker: BrokerDescription) -> [(String, String?)] {
         [
             ("broker", broker.name), ("broker version", broker.version),
             ("broker address", broker.address), ("broker process", broker.pid.map(String.init)),

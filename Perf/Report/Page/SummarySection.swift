@@ -3,7 +3,7 @@ enum SummarySection {
     static func make(_ runs: ReportRuns) -> Markup {
         """
         <section><h2>Outcome</h2>
-        \(verdicts(runs))\(figures(runs))\(cost(runs))\(reasons(runs))\(memory(runs))</section>
+        \(verdicts(runs))\(results(runs))\(cost(runs))\(reasons(runs))\(memory(runs))</section>
 
         """
     }
@@ -23,7 +23,7 @@ enum SummarySection {
                 <span\(isGood == false ? " class=\"bad\"" : "")>\(words)</span>
                 """
             for warning in warnings(entry.record) {
-                result += "<span class=\"warning\">⚠ \(FigureText.short(warning, 300))</span>"
+                result += "<span class=\"warning\">⚠ \(NumberText.short(warning, 300))</span>"
             }
             result += "</li>\n"
         }
@@ -38,16 +38,16 @@ enum SummarySection {
             return (nil, "no messages were sent")
         }
         var parts = [
-            "\(FigureText.count(end.lost)) lost",
-            "\(FigureText.count(end.duplicates)) duplicate\(end.duplicates == 1 ? "" : "s")",
-            "\(FigureText.count(end.orderViolations)) out of order",
+            "\(NumberText.count(end.lost)) lost",
+            "\(NumberText.count(end.duplicates)) duplicate\(end.duplicates == 1 ? "" : "s")",
+            "\(NumberText.count(end.orderViolations)) out of order",
         ]
         let (misrouted, corrupt) = (end.misrouted ?? 0, end.corrupt ?? 0)
-        if misrouted != 0 { parts.append("\(FigureText.count(misrouted)) misrouted") }
-        if corrupt != 0 { parts.append("\(FigureText.count(corrupt)) corrupt") }
+        if misrouted != 0 { parts.append("\(NumberText.count(misrouted)) misrouted") }
+        if corrupt != 0 { parts.append("\(NumberText.count(corrupt)) corrupt") }
         let faults = [end.lost, end.duplicates, end.orderViolations, misrouted, corrupt]
         let sentence = parts.joined(separator: ", ")
-        return (faults.allSatisfy { $0 == 0 }, "\(sentence) of \(FigureText.count(end.expected))")
+        return (faults.allSatisfy { $0 == 0 }, "\(sentence) of \(NumberText.count(end.expected))")
     }
 
     private static let warningsMax = 20
@@ -63,7 +63,7 @@ enum SummarySection {
         entry.record.end.map { $0.received > 0 || $0.sent > 0 } ?? false
     }
 
-    private static func figures(_ runs: ReportRuns) -> Markup {
+    private static func results(_ runs: ReportRuns) -> Markup {
         let entries = runs.entries.filter(hasMessages)
         guard !entries.isEmpty else { return "" }
         var table = HTMLTable(
@@ -73,15 +73,15 @@ enum SummarySection {
             let end = entry.record.end
             let offered = entry.record.head.offeredPerSecond
             let percentiles = [50, 90, 99, 99.9].map {
-                FigureText.latency(end?.latency?.value(at: $0))
+                NumberText.latency(end?.latency?.value(at: $0))
             }
             table.rows.append(
                 (
                     HTMLTable.name(entry.title, entry.style),
                     [
-                        offered.map { FigureText.rate($0) } ?? "no limit",
-                        FigureText.rate(end?.receivedPerSecond),
-                    ] + percentiles + [FigureText.latency(end?.latency?.max)]
+                        offered.map { NumberText.rate($0) } ?? "no limit",
+                        NumberText.rate(end?.receivedPerSecond),
+                    ] + percentiles + [NumberText.latency(end?.latency?.max)]
                 ))
         }
         return table.markup()
@@ -99,14 +99,14 @@ enum SummarySection {
         for entry in entries {
             let end = entry.record.end
             let cpu = end?.cpuPerMessage
-            let figures = [
+            let results = [
                 cpu?.whole, cpu?.user, cpu?.system, end?.syscallsPerMessage, end?.brokerCPUCores,
                 end?.generatorCPUCores,
             ]
             table.rows.append(
                 (
                     HTMLTable.name(entry.title, entry.style),
-                    figures.map { FigureText.number($0) }
+                    results.map { NumberText.number($0) }
                 ))
         }
         return table.markup()
@@ -123,7 +123,7 @@ enum SummarySection {
         }
         return Markup(
             joining: reasons.map {
-                "<p class=\"note\">No system calls: \(FigureText.short($0, 200)).</p>\n"
+                "<p class=\"note\">No system calls: \(NumberText.short($0, 200)).</p>\n"
             })
     }
 
@@ -145,11 +145,11 @@ enum SummarySection {
                 (
                     HTMLTable.name(entry.title, entry.style),
                     [
-                        end.connections.map { FigureText.count($0) } ?? FigureText.none,
-                        FigureText.rate(end.connectsPerSecond),
-                        FigureText.bytes(end.memoryBeforeBytes.map(Double.init)),
-                        FigureText.bytes(end.memoryAfterBytes.map(Double.init)),
-                        FigureText.number(end.bytesPerConnection),
+                        end.connections.map { NumberText.count($0) } ?? NumberText.none,
+                        NumberText.rate(end.connectsPerSecond),
+                        NumberText.bytes(end.memoryBeforeBytes.map(Double.init)),
+                        NumberText.bytes(end.memoryAfterBytes.map(Double.init)),
+                        NumberText.number(end.bytesPerConnection),
                     ]
                 ))
         }

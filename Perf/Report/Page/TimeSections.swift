@@ -35,7 +35,7 @@ struct TimeSections {
         var plot = plot(
             "Throughput over time", "messages received",
             values: entries.flatMap { $0.record.samples.map(\.receivedPerSecond) },
-            label: FigureText.rate)
+            label: NumberText.rate)
         plot.series = entries.map { entry in
             series(entry) { mean($0.map(\.receivedPerSecond)) }
         }
@@ -44,7 +44,7 @@ struct TimeSections {
             explanation: "Messages that arrived at subscribers in each second. \(merged)",
             legend: PercentileSection.legend(runs, entries), notes: faults,
             foldedTable: table("Throughput over time, per second") {
-                FigureText.rate(mean($0.map(\.receivedPerSecond)))
+                NumberText.rate(mean($0.map(\.receivedPerSecond)))
             })
     }
 
@@ -54,8 +54,8 @@ struct TimeSections {
         let values = entries.flatMap { entry in
             entry.record.samples.compactMap(\.latency).flatMap { [$0.p50, $0.p99] }
         }
-        var plot = plot("Latency over time", "latency", values: [], label: FigureText.latency)
-        plot.y = .log("latency", values: values, label: FigureText.latency)
+        var plot = plot("Latency over time", "latency", values: [], label: NumberText.latency)
+        plot.y = .log("latency", values: values, label: NumberText.latency)
         for entry in entries {
             plot.series.append(series(entry) { largest($0.compactMap { $0.latency?.p99 }) })
             plot.series.append(
@@ -71,7 +71,7 @@ struct TimeSections {
             legend: PercentileSection.legend(runs, entries),
             notes: faults,
             foldedTable: table("Latency over time: 99th percentile") {
-                FigureText.latency(largest($0.compactMap { $0.latency?.p99 }))
+                NumberText.latency(largest($0.compactMap { $0.latency?.p99 }))
             })
     }
 
@@ -84,7 +84,7 @@ struct TimeSections {
                 entry.record.samples.flatMap {
                     [$0.brokerCPUCores ?? 0, $0.generatorCPUCores ?? 0]
                 }
-            }, label: FigureText.number)
+            }, label: NumberText.number)
         for entry in entries {
             plot.series.append(series(entry) { mean($0.compactMap(\.brokerCPUCores)) })
             if entry.record.samples.contains(where: { $0.generatorCPUCores != nil }) {
@@ -101,7 +101,7 @@ struct TimeSections {
             legend: PercentileSection.legend(runs, entries),
             notes: faults,
             foldedTable: table("Cores busy over time: broker") {
-                FigureText.number(mean($0.compactMap(\.brokerCPUCores)))
+                NumberText.number(mean($0.compactMap(\.brokerCPUCores)))
             })
     }
 
@@ -166,8 +166,8 @@ struct TimeSections {
             joining: marked.map { marker in
                 let whose: Markup = entries.count > 1 ? " (\(marker.title))" : ""
                 return """
-                    <b>\(marker.number)</b> at \(FigureText.time(marker.fault.atSeconds)): \
-                    <bdi>\(FigureText.short(marker.fault.text, 100))</bdi>\(whose)
+                    <b>\(marker.number)</b> at \(NumberText.time(marker.fault.atSeconds)): \
+                    <bdi>\(NumberText.short(marker.fault.text, 100))</bdi>\(whose)
                     """
             }, separator: "; ")
         let rest = entries.map(\.record.faults.count).reduce(0, +) - marked.count
@@ -190,12 +190,12 @@ struct TimeSections {
             }
         }
         var table = HTMLTable(
-            caption: caption + (width > 1 ? " (rows of \(FigureText.time(width)))" : ""),
+            caption: caption + (width > 1 ? " (rows of \(NumberText.time(width)))" : ""),
             columns: ["until"] + entries.map(\.title))
         for (row, columns) in cells.enumerated() {
-            let end = FigureText.time(low + Double(row + 1) * width)
+            let end = NumberText.time(low + Double(row + 1) * width)
             table.rows.append(
-                (Markup(text: end), columns.map { $0.isEmpty ? FigureText.none : text($0) }))
+                (Markup(text: end), columns.map { $0.isEmpty ? NumberText.none : text($0) }))
         }
         return table
     }

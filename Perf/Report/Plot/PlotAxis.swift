@@ -19,7 +19,7 @@ struct PlotAxis: Sendable {
     var ticks: [Tick] = []
 
     /// 0 at the low end, 1 at the high end; beyond them at the nearer end.
-    func place(_ value: Double) -> Double {
+    func position(_ value: Double) -> Double {
         let part =
             switch scale {
             case .linear: (value - low) / (high - low)
@@ -94,7 +94,7 @@ extension PlotAxis {
         return PlotAxis(
             title: title, low: low, high: high,
             ticks: stride(from: first, through: last, by: 1).map {
-                Tick(value: $0 * step, label: FigureText.time($0 * step))
+                Tick(value: $0 * step, label: NumberText.time($0 * step))
             })
     }
 
@@ -110,7 +110,7 @@ extension PlotAxis {
         return PlotAxis(
             title: title, low: 0, high: high,
             ticks: percentiles.map {
-                Tick(value: nines($0), label: $0 == 0 ? "0%" : FigureText.percentile($0))
+                Tick(value: nines($0), label: $0 == 0 ? "0%" : NumberText.percentile($0))
             })
     }
 

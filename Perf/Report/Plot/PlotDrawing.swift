@@ -20,11 +20,11 @@ struct PlotDrawing {
     }
 
     private func x(_ value: Double) -> Double {
-        left + plot.x.place(value) * (width - left - right)
+        left + plot.x.position(value) * (width - left - right)
     }
 
     private func y(_ value: Double) -> Double {
-        height - bottom - plot.y.place(value) * (height - top - bottom)
+        height - bottom - plot.y.position(value) * (height - top - bottom)
     }
 
     private var warmUp: Markup {
@@ -43,18 +43,18 @@ struct PlotDrawing {
     private var grid: Markup {
         var result: Markup = "<g class=\"grid\">"
         for tick in plot.y.ticks {
-            let place = y(tick.value)
+            let position = y(tick.value)
             result += """
-                <line x1="\(left)" y1="\(place)" x2="\(width - right)" y2="\(place)"/>\
-                <text class="at-end" x="\(left - 8)" y="\(place + 4)">\(tick.label)</text>
+                <line x1="\(left)" y1="\(position)" x2="\(width - right)" y2="\(position)"/>\
+                <text class="at-end" x="\(left - 8)" y="\(position + 4)">\(tick.label)</text>
                 """
         }
         for tick in plot.x.ticks {
-            let place = x(tick.value)
+            let position = x(tick.value)
             result += """
-                <line class="short" x1="\(place)" y1="\(height - bottom)" x2="\(place)" \
+                <line class="short" x1="\(position)" y1="\(height - bottom)" x2="\(position)" \
                 y2="\(height - bottom + 5)"/>\
-                <text class="middle" x="\(place)" y="\(height - bottom + 20)">\(tick.label)</text>
+                <text class="middle" x="\(position)" y="\(height - bottom + 20)">\(tick.label)</text>
                 """
         }
         result += """
@@ -77,15 +77,15 @@ struct PlotDrawing {
         var result: Markup = ""
         var ends = [-1e9, -1e9]
         for marker in plot.markers.sorted(by: { $0.x < $1.x }) {
-            let place = x(marker.x)
-            let row = ends[0] + 20 <= place || ends[0] < ends[1] ? 0 : 1
-            ends[row] = place
+            let position = x(marker.x)
+            let row = ends[0] + 20 <= position || ends[0] < ends[1] ? 0 : 1
+            ends[row] = position
             let flag = top - 8 - Double(row) * 17
             result += """
                 <g class="marker \(marker.style.colourClass)">\
-                <line x1="\(place)" y1="\(flag + 4)" x2="\(place)" y2="\(height - bottom)"/>\
-                <circle cx="\(place)" cy="\(flag - 3)" r="8"/>\
-                <text class="middle" x="\(place)" y="\(flag + 1)">\(marker.number)</text></g>
+                <line x1="\(position)" y1="\(flag + 4)" x2="\(position)" y2="\(height - bottom)"/>\
+                <circle cx="\(position)" cy="\(flag - 3)" r="8"/>\
+                <text class="middle" x="\(position)" y="\(flag + 1)">\(marker.number)</text></g>
                 """
         }
         return result

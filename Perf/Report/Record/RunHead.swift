@@ -13,8 +13,8 @@ package struct RunHead: Sendable, Equatable, Codable {
     package var scenario = ""
     /// ISO 8601, in UTC.
     package var startedAt = ""
-    package var broker = BrokerFacts()
-    package var machine = MachineFacts()
+    package var broker = BrokerDescription()
+    package var machine = MachineDescription()
     /// Of the checkout that the generator was built from; `-dirty` at its end with changes.
     package var commit: String?
     /// The command line of apus-perf, without the program's name and without its password.
@@ -51,7 +51,7 @@ package struct RunHead: Sendable, Equatable, Codable {
 }
 
 /// The broker under test, as far as it is known.
-package struct BrokerFacts: Sendable, Equatable, Codable {
+package struct BrokerDescription: Sendable, Equatable, Codable {
     /// `apus`, `mosquitto`…: the colour of a curve follows it.
     package var name = ""
     package var version: String?

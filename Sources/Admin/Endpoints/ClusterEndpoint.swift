@@ -3,7 +3,7 @@ import Broker
 
 /// The nodes of the cluster: who they are, and how they go.
 enum ClusterEndpoint {
-    static func list(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         guard case .nodes(let nodes) = try await request.client.demand(.nodes),
             case .health(let health) = try await request.client.demand(.health)
@@ -16,7 +16,7 @@ enum ClusterEndpoint {
         ])
     }
 
-    static func ranges(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func ranges(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         guard case .ranges(let ranges) = try await request.client.demand(.ranges) else {
             throw Problem(.unavailable)
@@ -25,35 +25,35 @@ enum ClusterEndpoint {
     }
 
     /// An empty node that waits for its seeds begins a cluster, which they join.
-    static func initialize(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func initialize(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.clusterInit)
-        return .json(["node": request.client.door.node.json], status: .created)
+        return .json(["node": request.client.adminGateway.node.json], status: .created)
     }
 
     /// The node gives away its leadership and its clients, and stays a member.
-    static func drain(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func drain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: true))
-        return HTTPAnswer(status: .accepted, contentType: nil)
+        return APIResponse(status: .accepted, contentType: nil)
     }
 
-    static func undrain(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func undrain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: false))
         return .nothing
     }
 
     /// Others take over what the node has; then its process ends.
-    static func leave(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func leave(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.nodeLeave(try node(of: request)))
-        return HTTPAnswer(status: .accepted, contentType: nil)
+        return APIResponse(status: .accepted, contentType: nil)
     }
 
     /// A dead node does not come back: nobody counts on it any more. With `force` also if a range
     /// needs it.
-    static func remove(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func remove(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("force")
         let isForced = try request.flag("force") ?? false
         let node = try node(of: request)
@@ -69,7 +69,7 @@ enum ClusterEndpoint {
     }
 }
 
-extension DoorNode {
+extension AdminNode {
     var json: JSONValue {
         [
             "id": node.json, "address": .text(address),
@@ -83,12 +83,12 @@ extension DoorNode {
     }
 }
 
-extension DoorRange {
+extension AdminRange {
     var json: JSONValue {
         var members = [
             JSONMember("name", .text(name)), JSONMember("voters", .list(voters.map(\.json))),
             JSONMember("learners", .list(learners.map(\.json))),
-            JSONMember("livingVoters", .integer(livingVoters)),
+            JSONMember("livingVoters", .integer(liveVoters)),
             JSONMember("hasMajority", .flag(hasMajority)),
             JSONMember("toleratedFailures", .integer(toleratedFailures)),
         ]

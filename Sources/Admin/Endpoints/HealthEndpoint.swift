@@ -4,16 +4,16 @@ import Broker
 /// Whether the node is alive and whether it serves.
 enum HealthEndpoint {
     /// The process runs and answers; nothing is asked of the loops.
-    static func live(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func live(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         .json(["status": "ok"])
     }
 
     /// Whether clients should be sent here, and every reason why not.
-    static func ready(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
-        let answers = await request.client.askAll(.health)
-        let reasons = reasons(request.client.door, answers)
-        let tolerated = answers.compactMap { _, answer -> Int? in
-            guard case .health(let health) = answer else { return nil }
+    static func ready(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        let responses = await request.client.askAll(.health)
+        let reasons = reasons(request.client.adminGateway, responses)
+        let tolerated = responses.compactMap { _, response -> Int? in
+            guard case .health(let health) = response else { return nil }
             return health.toleratedFailures
         }
         let body: JSONValue = [
@@ -30,20 +30,21 @@ enum HealthEndpoint {
     }
 
     private static func reasons(
-        _ door: QueryDoor, _ answers: [(place: Place, answer: DoorAnswer)]
+        _ adminGateway: AdminGateway,
+        _ responses: [(address: WorkerAddress, response: AdminResponse)]
     ) -> [(code: String, detail: String)] {
-        if answers.isEmpty {
-            let obstacle = door.obstacle
+        if responses.isEmpty {
+            let obstacle = adminGateway.obstacle
             return [("starting", obstacle.isEmpty ? "the node is starting" : obstacle)]
         }
         var reasons: [(code: String, detail: String)] = []
         var (isDraining, isDrained, isShort) = (false, false, false)
         var leaderless: Set<String> = []
         var obstacles: Set<String> = []
-        for (place, answer) in answers {
-            let loop = "loop \(place.worker.rawValue)"
-            guard case .health(let health) = answer else {
-                if answer == .refused(.stopped) {
+        for (address, response) in responses {
+            let loop = "loop \(address.worker.rawValue)"
+            guard case .health(let health) = response else {
+                if response == .refused(.stopped) {
                     isDraining = true
                 } else {
                     reasons.append(("overloaded", "\(loop) does not answer in time"))
@@ -66,7 +67,7 @@ enum HealthEndpoint {
         for obstacle in obstacles.sorted() {
             reasons.append(("incomplete", "waiting for \(obstacle)"))
         }
-        if !door.isListening {
+        if !adminGateway.isListening {
             reasons.append(("starting", "the listeners for clients are not open yet"))
         }
         return reasons

@@ -7,19 +7,19 @@ import Policy
 enum MetricsEndpoint {
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
-    static func metrics(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
-        var figures: [WorkerFigures] = []
+    static func metrics(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        var snapshot: [MetricsSnapshot] = []
         var silent = 0
-        for (place, answer) in await request.client.askAll(.figures) {
-            var told: WorkerFigures?
-            if case .figures(let fresh) = answer { told = fresh } else { silent += 1 }
-            if let last = request.admin.figures(of: place.worker, told: told) {
-                figures.append(last)
+        for (position, response) in await request.client.askAll(.snapshot) {
+            var told: MetricsSnapshot?
+            if case .snapshot(let fresh) = response { told = fresh } else { silent += 1 }
+            if let last = request.admin.snapshot(of: position.worker, told: told) {
+                snapshot.append(last)
             }
         }
         var page = MetricsPage()
         page.add(request.admin, silent: silent)
-        page.add(figures)
+        page.add(snapshot)
         return .text(page.text, contentType: contentType)
     }
 }
@@ -66,7 +66,7 @@ struct MetricsPage {
         line("build_info", [("version", admin.version)], "1")
         head("start_time_seconds", "gauge", "When the process began, in seconds since 1970.")
         line("start_time_seconds", [], Self.seconds(milliseconds: admin.startedAtMilliseconds))
-        if let memory = ProcessFacts.residentBytes {
+        if let memory = ProcessStatistics.residentBytes {
             head("process_resident_memory_bytes", "gauge", "Memory of the process in RAM.")
             line("process_resident_memory_bytes", [], "\(memory)")
         }
@@ -85,49 +85,49 @@ struct MetricsPage {
 
     // MARK: The loops
 
-    mutating func add(_ figures: [WorkerFigures]) {
-        for row in FigureTable.rows {
+    mutating func add(_ snapshot: [MetricsSnapshot]) {
+        for row in MetricTable.rows {
             switch row.kind {
             case .counter:
                 head("\(row.name)_total", "counter", row.help)
-                line("\(row.name)_total", [], "\(Self.sum(row.figure, figures))")
+                line("\(row.name)_total", [], "\(Self.sum(row.metric, snapshot))")
             case .gauge:
                 head(row.name, "gauge", row.help)
-                line(row.name, [], "\(Self.sum(row.figure, figures))")
+                line(row.name, [], "\(Self.sum(row.metric, snapshot))")
             case .common:
                 head(row.name, "gauge", row.help)
-                line(row.name, [], "\(figures.map { $0[row.figure] }.max() ?? 0)")
+                line(row.name, [], "\(snapshot.map { $0[row.metric] }.max() ?? 0)")
             case .loopTime:
                 head(row.name, "gauge", row.help)
-                for told in figures {
-                    let value = Double(told[row.figure]) / 1e9
+                for told in snapshot {
+                    let value = Double(told[row.metric]) / 1e9
                     line(row.name, [("loop", "\(told.worker.rawValue)")], "\(value)")
                 }
             case .memory: break
             }
         }
-        addMemory(figures)
-        addTenants(Self.merged(figures))
+        addMemory(snapshot)
+        addTenants(Self.merged(snapshot))
     }
 
     /// One metric, a label for each owner.
-    private mutating func addMemory(_ figures: [WorkerFigures]) {
+    private mutating func addMemory(_ snapshot: [MetricsSnapshot]) {
         head("memory_bytes", "gauge", "Memory of all loops by what holds it.")
-        for row in FigureTable.memoryRows {
-            line("memory_bytes", [("owner", row.name)], "\(Self.sum(row.figure, figures))")
+        for row in MetricTable.memoryRows {
+            line("memory_bytes", [("owner", row.name)], "\(Self.sum(row.metric, snapshot))")
         }
     }
 
-    private static func sum(_ figure: Figure, _ figures: [WorkerFigures]) -> UInt64 {
-        figures.reduce(0) { $0 &+ $1[figure] }
+    private static func sum(_ metric: MetricID, _ snapshot: [MetricsSnapshot]) -> UInt64 {
+        snapshot.reduce(0) { $0 &+ $1[metric] }
     }
 
     /// Tenants of all loops by name. Connections are the node's in each: the largest number is the
     /// latest.
-    private static func merged(_ figures: [WorkerFigures]) -> [WorkerFigures.Tenant] {
-        var tenants: [String: WorkerFigures.Tenant] = [:]
-        for tenant in figures.flatMap(\.tenants) {
-            var known = tenants[tenant.name] ?? WorkerFigures.Tenant(name: tenant.name)
+    private static func merged(_ snapshot: [MetricsSnapshot]) -> [MetricsSnapshot.Tenant] {
+        var tenants: [String: MetricsSnapshot.Tenant] = [:]
+        for tenant in snapshot.flatMap(\.tenants) {
+            var known = tenants[tenant.name] ?? MetricsSnapshot.Tenant(name: tenant.name)
             known.connections = max(known.connections, tenant.connections)
             known.events.merge(tenant.events, uniquingKeysWith: &+)
             known.drops.merge(tenant.drops, uniquingKeysWith: &+)
@@ -136,7 +136,7 @@ struct MetricsPage {
         return tenants.values.sorted { $0.name < $1.name }
     }
 
-    private mutating func addTenants(_ tenants: [WorkerFigures.Tenant]) {
+    private mutating func addTenants(_ tenants: [MetricsSnapshot.Tenant]) {
         head("tenant_connections", "gauge", "Connections by tenant; the rest under no name.")
         for tenant in tenants {
             line("tenant_connections", [("tenant", tenant.name)], "\(tenant.connections)")
@@ -162,7 +162,7 @@ struct MetricsPage {
 }
 
 /// What the kernel says of this process.
-enum ProcessFacts {
+enum ProcessStatistics {
     /// Nil where the system does not tell.
     static var residentBytes: Int? {
         guard let text = try? FileBytes.read("/proc/self/statm") else { return nil }

@@ -1,6 +1,6 @@
 /// The description of the port.
 enum OpenAPIEndpoint {
-    static func document(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
-        HTTPAnswer(status: .ok, contentType: "application/json", body: AdminServer.openAPI)
+    static func document(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        APIResponse(status: .ok, contentType: "application/json", body: AdminServer.openAPI)
     }
 }

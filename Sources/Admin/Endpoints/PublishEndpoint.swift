@@ -12,10 +12,10 @@ enum PublishEndpoint {
         "userProperties",
     ]
 
-    static func publish(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func publish(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let document = try request.object(members)
-        let publish = try DoorPublish(document)
+        let publish = try AdminPublish(document)
         // The topic chooses the worker, so that what is published in order arrives in order.
         let topic = BucketHash.hash(publish.message.topic)
         guard
@@ -30,14 +30,14 @@ enum PublishEndpoint {
     }
 }
 
-extension DoorPublish {
+extension AdminPublish {
     init(_ document: JSONValue) throws(Problem) {
         guard let tenant = TenantName(try document.text("tenant") ?? TenantName.standard.text)
         else { throw .badRequest("tenantInvalid", "'tenant' is no tenant's name") }
         guard let topic = try document.text("topic") else {
             throw .badRequest("memberMissing", "'topic' is missing")
         }
-        var message = DoorMessage(topic: Array(topic.utf8))
+        var message = AdminMessage(topic: Array(topic.utf8))
         guard message.topic.count <= 0xFFFF else { throw Problem(.topicInvalid) }
         message.publisher = Array("$api".utf8)
         message.qos = QoS(rawValue: UInt8(try document.integer("qos", 0...2) ?? 0)) ?? .atMostOnce
@@ -50,12 +50,12 @@ extension DoorPublish {
         }
         let text = try document.text("payload") ?? ""
         message.payload = try document.bytes("payloadBase64") ?? Array(text.utf8)
-        message.properties = try DoorProperties(document)
+        message.properties = try AdminProperties(document)
         self.init(tenant: tenant, message: message)
     }
 }
 
-extension DoorProperties {
+extension AdminProperties {
     init(_ document: JSONValue) throws(Problem) {
         self.init()
         payloadFormat = try document.integer("payloadFormatIndicator", 0...1).map { UInt8($0) }
@@ -98,7 +98,7 @@ extension DoorProperties {
     }
 }
 
-extension DoorProperties.Pair {
+extension AdminProperties.Pair {
     init(_ item: JSONValue) throws(Problem) {
         guard let members = item.members, members.count == 2, let name = item["name"]?.text,
             let value = item["value"]?.text
@@ -128,7 +128,7 @@ extension Problem {
                     + "a receiver's queue is full (SessionInboxSize, SessionQueueBytes, "
                     + "TotalPersistentSessionSpaceBytes or limits.queuedBytes)")
         } else if code == .implementationSpecificError {
-            self.init(DoorRefusal.unavailable)
+            self.init(AdminFailure.unavailable)
         } else {
             self.init(.unprocessableContent, "\(code)", "the message was refused: \(code)")
         }

@@ -10,27 +10,28 @@ enum RecoveryEndpoint {
         + "If any range is recovered, every surviving node restarts and its clients reconnect. "
         + "The lost nodes are removed for good and must not be started again with their data."
 
-    static func recover(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func recover(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let document = try request.object(["lostNodes", "acceptDataLoss"])
-        let wish = RecoveryRequest(
+        let recovery = RecoveryRequest(
             lost: try lostNodes(document),
             acceptsDataLoss: try document.flag("acceptDataLoss") ?? false)
-        guard case .recovery(let answer) = try await request.client.demand(.recover(wish)) else {
+        guard case .recovery(let response) = try await request.client.demand(.recover(recovery))
+        else {
             throw Problem(.unavailable)
         }
-        if let problem = problem(answer) { throw problem }
-        let stores = Set(answer.lostSpans.map(\.store))
+        if let problem = problem(response) { throw problem }
+        let stores = Set(response.lostSpans.map(\.store))
         let losses = StoreKind.allCases.filter(stores.contains).map {
             "Keys of \($0) are lost entirely and begin empty: \(consequence(ofLosing: $0))."
         }
         return .json(
             [
                 "warning": .text(([warning] + losses).joined(separator: " ")),
-                "ranges": .list(answer.ranges.map { .text($0.name) }),
-                "lostEntirely": .list(answer.lostSpans.map { .text($0.name) }),
+                "ranges": .list(response.ranges.map { .text($0.name) }),
+                "lostEntirely": .list(response.lostSpans.map { .text($0.name) }),
             ],
-            status: wish.acceptsDataLoss ? .accepted : .ok)
+            status: recovery.acceptsDataLoss ? .accepted : .ok)
     }
 
     private static func consequence(ofLosing store: StoreKind) -> String {
@@ -53,9 +54,9 @@ enum RecoveryEndpoint {
         return Set(ids.map { NodeID(UInt64($0)) })
     }
 
-    private static func problem(_ answer: RecoveryAnswer) -> Problem? {
-        let nodes = answer.nodes.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
-        return switch answer.verdict {
+    private static func problem(_ response: RecoveryResponse) -> Problem? {
+        let nodes = response.nodes.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
+        return switch response.verdict {
         case .possible: nil
         case .heard: Problem(.conflict, "nodeAlive", "named as lost, and still heard: \(nodes)")
         case .silent:

@@ -4,15 +4,15 @@ import Policy
 
 /// Retained messages: by filter, one by one, and away with them.
 enum RetainedEndpoint {
-    static func list(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "filter", "limit", "cursor")
-        var list = DoorList(tenant: try request.tenant())
+        var list = AdminList(tenant: try request.tenant())
         list.pattern = Array((request.query("filter") ?? "#").utf8)
         guard list.pattern.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let limit = try request.limit()
         list.cursor = try PageCursor(request.query("cursor")).inner
-        var items: [DoorRetainedPage.Item] = []
-        for _ in 0..<AdminLimits.questionsPerPage {
+        var items: [AdminRetainedPage.Item] = []
+        for _ in 0..<AdminLimits.queriesPerPage {
             list.limit = limit - items.count
             guard
                 case .retainedPage(let page) = try await request.client.demand(
@@ -40,11 +40,11 @@ enum RetainedEndpoint {
         return topic
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let answer = try await request.client.demand(
+        let response = try await request.client.demand(
             .retainedShow(try request.tenant(), topic: try topic(request)))
-        guard case .message(let message, let expiresAt) = answer else {
+        guard case .message(let message, let expiresAt) = response else {
             throw Problem(.unavailable)
         }
         var members = [
@@ -62,7 +62,7 @@ enum RetainedEndpoint {
         return .json(.object(members))
     }
 
-    static func clear(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func clear(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         _ = try await request.client.demand(
             .retainedClear(try request.tenant(), topic: try topic(request)))

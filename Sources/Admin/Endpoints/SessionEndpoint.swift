@@ -8,9 +8,9 @@ enum SessionEndpoint {
     // MARK: List
 
     /// Stored sessions first, from the ranges; then the transient ones of each node in turn.
-    static func list(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "prefix", "online", "limit", "cursor")
-        var list = DoorList(tenant: try request.tenant())
+        var list = AdminList(tenant: try request.tenant())
         list.pattern = Array((request.query("prefix") ?? "").utf8)
         guard list.pattern.count <= 0xFFFF else {
             throw .badRequest("queryInvalid", "'prefix' is too long")
@@ -20,80 +20,83 @@ enum SessionEndpoint {
         }
         let limit = try request.limit()
         var cursor: PageCursor? = try PageCursor(request.query("cursor"))
-        var found: [DoorSession] = []
-        for _ in 0..<AdminLimits.questionsPerPage {
-            guard let place = cursor, found.count < limit else { break }
-            list.cursor = place.inner
+        var found: [AdminSession] = []
+        for _ in 0..<AdminLimits.queriesPerPage {
+            guard let position = cursor, found.count < limit else { break }
+            list.cursor = position.inner
             list.limit = limit - found.count
-            let page = try await page(list, place, request.client)
+            let page = try await page(list, position, request.client)
             found += page.sessions
-            cursor = try await next(place, page.cursor, list.presence, request.client)
+            cursor = try await next(position, page.cursor, list.presence, request.client)
         }
         return .json(.page(found.map { .object($0.members) }, cursor: cursor))
     }
 
     private static func page(
-        _ list: DoorList, _ place: PageCursor, _ client: DoorClient
-    ) async throws(Problem) -> DoorSessionPage {
-        let answer: DoorAnswer
-        if let node = place.node {
-            guard let cursor = DoorWorkerCursor(list.cursor) else { throw .cursorInvalid }
+        _ list: AdminList, _ address: PageCursor, _ client: AdminClient
+    ) async throws(Problem) -> AdminSessionPage {
+        let response: AdminResponse
+        if let node = address.node {
+            guard let cursor = AdminWorkerCursor(list.cursor) else { throw .cursorInvalid }
             let known = await client.ask(
-                .connectedSessions(list), .place(Place(node: node, worker: cursor.worker)))
+                .connectedSessions(list), .address(WorkerAddress(node: node, worker: cursor.worker))
+            )
             // The node has ended, and what was connected to it.
-            if known == .refused(.moved) { return DoorSessionPage() }
+            if known == .refused(.moved) { return AdminSessionPage() }
             if case .refused(let refusal) = known { throw Problem(refusal) }
-            answer = known
+            response = known
         } else {
-            answer = try await client.demand(.storedSessions(list))
+            response = try await client.demand(.storedSessions(list))
         }
-        guard case .sessionPage(let page) = answer else { throw Problem(.unavailable) }
+        guard case .sessionPage(let page) = response else { throw Problem(.unavailable) }
         return page
     }
 
     /// Nil behind the last page.
     private static func next(
-        _ place: PageCursor, _ inner: [UInt8], _ presence: DoorList.Presence, _ client: DoorClient
+        _ position: PageCursor, _ inner: [UInt8], _ presence: AdminList.Presence,
+        _ client: AdminClient
     ) async throws(Problem) -> PageCursor? {
-        if !inner.isEmpty { return PageCursor(node: place.node, inner: inner) }
+        if !inner.isEmpty { return PageCursor(node: position.node, inner: inner) }
         guard presence != .offline else { return nil }
         guard case .nodes(let nodes) = try await client.demand(.nodes) else {
             throw Problem(.unavailable)
         }
         // In the order of their numbers; what was connected to one that is down has gone.
         let next = nodes.first { node in
-            node.state != .down && place.node.map { $0 < node.node } ?? true
+            node.state != .down && position.node.map { $0 < node.node } ?? true
         }
         return next.map { PageCursor(node: $0.node, inner: []) }
     }
 
     // MARK: One
 
-    static func name(_ request: AdminRequest) throws(Problem) -> DoorSessionName {
+    static func name(_ request: AdminRequest) throws(Problem) -> AdminSessionName {
         let clientID = Array(request.parameters[0].utf8)
         guard clientID.count <= 0xFFFF else { throw .notFound("session") }
-        return DoorSessionName(tenant: try request.tenant(), clientID: clientID)
+        return AdminSessionName(tenant: try request.tenant(), clientID: clientID)
     }
 
     static func find(
-        _ name: DoorSessionName, _ client: DoorClient
-    ) async throws(Problem) -> DoorSession {
+        _ name: AdminSessionName, _ client: AdminClient
+    ) async throws(Problem) -> AdminSession {
         guard case .session(let session) = try await client.demand(.session(name)) else {
             throw Problem(.unavailable)
         }
         return session
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let name = try name(request)
         let session = try await find(name, request.client)
         var members = session.members
         if let owner = session.owner {
-            let connection = DoorConnectionName(session: name, token: owner.token)
-            let answer = await request.client.ask(.connection(connection), .place(owner.place))
+            let connection = AdminConnectionName(session: name, token: owner.token)
+            let response = await request.client.ask(
+                .connection(connection), .address(owner.address))
             // It may have ended since: then there is nothing to show of it.
-            if case .connection(let shown) = answer {
+            if case .connection(let shown) = response {
                 members.append(JSONMember("connection", .object(shown.members(owner))))
                 if !session.isStored {
                     members.set("queuedMessages", .integer(Int(shown.queuedMessages)))
@@ -108,23 +111,23 @@ enum SessionEndpoint {
 
     /// At most a page of them, and what the session's place tells.
     private static func subscriptions(
-        of name: DoorSessionName, _ session: DoorSession, _ client: DoorClient
-    ) async -> [DoorSubscription] {
-        var found: [DoorSubscription] = []
-        for _ in 0..<AdminLimits.questionsPerPage {
+        of name: AdminSessionName, _ session: AdminSession, _ client: AdminClient
+    ) async -> [AdminSubscription] {
+        var found: [AdminSubscription] = []
+        for _ in 0..<AdminLimits.queriesPerPage {
             let skip = UInt32(found.count)
-            let answer: DoorAnswer
+            let response: AdminResponse
             if session.isStored {
-                answer = await client.ask(.subscriptions(name, skip: skip), .any(0))
+                response = await client.ask(.subscriptions(name, skip: skip), .any(0))
             } else if let owner = session.owner {
-                answer = await client.ask(
+                response = await client.ask(
                     .connectionSubscriptions(
-                        DoorConnectionName(session: name, token: owner.token), skip: skip),
-                    .place(owner.place))
+                        AdminConnectionName(session: name, token: owner.token), skip: skip),
+                    .address(owner.address))
             } else {
                 return found
             }
-            guard case .subscriptionPage(let page, let hasMore) = answer else { return found }
+            guard case .subscriptionPage(let page, let hasMore) = response else { return found }
             found += page
             if !hasMore || page.isEmpty || found.count >= AdminLimits.pageMax { break }
         }
@@ -134,7 +137,7 @@ enum SessionEndpoint {
     // MARK: End
 
     /// Disconnects; with `discard` a stored session ends for good.
-    static func end(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func end(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "discard", "will")
         let name = try name(request)
         let publishesWill = try request.flag("will") ?? true
@@ -147,13 +150,13 @@ enum SessionEndpoint {
             throw Problem(.conflict, "notConnected", "the session has no connection")
         }
         _ = try await request.client.demand(
-            .disconnect(DoorConnectionName(session: name, token: owner.token)),
-            .place(owner.place))
+            .disconnect(AdminConnectionName(session: name, token: owner.token)),
+            .address(owner.address))
         return .nothing
     }
 }
 
-extension DoorSession {
+extension AdminSession {
     var members: [JSONMember] {
         var members = [
             JSONMember("clientID", .text(clientID.text)),
@@ -174,8 +177,8 @@ extension DoorSession {
     }
 }
 
-extension DoorConnection {
-    func members(_ owner: DoorSession.Owner) -> [JSONMember] {
+extension AdminConnection {
+    func members(_ owner: AdminSession.Owner) -> [JSONMember] {
         let protocolVersion =
             switch version {
             case .v31: "3.1"
@@ -190,8 +193,8 @@ extension DoorConnection {
             JSONMember("connectedAt", .integer(Int(clamping: connectedAt))),
             JSONMember("inFlight", .integer(Int(inFlight))),
             JSONMember("receiveMaximum", .integer(Int(receiveMaximum))),
-            JSONMember("node", .integer(Int(clamping: owner.place.node.rawValue))),
-            JSONMember("loop", .integer(Int(owner.place.worker.rawValue))),
+            JSONMember("node", .integer(Int(clamping: owner.address.node.rawValue))),
+            JSONMember("loop", .integer(Int(owner.address.worker.rawValue))),
         ]
     }
 }

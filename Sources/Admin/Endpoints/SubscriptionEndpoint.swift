@@ -9,30 +9,30 @@ enum SubscriptionEndpoint {
         "filter", "qos", "noLocal", "retainAsPublished", "subscriptionIdentifier",
     ]
 
-    static func subscribe(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func subscribe(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let name = try SessionEndpoint.name(request)
-        let wanted = try DoorSubscription(try request.object(members))
+        let wanted = try AdminSubscription(try request.object(members))
         let session = try await SessionEndpoint.find(name, request.client)
-        let answer: DoorAnswer
+        let response: AdminResponse
         if session.isStored {
-            answer = try await request.client.demand(.subscribe(name, wanted))
+            response = try await request.client.demand(.subscribe(name, wanted))
         } else if let owner = session.owner {
-            answer = try await request.client.demand(
+            response = try await request.client.demand(
                 .subscribeConnection(
-                    DoorConnectionName(session: name, token: owner.token), wanted),
-                .place(owner.place))
+                    AdminConnectionName(session: name, token: owner.token), wanted),
+                .address(owner.address))
         } else {
             throw .notFound(session: name)
         }
-        guard case .subscribed(let qos, let isNew) = answer else { throw Problem(.unavailable) }
+        guard case .subscribed(let qos, let isNew) = response else { throw Problem(.unavailable) }
         var granted = wanted
         granted.options = SubscriptionOptions(
             rawValue: wanted.options.rawValue & 0xFC | qos.rawValue)
         return .json(granted.json, status: isNew ? .created : .ok)
     }
 
-    static func unsubscribe(_ request: AdminRequest) async throws(Problem) -> HTTPAnswer {
+    static func unsubscribe(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "filter")
         let name = try SessionEndpoint.name(request)
         guard let text = request.query("filter") else {
@@ -46,8 +46,8 @@ enum SubscriptionEndpoint {
         } else if let owner = session.owner {
             _ = try await request.client.demand(
                 .unsubscribeConnection(
-                    DoorConnectionName(session: name, token: owner.token), filter: filter),
-                .place(owner.place))
+                    AdminConnectionName(session: name, token: owner.token), filter: filter),
+                .address(owner.address))
         } else {
             throw .notFound(session: name)
         }
@@ -55,7 +55,7 @@ enum SubscriptionEndpoint {
     }
 }
 
-extension DoorSubscription {
+extension AdminSubscription {
     init(_ document: JSONValue) throws(Problem) {
         guard let filter = try document.text("filter") else {
             throw .badRequest("memberMissing", "'filter' is missing")

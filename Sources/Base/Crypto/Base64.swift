@@ -14,9 +14,9 @@ package enum Base64 {
             var bits: UInt32 = 0
             for byte in group { bits = bits << 8 | UInt32(byte) }
             bits <<= UInt32(3 - group.count) * 8
-            for place in 0..<4 {
-                let value = Int(bits >> UInt32(18 - 6 * place)) & 63
-                text.append(place <= group.count ? alphabet[value] : padding)
+            for position in 0..<4 {
+                let value = Int(bits >> UInt32(18 - 6 * position)) & 63
+                text.append(position <= group.count ? alphabet[value] : padding)
             }
             index += 3
         }

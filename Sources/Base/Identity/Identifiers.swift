@@ -51,7 +51,7 @@ extension WorkerIndex {
 
 /// Where something lives: a worker of a node. Receivers are grouped by place, never by subscriber.
 @usableFromInline
-package struct Place: Hashable, Sendable {
+package struct WorkerAddress: Hashable, Sendable {
     @usableFromInline
     package var node: NodeID
     @usableFromInline

@@ -64,7 +64,7 @@ package struct HandleTable: ~Copyable {
     /// Adds a handle that is not in the table.
     package mutating func insert(_ tag: UInt32, _ handle: UInt32) {
         if (liveCount + 1) * 8 > (mask + 1) * 7 { resize(to: (mask + 1) * 2) }
-        place(Slot(tag: tag, handle: handle))
+        insertEntry(Slot(tag: tag, handle: handle))
         liveCount += 1
     }
 
@@ -110,7 +110,7 @@ package struct HandleTable: ~Copyable {
         return nil
     }
 
-    private func place(_ slot: Slot) {
+    private func insertEntry(_ slot: Slot) {
         var position = Int(slot.tag) & mask
         while slots[position].handle != 0 { position = (position + 1) & mask }
         slots[position] = slot
@@ -121,7 +121,7 @@ package struct HandleTable: ~Copyable {
         let oldCount = mask + 1
         slots = Self.emptySlots(size)
         mask = size - 1
-        for position in 0..<oldCount where old[position].handle != 0 { place(old[position]) }
+        for position in 0..<oldCount where old[position].handle != 0 { insertEntry(old[position]) }
         old.deallocate()
     }
 }

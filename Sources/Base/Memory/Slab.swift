@@ -89,9 +89,9 @@ package struct Slab<Element: ~Copyable>: ~Copyable {
     @inlinable
     @discardableResult
     package mutating func remove(_ index: Int32) -> Element {
-        let place = cell(index)
-        let element = place.assumingMemoryBound(to: Element.self).move()
-        place.storeBytes(of: freeHead, as: Int32.self)
+        let position = cell(index)
+        let element = position.assumingMemoryBound(to: Element.self).move()
+        position.storeBytes(of: freeHead, as: Int32.self)
         freeHead = index
         liveCount &-= 1
         return element

@@ -59,8 +59,8 @@ package struct SlotList: ~Copyable {
         }
         let count = count
         let capacity = block.map { Int($0[1]) } ?? 1
-        let place = count < capacity ? block : nil
-        let target = place ?? grown(to: max(capacity * 2, Self.firstCapacity))
+        let position = count < capacity ? block : nil
+        let target = position ?? grown(to: max(capacity * 2, Self.firstCapacity))
         target[Self.headerWords + count] = number
         target[0] = UInt32(count + 1)
     }

@@ -116,7 +116,7 @@ package struct TimerWheel: ~Copyable {
         node.pointee.token = token
         node.pointee.kind = UInt16(truncatingIfNeeded: kind)
         node.pointee.generation &+= 1
-        place(index)
+        insertEntry(index)
         count += 1
         return TimerID(rawValue: UInt64(node.pointee.generation) << 32 | UInt64(index))
     }
@@ -148,7 +148,7 @@ package struct TimerWheel: ~Copyable {
             occupied[level] &= ~(1 << UInt64(position))
             while index >= 0 {
                 let next = node(index).pointee.next
-                place(index)
+                insertEntry(index)
                 index = next
             }
         }
@@ -191,7 +191,7 @@ package struct TimerWheel: ~Copyable {
         return nil
     }
 
-    private mutating func place(_ index: Int32) {
+    private mutating func insertEntry(_ index: Int32) {
         let tick = node(index).pointee.tick
         guard tick > current else {
             append(index, to: Self.dueList)

@@ -64,12 +64,12 @@ package struct NodeOptions: Sendable {
     /// Where and how this node gossips with the others; nil for a node alone.
     package var gossip: GossipOptions?
     /// What it says of itself, and what is known of the others.
-    package var itself = Neighbours.Node()
-    var neighbours = Neighbours()
+    package var itself = PeerDirectory.Node()
+    var peerDirectory = PeerDirectory()
     /// For the log: why the node does not serve yet. Called on a loop.
     package var notice: @Sendable (String) -> Void = { _ in }
     /// The others have ended this life of the node. Any loop, perhaps several times.
-    package var lifeIsOver: @Sendable () -> Void = {}
+    package var nodeWasFenced: @Sendable () -> Void = {}
     /// The same after a recovery of ranges.
     package var hasRecovered: @Sendable () -> Void = {}
     /// Others have taken over what this node had in its cluster: it is to end in good order.
@@ -78,13 +78,13 @@ package struct NodeOptions: Sendable {
     package var isRemoved: @Sendable () -> Void = {}
     /// The nodes that found the cluster together, this one among them, and where they listen; this
     /// one alone where the others join later; empty for a node that is to stay alone.
-    package var founders: [NodeID: ListenAddress] = [:]
+    package var initialMembers: [NodeID: ListenAddress] = [:]
     /// This node's entry in `cluster.nodes`, if that is not the address that it advertises.
     package var listedAs: SeedAddress?
     /// Nodes whose word counts in each range of a new cluster; the others follow.
     package var votersMax = 3
     /// Nodes that have its routes and retained messages; the others ask.
-    package var copiesMax = Roster.usualCopies
+    package var copiesMax = NodeRegistry.usualCopies
     /// Faults of the range hosts, for tests: per cent.
     package var faults: (percent: Int, splitsMax: Int)?
     /// Trie nodes that a range visits for one page of the routes of a topic.
@@ -93,7 +93,7 @@ package struct NodeOptions: Sendable {
     var beats: LoopBeats?
     var gate: DrainGate?
     /// For those who ask before the node is there; otherwise it makes its own.
-    package var door: QueryDoor?
+    package var adminGateway: AdminGateway?
     /// $SYS topics; nil for none.
     package var sysTopics: SysTopicOptions?
     var sysPublisher: SysTopicPublisher?
@@ -108,7 +108,7 @@ package struct NodeOptions: Sendable {
     package init() {}
 
     /// Other nodes have the same ranges, or may come to have them.
-    var isClustered: Bool { cluster != nil || founders.count > 1 }
+    var isClustered: Bool { cluster != nil || initialMembers.count > 1 }
 
     var wantedEvents: EventMask {
         sinks.reduce(into: EventMask()) { $0.formUnion($1.wanted) }
@@ -127,7 +127,7 @@ package final class Node {
     /// For other threads.
     package let handle: NodeHandle
     /// For those who ask from outside the loops.
-    package let door: QueryDoor
+    package let adminGateway: AdminGateway
     package var pollerKind: PollerKind { group.pollerKind }
     package var pollerReason: String? { group.pollerReason }
 
@@ -135,7 +135,7 @@ package final class Node {
         var options = options
         options.loops.outputHigh = WorkerLimits.outputHighWatermark
         options.loops.outputLow = WorkerLimits.outputHighWatermark / 4
-        let access = AccessDoor(
+        let access = AuthDispatcher(
             authenticator: options.authenticator, authoriser: options.authoriser,
             workers: options.loops.workers)
         let seed = options.seed
@@ -144,8 +144,8 @@ package final class Node {
         let gate = DrainGate(workers: options.loops.workers)
         options.beats = beats
         options.gate = gate
-        let door = options.door ?? QueryDoor()
-        options.door = door
+        let adminGateway = options.adminGateway ?? AdminGateway()
+        options.adminGateway = adminGateway
         if options.isClustered { options.sysTopics?.node = options.node }
         options.sysPublisher = options.sysTopics.map { SysTopicPublisher($0) }
         options.loops.hasClusterLoop = options.store != nil
@@ -153,7 +153,7 @@ package final class Node {
         let readiness = Readiness(workers: options.loops.workers)
         options.readiness = readiness
         options.loaded = Readiness(workers: options.loops.workers)
-        options.neighbours[options.node] = options.itself
+        options.peerDirectory[options.node] = options.itself
         options.departure = Departure(workers: options.loops.workers, options.hasLeft)
         let settled = options
         group = try LoopGroup(
@@ -166,8 +166,8 @@ package final class Node {
         options.store?.connect(group.handles)
         access.connect(group.handles)
         gate.connect(group.handles)
-        door.connect(group.handles, node: options.node, workers: options.loops.workers)
-        self.door = door
+        adminGateway.connect(group.handles, node: options.node, workers: options.loops.workers)
+        self.adminGateway = adminGateway
         let names = options.listeners.map(\.name) + (options.cluster.map { [$0.name] } ?? [])
         listeners = Array(zip(names, group.addresses)).map { ($0, $1) }
         store = options.store
@@ -175,8 +175,8 @@ package final class Node {
             handles: group.handles, beats: beats, limits: options.limits, load: options.load,
             sysTopics: options.sysPublisher)
         if store != nil { try open(after: readiness, options) }
-        door.noteListening()
-        door.completeInit()
+        adminGateway.recordListening()
+        adminGateway.completeInit()
     }
 
     /// Lets clients in once the ranges answer.
@@ -191,7 +191,7 @@ package final class Node {
     /// Waits until the loops have ended, and for what is still to be written.
     package func join() {
         group.join()
-        door.close()
+        adminGateway.close()
         if !hasEnded { store?.stop() }
         hasEnded = true
     }
@@ -201,7 +201,7 @@ extension NodeOptions {
     /// Gives a loop whose turns the caller takes itself its worker: for those who measure one
     /// without threads. No listeners' limits, no door; authenticators must answer at once.
     package func attachWorker(to loop: EventLoop) {
-        let access = AccessDoor(
+        let access = AuthDispatcher(
             authenticator: authenticator, authoriser: authoriser, workers: loops.workers)
         let seed = seed
         loop.attach(
@@ -212,7 +212,7 @@ extension NodeOptions {
 
     /// What runs on a loop: a worker, or consensus on the last one.
     func makeHandler(
-        _ loop: EventLoop, listeners: [WorkerShell.ListenerTraits], access: AccessDoor
+        _ loop: EventLoop, listeners: [WorkerShell.ListenerTraits], access: AuthDispatcher
     ) -> any LoopHandler {
         if let store, Int(loop.worker.rawValue) == loops.workers {
             return ConsensusShell(
@@ -222,64 +222,64 @@ extension NodeOptions {
         return WorkerShell(loop: loop, listeners: listeners, access: access, options: self)
     }
 
-    private var places: [Place] {
-        (0..<loops.workers).map { Place(node: node, worker: WorkerIndex(UInt16($0))) }
+    private var addresses: [WorkerAddress] {
+        (0..<loops.workers).map { WorkerAddress(node: node, worker: WorkerIndex(UInt16($0))) }
     }
 
     /// The ranges of all stores, as a new node begins.
     package static func initialRanges(
-        perStore count: Int, node: NodeID, workers: Int, founders: [NodeID] = [],
+        perStore count: Int, node: NodeID, workers: Int, initialMembers: [NodeID] = [],
         votersMax: Int = 3
     ) -> [RangeDescriptor] {
         let ranges = StoreKind.allCases.flatMap {
             RangeMap.initialRanges(store: $0, count: count, node: node, workers: workers)
         }
-        guard founders.count > 1 else { return ranges }
-        return RangeMap.spread(ranges, over: founders, votersMax: votersMax)
+        guard initialMembers.count > 1 else { return ranges }
+        return RangeMap.spread(ranges, over: initialMembers, votersMax: votersMax)
     }
 
     /// Of a cluster that keeps nothing on disk.
-    private var foundingStates: [AppliedState]? {
-        guard founders.count > 1 else { return nil }
+    private var bootstrapStates: [AppliedState]? {
+        guard initialMembers.count > 1 else { return nil }
         return Self.initialRanges(
             perStore: rangesPerStore, node: node, workers: loops.workers,
-            founders: founders.keys.sorted(), votersMax: votersMax
+            initialMembers: initialMembers.keys.sorted(), votersMax: votersMax
         ).map { AppliedState($0) }
     }
 
     /// What the store has of each range, homed in turn on the workers that there are now.
     private func storedStates(_ source: (any RangeSource)?) -> [AppliedState]? {
-        guard var states = source?.states ?? foundingStates else { return nil }
+        guard var states = source?.states ?? bootstrapStates else { return nil }
         states.sort { $0.descriptor.id < $1.descriptor.id }
         for number in states.indices {
             let worker = WorkerIndex(UInt16(number % loops.workers))
-            states[number].descriptor.leader = Place(node: node, worker: worker)
+            states[number].descriptor.leader = WorkerAddress(node: node, worker: worker)
         }
         return states
     }
 
     /// A worker with the replicas homed on it; called on its loop's thread. `source` is what the
-    /// disk has of them, and `door` leads there, if there is one.
+    /// disk has of them, and `storePort` leads there, if there is one.
     package func makeWorker<Port: WorkerPort>(
         port: Port, index: WorkerIndex, now: Instant, _ wallTime: WallTime,
-        source: (any RangeSource)? = nil, door: (any StateDoor)? = nil
+        source: (any RangeSource)? = nil, storePort: (any StateStorePort)? = nil
     ) -> Worker<Port> {
-        let place = Place(node: node, worker: index)
+        let address = WorkerAddress(node: node, worker: index)
         let seed = workerSeed(index)
         let states = storedStates(source)
         let map = RangeMap(
             homes: states?.map(\.descriptor)
                 ?? Self.initialRanges(
                     perStore: rangesPerStore, node: node, workers: loops.workers))
-        let outbox = Outbox()
-        let host = makeHost(place, map, outbox, seed, door)
+        let sendBuffer = SendBuffer()
+        let host = makeHost(address, map, sendBuffer, seed, storePort)
         let usage = UsageLedger()
-        host.makeMachine = { makeMachine(AppliedState($0), place, seed, usage) }
+        host.makeMachine = { makeMachine(AppliedState($0), address, seed, usage) }
         for state in states ?? map.all.map({ AppliedState($0) })
-        where state.descriptor.leader == place {
+        where state.descriptor.leader == address {
             // In memory alone nobody joins: there are no nodes to know of.
             if state.descriptor.id == .system, !isClustered, !host.isReplicated { continue }
-            let machine = makeMachine(state, place, seed, usage)
+            let machine = makeMachine(state, address, seed, usage)
             if host.isReplicated {
                 source?.load(state, into: machine)
                 host.open(state, machine: machine)
@@ -288,21 +288,21 @@ extension NodeOptions {
             }
         }
         var options = WorkerOptions(
-            place: place, epoch: epoch, seed: seed, tenants: tenants, accounts: accounts,
+            address: address, epoch: epoch, seed: seed, tenants: tenants, accounts: accounts,
             wantedEvents: wantedEvents, limits: limits, load: load)
         options.fanOut = fanOut
         options.throttler = throttler
         options.isClustered = isClustered
-        options.founders = founders
+        options.initialMembers = initialMembers
         options.votersMax = votersMax
         options.copiesMax = copiesMax
-        options.neighbours = neighbours
+        options.peerDirectory = peerDirectory
         return Worker(
             port: port,
             options: options,
             parts: WorkerParts(
-                now: now, wallTime: wallTime, outbox: outbox,
-                client: RangeClient(place: place, epoch: epoch, map: map, seed: seed),
+                now: now, wallTime: wallTime, sendBuffer: sendBuffer,
+                client: RangeClient(address: address, epoch: epoch, map: map, seed: seed),
                 host: host, usage: usage))
     }
 
@@ -314,27 +314,27 @@ extension NodeOptions {
     }
 
     private func makeHost(
-        _ place: Place, _ map: RangeMap, _ outbox: Outbox, _ seed: UInt64,
-        _ door: (any StateDoor)?
+        _ address: WorkerAddress, _ map: RangeMap, _ sendBuffer: SendBuffer, _ seed: UInt64,
+        _ storePort: (any StateStorePort)?
     ) -> RangeHost {
         let host = RangeHost(
-            place: place, workers: loops.workers, outbox: outbox, map: map, seed: seed,
+            address: address, workers: loops.workers, sendBuffer: sendBuffer, map: map, seed: seed,
             fault: faults.map {
                 FaultKnob(percent: $0.percent, splitsMax: $0.splitsMax, seed: seed)
             },
-            consensus: door == nil && founders.count < 2
-                ? nil : Place(node: node, worker: .consensus),
-            door: door)
+            consensus: storePort == nil && initialMembers.count < 2
+                ? nil : WorkerAddress(node: node, worker: .consensus),
+            storePort: storePort)
         host.epoch = epoch
         host.isClustered = isClustered
-        if door != nil, epoch.rawValue > 1 {
+        if storePort != nil, epoch.rawValue > 1 {
             host.endedEpoch = LivenessEpoch(epoch.rawValue - 1)
         }
         return host
     }
 
     private func makeMachine(
-        _ state: AppliedState, _ place: Place, _ seed: UInt64, _ usage: UsageLedger
+        _ state: AppliedState, _ address: WorkerAddress, _ seed: UInt64, _ usage: UsageLedger
     ) -> any RangeMachine {
         let descriptor = state.descriptor
         return switch descriptor.id.store {
@@ -342,17 +342,18 @@ extension NodeOptions {
             makeDistMachine(descriptor, seed)
         case .inbox:
             InboxMachine(
-                options: InboxMachine.Options(home: place, hashSeed: seed, usage: usage))
+                options: InboxMachine.Options(home: address, hashSeed: seed, usage: usage))
         case .retain: RetainMachine(usage: usage)
         // Also of a node that is alone by now: the range's log goes on, and is cut.
-        case .system: RosterMachine(loops: places + [Place(node: node, worker: .consensus)])
+        case .system:
+            NodeRegistryMachine(loops: addresses + [WorkerAddress(node: node, worker: .consensus)])
         }
     }
     private func makeDistMachine(_ descriptor: RangeDescriptor, _ seed: UInt64) -> DistMachine {
         var options = DistMachineOptions(
             stamp: DistRangeStamp(
                 range: descriptor.id, boundaryVersion: descriptor.boundaryVersion),
-            startKey: descriptor.bounds.start, workers: places, seed: seed)
+            startKey: descriptor.bounds.start, workers: addresses, seed: seed)
         options.pageVisits = matchVisits
         return DistMachine(options)
     }

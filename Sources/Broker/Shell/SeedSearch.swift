@@ -14,7 +14,7 @@ final class SeedSearch: Sendable {
 
     private let seeds: [SeedAddress]
     /// The answers of the last round: at most one for each address.
-    private let found = Guarded<[SeedShell.Answer]>([])
+    private let found = Guarded<[SeedShell.Response]>([])
 
     init(_ seeds: [SeedAddress]) { self.seeds = seeds }
 
@@ -28,11 +28,11 @@ final class SeedSearch: Sendable {
             let addresses = NodeOptions.lookUp(seeds, besides: plan.options.address) { _ in }
                 .addresses
             do {
-                let answers = try SeedShell.ask(
+                let responses = try SeedShell.ask(
                     addresses, plan, kind: MessageKind.linked.rawValue, for: .all,
                     within: Self.roundTime, isCancelled: { readiness.isComplete }, notice: { _ in })
                 if readiness.isComplete { return }
-                let others = answers.filter { $0.cluster == plan.cluster && $0.node != plan.node }
+                let others = responses.filter { $0.cluster == plan.cluster && $0.node != plan.node }
                 found.withLock { $0 = others }
                 _ = worker.post([])
             } catch {
@@ -41,5 +41,5 @@ final class SeedSearch: Sendable {
         }
     }
 
-    func take() -> [SeedShell.Answer] { found.withLock { exchange(&$0, with: []) } }
+    func take() -> [SeedShell.Response] { found.withLock { exchange(&$0, with: []) } }
 }

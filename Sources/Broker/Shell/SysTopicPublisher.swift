@@ -28,7 +28,7 @@ final class SysTopicPublisher: Sendable {
         var options: SysTopicOptions
         var machine: SysTopicMachine?
         /// Answers of this time, and how many are still to come; 0 between two times.
-        var figures: [WorkerFigures] = []
+        var snapshot: [MetricsSnapshot] = []
         var waiting = 0
     }
 
@@ -49,45 +49,47 @@ final class SysTopicPublisher: Sendable {
     }
 
     /// The timer has fired.
-    func tick(_ door: QueryDoor, now: Instant) {
+    func tick(_ adminGateway: AdminGateway, now: Instant) {
         let isDue = state.withLock { state in
             guard state.options.interval > .zero, state.waiting == 0 else { return false }
             if state.machine == nil {
                 state.machine = SysTopicMachine(
                     version: state.options.version, startedAt: now, node: state.options.node)
             }
-            state.waiting = door.workers
-            state.figures = []
+            state.waiting = adminGateway.workers
+            state.snapshot = []
             return true
         }
         guard isDue else { return }
-        for place in door.places {
-            door.ask(.figures, .place(place)) { [self] answer in
-                receive(answer, door, now)
+        for address in adminGateway.addresses {
+            adminGateway.ask(.snapshot, .address(address)) { [self] response in
+                receive(response, adminGateway, now)
             }
         }
     }
 
-    private func receive(_ answer: DoorAnswer, _ door: QueryDoor, _ now: Instant) {
+    private func receive(_ response: AdminResponse, _ adminGateway: AdminGateway, _ now: Instant) {
         let due = state.withLock { state -> (TenantName, [SysTopicMachine.Value]) in
-            if case .figures(let figures) = answer { state.figures.append(figures) }
+            if case .snapshot(let snapshot) = response { state.snapshot.append(snapshot) }
             state.waiting -= 1
             // A loop that did not answer would make every sum wrong.
-            guard state.waiting == 0, state.figures.count == door.workers else {
+            guard state.waiting == 0, state.snapshot.count == adminGateway.workers else {
                 return (state.options.tenant, [])
             }
-            let values = state.machine?.receive(state.figures, now: now) ?? []
+            let values = state.machine?.receive(state.snapshot, now: now) ?? []
             return (state.options.tenant, values)
         }
         for value in due.1 {
-            var message = DoorMessage(topic: Array(value.topic.utf8))
+            var message = AdminMessage(topic: Array(value.topic.utf8))
             message.payload = Array(value.text.utf8)
             message.publisher = Array("$SYS".utf8)
             message.retain = true
-            var publish = DoorPublish(tenant: due.0, message: message)
+            var publish = AdminPublish(tenant: due.0, message: message)
             publish.isSystem = true
-            door.ask(.publish(publish), .any(BucketHash.hash(message.topic))) { [self] answer in
-                if answer == .published(.delivered) || answer == .published(.noMatchingSubscribers)
+            adminGateway.ask(.publish(publish), .any(BucketHash.hash(message.topic))) {
+                [self] response in
+                if response == .published(.delivered)
+                    || response == .published(.noMatchingSubscribers)
                 {
                     return
                 }

@@ -11,9 +11,9 @@ extension WorkerShell: LinkOwner {
         links?.connectFailed(connection, failure)
     }
 
-    func linkReceived(_ block: UnsafeRawBufferPointer, from place: Place) {
+    func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
         worker.beginTurn(now: loop.now, wallTime: loop.wallTime)
-        worker.mail(block, from: place)
+        worker.mail(block, from: address)
     }
 
     func linkEvent(_ event: LinkEvent) {
@@ -21,14 +21,14 @@ extension WorkerShell: LinkOwner {
         switch event {
         case .reachable(let node, let epoch):
             worker.peerChanged(node, to: epoch)
-            worker.tellRoster(to: node)
+            worker.sendNodeRegistry(to: node)
         case .ended(let node, let epoch):
             // What waited for room was for the process that has ended.
-            for block in worker.outbox.blocks where block.place.node == node {
+            for block in worker.sendBuffer.blocks where block.address.node == node {
                 block.empty()
             }
             worker.peerEnded(node, epoch)
-        case .greeted(let node, let address): worker.nodeGreeted(node, from: address)
+        case .isHandshakeDone(let node, let address): worker.nodeHandshakeDone(node, from: address)
         case .turnedAway(let hello, let verdict):
             // A node that joins is turned away at first, and that is no fault.
             if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
@@ -36,7 +36,7 @@ extension WorkerShell: LinkOwner {
                 options.notice("link from \(peer) refused: \(verdict)")
             }
             guard verdict == .unknownNode, let hello, let address = hello.address else { return }
-            worker.nodeKnocked(hello.identity.place.node, from: address)
+            worker.nodeKnocked(hello.identity.address.node, from: address)
         case .refusedBy(_, let verdict, _): if verdict == .removed { options.isRemoved() }
         case .unreachable(let node, let failure):
             guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
@@ -47,9 +47,9 @@ extension WorkerShell: LinkOwner {
 
     /// False if the link has no room: the block stays, grows, and is tried again. Publishers that
     /// wait for an answer send no more meanwhile, and QoS 0 is dropped by `backlog`.
-    func sendLinked(_ block: Outbox.Block) -> Bool {
+    func sendLinked(_ block: SendBuffer.Block) -> Bool {
         guard let links else { return true }
-        switch links.send(block.bytes.bytes, to: block.place, .lasting) {
+        switch links.send(block.bytes.bytes, to: block.address, .lasting) {
         case .taken, .unknownPeer, .tooLarge, .dropped: return true
         case .full: return false
         }
@@ -57,18 +57,18 @@ extension WorkerShell: LinkOwner {
 
     // MARK: Who belongs to the cluster
 
-    func rosterChanged(_ roster: Roster) {
+    func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {
         guard let links else { return }
-        rosterLinks.follow(roster, links, besides: options.node)
+        nodeRegistryLinks.follow(nodeRegistry, links, besides: options.node)
         // A roster of before this life may name lives that have ended since.
         if worker.host.isKnown {
-            for node in roster.living where node != options.node {
-                if let life = roster[node] { links.meet(node, life.epoch) }
+            for node in nodeRegistry.alive where node != options.node {
+                if let life = nodeRegistry[node] { links.meet(node, life.epoch) }
             }
         }
-        remember(roster)
-        if loop.worker == WorkerIndex(0) { forgetRemoved(roster) }
-        switch roster[options.node]?.standing {
+        remember(nodeRegistry)
+        if loop.worker == WorkerIndex(0) { forgetRemoved(nodeRegistry) }
+        switch nodeRegistry[options.node]?.standing {
         case .leaves: isLeaving = true
         case .left: options.departure?.end()
         case .gone: options.isRemoved()
@@ -77,16 +77,17 @@ extension WorkerShell: LinkOwner {
     }
 
     /// Gossip remembers removed nodes for a day, as dead ones: they are no members that are down.
-    private func forgetRemoved(_ roster: Roster) {
-        for (node, entry) in roster.nodes where entry.standing == .gone {
-            options.neighbours[node] = nil
+    private func forgetRemoved(_ nodeRegistry: NodeRegistry) {
+        for (node, entry) in nodeRegistry.nodes where entry.standing == .gone {
+            options.peerDirectory[node] = nil
         }
-        options.load.noteOthers(areFull: options.neighbours.haveFullDisks)
+        options.load.recordOthers(areFull: options.peerDirectory.haveFullDisks)
     }
 
     /// The first loop keeps on disk where the nodes are.
-    private func remember(_ roster: Roster) {
-        let nodes = roster.nodes.filter { $0.value.standing != .gone }.compactMapValues(\.address)
+    private func remember(_ nodeRegistry: NodeRegistry) {
+        let nodes = nodeRegistry.nodes.filter { $0.value.standing != .gone }.compactMapValues(
+            \.address)
         guard loop.worker == WorkerIndex(0), let store = options.store, !nodes.isEmpty,
             nodes != rememberedNodes
         else { return }
@@ -95,14 +96,14 @@ extension WorkerShell: LinkOwner {
     }
 
     func nodeMoved(_ moved: MovedNode) {
-        if let links { rosterLinks.follow(moved, links) }
+        if let links { nodeRegistryLinks.follow(moved, links) }
     }
 
     /// A link that works stays as it is: a seed may be a second address of the same node.
     func followSeeds() {
         guard loop.worker == WorkerIndex(0), let links, let search = options.search else { return }
-        for answer in search.take() where !links.isReachable(answer.node) {
-            worker.nodeGreeted(answer.node, from: answer.address)
+        for response in search.take() where !links.isReachable(response.node) {
+            worker.nodeHandshakeDone(response.node, from: response.address)
         }
     }
 

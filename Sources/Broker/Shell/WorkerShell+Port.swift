@@ -72,12 +72,12 @@ extension WorkerShell {
         loop.setInputLimit(id(connection), byteCount + room + FixedHeader.sizeMax)
     }
 
-    func lifeIsOver() { worker.isRecovering ? options.hasRecovered() : options.lifeIsOver() }
+    func nodeWasFenced() { worker.isRecovering ? options.hasRecovered() : options.nodeWasFenced() }
 
-    func backlog(to place: Place) -> Int {
-        place.node == options.node
-            ? loop.mailBacklog(to: place.worker)
-            : links?.backlog(to: place.node) ?? 0
+    func backlog(to address: WorkerAddress) -> Int {
+        address.node == options.node
+            ? loop.mailBacklog(to: address.worker)
+            : links?.backlog(to: address.node) ?? 0
     }
 
     // MARK: Access
@@ -88,10 +88,10 @@ extension WorkerShell {
 
     var authoriserEpoch: UInt64 { access.authoriserEpoch }
 
-    func judge(
+    func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {
-        access.judge(action, of: client, worker: loop.worker, token: token)
+        access.authorize(action, of: client, worker: loop.worker, token: token)
     }
 
     func authenticate(_ request: AuthenticationRequest, token: UInt64) -> AuthenticationResult? {
@@ -116,38 +116,38 @@ extension WorkerShell {
         Int(listener) < listeners.count ? listeners[Int(listener)].name : ""
     }
 
-    func answerDoor(_ ticket: UInt64, _ answer: [UInt8]) {
-        options.door?.complete(ticket, answer)
+    func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8]) {
+        options.adminGateway?.complete(ticket, response)
     }
 
-    func fill(_ figures: inout WorkerFigures) {
+    func fill(_ snapshot: inout MetricsSnapshot) {
         let counters = loop.counters
-        figures[.turns] = counters.turns
-        figures[.turnNanosecondsAverage] = counters.turnAverage
-        figures[.turnNanosecondsLongest] = counters.turnLongest
-        figures[.bytesIn] = counters.bytesIn
-        figures[.bytesOut] = counters.bytesOut
-        figures[.reads] = counters.reads
-        figures[.sends] = counters.sends
-        figures[.wakes] = counters.wakes
-        figures[.pauses] = counters.pauses
-        figures[.mailDeferred] = counters.mailDeferred
-        figures[.acceptPauses] = counters.acceptPauses
-        figures[.connectionsRefused] = counters.refused
-        figures[.bufferShortages] = counters.bufferShortages
-        figures[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)
-        figures[.poolBytesKept] = UInt64(clamping: counters.poolKept)
-        fillMemory(&figures)
+        snapshot[.turns] = counters.turns
+        snapshot[.turnNanosecondsAverage] = counters.turnAverage
+        snapshot[.turnNanosecondsLongest] = counters.turnLongest
+        snapshot[.bytesIn] = counters.bytesIn
+        snapshot[.bytesOut] = counters.bytesOut
+        snapshot[.reads] = counters.reads
+        snapshot[.sends] = counters.sends
+        snapshot[.wakes] = counters.wakes
+        snapshot[.pauses] = counters.pauses
+        snapshot[.mailDeferred] = counters.mailDeferred
+        snapshot[.acceptPauses] = counters.acceptPauses
+        snapshot[.connectionsRefused] = counters.refused
+        snapshot[.bufferShortages] = counters.bufferShortages
+        snapshot[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)
+        snapshot[.poolBytesKept] = UInt64(clamping: counters.poolKept)
+        fillMemory(&snapshot)
     }
 
-    private func fillMemory(_ figures: inout WorkerFigures) {
+    private func fillMemory(_ snapshot: inout MetricsSnapshot) {
         let memory = loop.memory
-        figures[.memoryConnections] = UInt64(memory.connections)
-        figures[.memoryTimers] += UInt64(memory.timers)
+        snapshot[.memoryConnections] = UInt64(memory.connections)
+        snapshot[.memoryTimers] += UInt64(memory.timers)
         // Blocks of mail are taken on one loop and given back on another.
-        figures[.memoryBlocksUsed] = UInt64(clamping: memory.blocksUsed)
-        figures[.memoryBlocksKept] = UInt64(clamping: memory.blocksKept)
-        figures[.memoryReceiveBuffers] = UInt64(memory.receiveBuffers)
-        figures[.memoryMail] = UInt64(selfMailBytes)
+        snapshot[.memoryBlocksUsed] = UInt64(clamping: memory.blocksUsed)
+        snapshot[.memoryBlocksKept] = UInt64(clamping: memory.blocksKept)
+        snapshot[.memoryReceiveBuffers] = UInt64(memory.receiveBuffers)
+        snapshot[.memoryMail] = UInt64(selfMailBytes)
     }
 }

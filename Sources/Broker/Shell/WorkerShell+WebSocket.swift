@@ -146,9 +146,9 @@ extension WorkerShell {
         let peer = stage.pointee.options.client(of: request, from: socketPeer)
         var refusal: EventCause?
         if traits.upgrade?.trusts(socketPeer.address) == true {
-            refusal = door.identify(connection, traits, as: peer.address, now: loop.now)
+            refusal = admission.identify(connection, traits, as: peer.address, now: loop.now)
         }
-        worker.upgraded(slot, from: peer, isTooFast: door.isTooFast(connection))
+        worker.upgraded(slot, from: peer, isTooFast: admission.isTooFast(connection))
         return refusal
     }
 

@@ -44,7 +44,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private let owner: Unmanaged<EventLoop>
     var loop: EventLoop { owner.takeUnretainedValue() }
     let listeners: [ListenerTraits]
-    let access: AccessDoor
+    let access: AuthDispatcher
     let options: NodeOptions
     private(set) var worker: Worker<WorkerShell>!
 
@@ -69,17 +69,17 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// Which checkpoint is the one that a draining node ends with.
     private var lastCheckpoint: UInt64?
     /// The way to the state store, if there is one.
-    private var stateDoor: WorkerDoor?
+    private var storePort: StateStoreClient?
     private var isReady = false
     /// The last turn began after the start: replaying the log does not count as loop lag.
     private var wasReady = false
     /// Listeners that found no descriptor, until a connection is accepted again.
     private var exhausted: Set<Int> = []
     var control = ByteWriter(capacity: 256)
-    var door = ConnectionDoor()
+    var admission = ConnectionAdmission()
     /// To the other nodes, if there are any.
-    var links: LinkDesk?
-    var rosterLinks = RosterLinks()
+    var links: LinkEndpoint?
+    var nodeRegistryLinks = NodeRegistryLinks()
     /// Where the disk says that the nodes of the cluster are.
     var rememberedNodes: [NodeID: ListenAddress] = [:]
     /// The node is to leave its cluster, and this loop has nothing that keeps it.
@@ -102,7 +102,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private static let sysStartInterval = Duration.milliseconds(10)
 
     init(
-        loop: EventLoop, listeners: [ListenerTraits], access: AccessDoor, options: NodeOptions
+        loop: EventLoop, listeners: [ListenerTraits], access: AuthDispatcher, options: NodeOptions
     ) {
         owner = .passUnretained(loop)
         self.listeners = listeners
@@ -127,10 +127,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if loop.worker == WorkerIndex(0), options.sysPublisher != nil {
             _ = loop.schedule(at: loop.now + Self.sysStartInterval, token: Self.sysTimer)
         }
-        stateDoor = options.store?.door(of: loop.worker)
+        storePort = options.store?.storePort(of: loop.worker)
         worker = options.makeWorker(
             port: self, index: loop.worker, now: loop.now, loop.wallTime, source: options.store,
-            door: stateDoor)
+            storePort: storePort)
         let logs = options.sinks.compactMap { $0 as? LogEventSink }
         if logs.count == options.sinks.count {
             worker.events.foldRepeats(keepsRoutine: logs.contains { $0.level <= .info })
@@ -165,7 +165,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let slot = worker.accepted(
             ConnectionKey(connection.rawValue), listener: UInt16(listener), peer: name,
             connectDeadline: loop.acceptTime + traits.connectTimeout,
-            isTooFast: door.isTooFast(connection))
+            isTooFast: admission.isTooFast(connection))
         loop.setSlot(connection, slot)
         guard slot >= 0 else {
             loop.close(connection, afterFlush: false)
@@ -186,7 +186,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         // Nodes are not counted among the clients.
         guard listener < listeners.count else { return true }
         let traits = listeners[listener]
-        let refusal = door.enter(
+        let refusal = admission.enter(
             connection, traits, peer.ip, worker.limits, options.load, now: loop.now)
         if let refusal {
             worker.turnedAway(Self.name(of: peer, traits), because: refusal)
@@ -201,7 +201,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     func left(_ connection: ConnectionID, listener: Int) {
         guard listener < listeners.count else { return }
-        door.leave(connection, listeners[listener].gate, options.load)
+        admission.leave(connection, listeners[listener].gate, options.load)
     }
 
     func acceptPaused(listener: Int, reason: AcceptPause) {
@@ -251,7 +251,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let slot = withLoop { $0.slot(of: connection) }
         guard slot >= 0 else { return links?.received(connection, bytes) ?? bytes.count }
         // The process may have stood still since the turn began.
-        if links != nil { worker.noteRead(at: EventLoop.clock) }
+        if links != nil { worker.recordRead(at: EventLoop.clock) }
         let stage = stage(of: slot)
         if stage < 0 { return worker.receive(slot, bytes) }
         return receiveFrames(connection, slot, stages[pointer: stage], bytes)
@@ -302,7 +302,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if token == Self.sysTimer { return publishSysTopics() }
         if token == Self.memoryToken { return measureMemory() }
         if token == Self.writeTimer { return checkWrites() }
-        if token == LinkDesk.timerToken {
+        if token == LinkEndpoint.timerToken {
             links?.fired()
             return
         }
@@ -316,9 +316,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
             if bytes.isEmpty { followSeeds() }
             worker.receiveOutside(bytes)
         } else {
-            let place = Place(node: options.node, worker: sender)
-            guard let links else { return worker.mail(bytes, from: place) }
-            links.takeMail(bytes) { worker.mail($0, from: place) }
+            let address = WorkerAddress(node: options.node, worker: sender)
+            guard let links else { return worker.mail(bytes, from: address) }
+            links.takeMail(bytes) { worker.mail($0, from: address) }
         }
     }
 
@@ -340,10 +340,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func turnEnding() {
         let worker: Worker<WorkerShell> = self.worker
         beginTurn(worker)
-        takeLateAnswers(worker)
-        if wasReady { worker.noteTurn(withLoop { $0.turnLast }) }
+        takeCompletions(worker)
+        if wasReady { worker.recordTurn(withLoop { $0.turnLast }) }
         wasReady = isReady
-        stateDoor?.deliver(to: worker.host)
+        storePort?.deliver(to: worker.host)
         takeSelfMail(worker)
         var hasMore = worker.endTurn()
         moveMail(worker)
@@ -372,7 +372,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private func takeSelfMail(_ worker: Worker<WorkerShell>) {
         guard !selfMail.isEmpty else { return }
         swap(&selfMail, &openMail)
-        openMail.withUnsafeBytes { worker.mail($0, from: worker.place) }
+        openMail.withUnsafeBytes { worker.mail($0, from: worker.address) }
         // What a burst has made large is given back.
         openMail.removeAll(keepingCapacity: openMail.capacity <= Self.keptMailMax)
     }
@@ -384,7 +384,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if worker.host.leadsForOthers, loop.now < handOverEnd {
             return loop.requestTurn(by: loop.now + .milliseconds(10))
         }
-        if stateDoor != nil, !worker.host.isCovered {
+        if storePort != nil, !worker.host.isCovered {
             let last = lastCheckpoint ?? worker.host.requestCheckpoint()
             lastCheckpoint = last
             // Nothing else may wake a loop that has no clients left.
@@ -396,30 +396,30 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.gate?.pass()
     }
 
-    private func takeLateAnswers(_ worker: Worker<WorkerShell>) {
-        let place = worker.place.worker
-        access.results.take(place) { worker.completeAuthentication(token: $0, $1) }
-        access.verdicts.take(place) { worker.completeJudgement(token: $0, $1) }
+    private func takeCompletions(_ worker: Worker<WorkerShell>) {
+        let address = worker.address.worker
+        access.results.take(address) { worker.completeAuthentication(token: $0, $1) }
+        access.verdicts.take(address) { worker.completeAuthorization(token: $0, $1) }
     }
 
     /// Hands the turn's blocks to the other loops; a block for this place waits for the next turn.
     private func moveMail(_ worker: Worker<WorkerShell>) {
-        guard worker.outbox.mayHaveMail else { return }
+        guard worker.sendBuffer.mayHaveMail else { return }
         var isSettled = true
-        for block in worker.outbox.blocks where !block.bytes.isEmpty {
-            if block.place.node != options.node {
+        for block in worker.sendBuffer.blocks where !block.bytes.isEmpty {
+            if block.address.node != options.node {
                 guard sendLinked(block) else {
                     isSettled = false
                     continue
                 }
-            } else if block.place == worker.place {
+            } else if block.address == worker.address {
                 selfMail.append(contentsOf: block.bytes.bytes)
-            } else if block.place.worker == .consensus {
+            } else if block.address.worker == .consensus {
                 loop.appendMail(block.bytes.bytes, to: loop.options.clusterLoop)
-            } else if Int(block.place.worker.rawValue) < loop.options.workers {
+            } else if Int(block.address.worker.rawValue) < loop.options.workers {
                 // Else it is for an earlier life of the node, which had more loops.
                 // What a loop does not take stays here, where whoever writes more can see it.
-                if loop.mailBacklog(to: block.place.worker) > WorkerLimits.mailBacklogMax {
+                if loop.mailBacklog(to: block.address.worker) > WorkerLimits.mailBacklogMax {
                     isSettled = false
                     loop.requestTurn(by: loop.now + .milliseconds(1))
                     continue
@@ -427,7 +427,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
                 if block.bytes.count > WorkerLimits.mailBacklogMax {
                     // A message for thousands of stored sessions can be more than a loop takes.
                     let isTaken = block.takeFront(WorkerLimits.mailBacklogMax) {
-                        loop.appendMail($0, to: block.place.worker)
+                        loop.appendMail($0, to: block.address.worker)
                     }
                     if !isTaken {
                         isSettled = false
@@ -435,12 +435,12 @@ final class WorkerShell: LoopHandler, WorkerPort {
                         continue
                     }
                 } else {
-                    loop.appendMail(block.bytes.bytes, to: block.place.worker)
+                    loop.appendMail(block.bytes.bytes, to: block.address.worker)
                 }
             }
             block.empty()
         }
-        if isSettled { worker.outbox.settled() }
+        if isSettled { worker.sendBuffer.settled() }
     }
 
     /// One timer of the loop stands for everything that the worker waits for.
@@ -491,7 +491,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             options.notice("still stopping: waiting for \(worker.drainObstacle)")
         }
         for case let log as LogEventSink in options.sinks { log.writeDueSums() }
-        if let used = options.usedMemory { worker.noteMemory(used) }
+        if let used = options.usedMemory { worker.recordMemory(used) }
         if let store = options.store { measureDisk(store) }
         let span =
             options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
@@ -502,8 +502,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         store.limitLog()
         guard let space = try? store.directory.space() else { return }
         let free = space.available
-        options.load.noteDiskSpace(space)
-        worker.noteDisk(free: free)
+        options.load.recordDiskSpace(space)
+        worker.recordDisk(free: free)
         guard options.load.isOwnDiskFull, loop.now >= nextRoom else { return }
         // Each checkpoint is one more for the store to merge, which takes room itself.
         nextRoom = loop.now + .seconds(30)
@@ -511,9 +511,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
     }
 
     private func publishSysTopics() {
-        guard let publisher = options.sysPublisher, let door = options.door else { return }
-        let isServing = options.readiness?.isComplete != false && door.workers > 0
-        if isServing, !worker.isDraining { publisher.tick(door, now: loop.now) }
+        guard let publisher = options.sysPublisher, let adminGateway = options.adminGateway else {
+            return
+        }
+        let isServing = options.readiness?.isComplete != false && adminGateway.workers > 0
+        if isServing, !worker.isDraining { publisher.tick(adminGateway, now: loop.now) }
         let pause = isServing ? publisher.pause : Self.sysStartInterval
         _ = loop.schedule(at: loop.now + pause, token: Self.sysTimer)
     }

@@ -8,7 +8,7 @@ package struct DistMachineOptions: Sendable {
     /// First key of the range.
     package var startKey: [UInt8]
     /// Every worker of this node: they hear of every route.
-    package var workers: [Place]
+    package var workers: [WorkerAddress]
     /// Seed of the tables' keyed hashes: from the system, or the simulator.
     package var seed: UInt64
     /// What one topic's page may hold and cost; tests make them small.
@@ -16,7 +16,7 @@ package struct DistMachineOptions: Sendable {
     package var pageVisits = DistLimits.pageVisits
 
     package init(
-        stamp: DistRangeStamp, startKey: [UInt8], workers: [Place], seed: UInt64
+        stamp: DistRangeStamp, startKey: [UInt8], workers: [WorkerAddress], seed: UInt64
     ) {
         self.stamp = stamp
         self.startKey = startKey
@@ -31,7 +31,7 @@ package struct DistMachineOptions: Sendable {
 /// Owned by the worker on which the range's replica is homed. Replicated: routes and fences. All
 /// of it is held in memory (`RouteTable`) and written to the range's keys as it changes. Volatile:
 /// patch numbers, and how far each worker has applied them. A SUBSCRIBE is answered only when every
-/// worker has (`holdAnswerUntil`), so that no cache answers with what was before.
+/// worker has (`holdResponseUntil`), so that no cache answers with what was before.
 ///
 /// ```
 ///  SUBSCRIBE -> command -> apply -> patch n to every worker -> routePatchApplied n from each
@@ -96,7 +96,7 @@ package final class DistMachine: RangeMachine {
             }
         }
         sendPatch(output)
-        if patchNumber > appliedEverywhere { output.holdAnswerUntil = patchNumber }
+        if patchNumber > appliedEverywhere { output.holdResponseUntil = patchNumber }
     }
 
     private func itemCount(_ command: RawSpan, _ reader: inout ByteReader) -> Int? {
@@ -126,7 +126,7 @@ package final class DistMachine: RangeMachine {
         switch item.action {
         case .add: return add(item, output)
         case .remove: return remove(item, output)
-        case .fence: return fence(item.place.node, item.epoch, output)
+        case .fence: return fence(item.address.node, item.epoch, output)
         }
     }
 
@@ -244,7 +244,7 @@ package final class DistMachine: RangeMachine {
         guard patchCount > 0 || asksProgress else { return }
         asksProgress = false
         for worker in options.workers {
-            output.outbox.send(.routePatch, to: worker) { writer in
+            output.sendBuffer.send(.routePatch, to: worker) { writer in
                 options.stamp.encode(into: &writer)
                 writer.append(RoutePatch.formatVersion)
                 writer.append(bigEndian: patchNumber + 1)
@@ -261,9 +261,9 @@ package final class DistMachine: RangeMachine {
     private var appliedEverywhere: UInt64 { applied.min() ?? patchNumber }
 
     package func receive(
-        _ kind: MessageKind, _ body: RawSpan, from place: Place, output: MachineOutput
+        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
     ) {
-        guard kind == .routePatchApplied, let index = options.workers.firstIndex(of: place)
+        guard kind == .routePatchApplied, let index = options.workers.firstIndex(of: address)
         else { return }
         var reader = ByteReader(body)
         do throws(ByteShortage) {
@@ -281,13 +281,13 @@ package final class DistMachine: RangeMachine {
     // MARK: Sweeping
 
     package var nextDue: WallTime {
-        table.places.fencedRoutes > 0 || asksProgress ? .zero : .distantFuture
+        table.addresses.fencedRoutes > 0 || asksProgress ? .zero : .distantFuture
     }
 
     package func applyDue(at position: ApplyPosition, output: MachineOutput) {
         if asksProgress { sendPatch(output) }
         var left = DistLimits.sweepSlice
-        while left > 0, table.places.fencedRoutes > 0 {
+        while left > 0, table.addresses.fencedRoutes > 0 {
             if sweepPosition >= table.slotCount(sweepPhase) { nextSweepPhase() }
             let before = table.routeCount
             for location in table.locations(phase: sweepPhase, position: sweepPosition)
@@ -311,14 +311,14 @@ package final class DistMachine: RangeMachine {
 
     // MARK: Counting
 
-    func noteQuestion() { metrics.questions += 1 }
+    func recordQuery() { metrics.queries += 1 }
 
-    func notePage(isSpent: Bool) {
+    func recordPage(isSpent: Bool) {
         metrics.fullPages += 1
         if isSpent { metrics.spentPages += 1 }
     }
 
-    func noteUnreadable() { metrics.unreadableMessages += 1 }
+    func recordUnreadable() { metrics.unreadableMessages += 1 }
 
     // MARK: The rest of the contract
 
@@ -336,7 +336,7 @@ package final class DistMachine: RangeMachine {
         let other = DistMachine(options)
         other.patchNumber = patchNumber
         other.asksProgress = patchNumber > 0
-        for (node, epoch) in table.places.fences.sorted(by: { $0.key < $1.key }) {
+        for (node, epoch) in table.addresses.fences.sorted(by: { $0.key < $1.key }) {
             _ = other.table.fence(node, through: epoch)
             other.writeFence(node, epoch, output)
         }
@@ -370,7 +370,7 @@ package final class DistMachine: RangeMachine {
 package struct DistMetrics: Equatable, Sendable {
     package var patches: UInt64 = 0
     package var refusals: UInt64 = 0
-    package var questions: UInt64 = 0
+    package var queries: UInt64 = 0
     /// Pages that ended before their topic was done.
     package var fullPages: UInt64 = 0
     /// Pages that ended because the work of one page was spent, not its bytes.

@@ -176,11 +176,11 @@ package final class TLSEngine {
         session.pointee.window.grow(0, dropping: whole - pipe.pointee.in_count - plain)
         pipe.pointee.in = nil
         pipe.pointee.in_count = 0
-        return checkAnswers(slot, event)
+        return checkResponses(slot, event)
     }
 
     /// A peer could ask for one key update after the other and never read the answers.
-    private func checkAnswers(_ slot: Int32, _ event: TLSEvent) -> TLSEvent {
+    private func checkResponses(_ slot: Int32, _ event: TLSEvent) -> TLSEvent {
         guard event == .none, sessions[pointer: slot].pointee.phase == .established else {
             return event
         }

@@ -36,12 +36,13 @@ package protocol RangeMachine: AnyObject {
     func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput)
 
-    /// Answers a read: `output.answer(ticket)`, at once or in any later call.
-    func query(_ question: RawSpan, ticket: QueryTicket, output: MachineOutput)
+    /// Answers a read: `output.response(ticket)`, at once or in any later call.
+    func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput)
 
     /// A message from a place that is neither a command nor a question: credit, an acknowledged
     /// patch, a released owner. Changes volatile state only.
-    func receive(_ kind: MessageKind, _ body: RawSpan, from place: Place, output: MachineOutput)
+    func receive(
+        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput)
 
     /// Values that were asked for with `output.read`; nil where the key is absent.
     func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput)
@@ -148,25 +149,25 @@ package final class MachineOutput {
     package var writes = WriteBatch()
     /// Messages to places; the host drops them on a replica that does not lead, except those of
     /// kinds that every replica sends to the workers of its own node (`MessageKind.isLocal`).
-    package let outbox: Outbox
+    package let sendBuffer: SendBuffer
     /// Set by `apply`: the answer waits until `release(through:)` reaches this number (a route is
     /// answered only when every loop has seen it). The result itself is kept in the lane at once.
-    package var holdAnswerUntil: UInt64?
+    package var holdResponseUntil: UInt64?
     /// Highest number released so far in this call.
     package private(set) var releasedThrough: UInt64?
-    /// Answers given in this call: ticket and range of `answerBytes`.
-    package private(set) var answers: [(ticket: QueryTicket, bytes: ByteRange)] = []
-    package private(set) var answerBytes = ByteWriter(capacity: 1024)
+    /// Answers given in this call: ticket and range of `responseBytes`.
+    package private(set) var responses: [(ticket: QueryTicket, bytes: ByteRange)] = []
+    package private(set) var responseBytes = ByteWriter(capacity: 1024)
     /// Reads asked for in this call.
     package private(set) var reads: [(token: UInt64, keys: [[UInt8]])] = []
 
-    package init(outbox: Outbox) { self.outbox = outbox }
+    package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 
     /// Answers a question; the body is written by `write`.
-    package func answer(_ ticket: QueryTicket, _ write: (inout ByteWriter) -> Void) {
-        let start = answerBytes.count
-        write(&answerBytes)
-        answers.append((ticket, ByteRange(offset: start, count: answerBytes.count - start)))
+    package func respond(_ ticket: QueryTicket, _ write: (inout ByteWriter) -> Void) {
+        let start = responseBytes.count
+        write(&responseBytes)
+        responses.append((ticket, ByteRange(offset: start, count: responseBytes.count - start)))
     }
 
     /// Lets every held answer with a number up to `number` go.
@@ -183,13 +184,13 @@ package final class MachineOutput {
     package func removeAll() {
         result.removeAll()
         writes.removeAll()
-        holdAnswerUntil = nil
+        holdResponseUntil = nil
         releasedThrough = nil
-        answers.removeAll(keepingCapacity: true)
-        if answerBytes.count > RangeLimits.keptBytesMax {
-            answerBytes = ByteWriter()
+        responses.removeAll(keepingCapacity: true)
+        if responseBytes.count > RangeLimits.keptBytesMax {
+            responseBytes = ByteWriter()
         } else {
-            answerBytes.removeAll()
+            responseBytes.removeAll()
         }
         reads.removeAll(keepingCapacity: true)
     }

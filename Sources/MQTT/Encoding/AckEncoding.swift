@@ -8,18 +8,18 @@ package enum AckEncoding {
     package static var shortSizeMax: Int { 5 }
 
     /// The hot form: no properties; the reason code is left out when it is success or the version
-    /// has none. Returns its size; `place` has room for `shortSizeMax` bytes.
+    /// has none. Returns its size; `position` has room for `shortSizeMax` bytes.
     @inlinable
     package static func write(
         _ type: PacketType, _ version: ProtocolVersion, packetID: UInt16,
-        reasonCode: ReasonCode, to place: UnsafeMutableRawPointer
+        reasonCode: ReasonCode, to destination: UnsafeMutableRawPointer
     ) -> Int {
         let isShort = reasonCode == .success || version != .v5
-        place.storeBytes(of: type.rawValue &<< 4 | type.requiredFlags, as: UInt8.self)
-        place.storeBytes(of: isShort ? 2 : 3, toByteOffset: 1, as: UInt8.self)
-        place.storeBytes(of: packetID.bigEndian, toByteOffset: 2, as: UInt16.self)
+        destination.storeBytes(of: type.rawValue &<< 4 | type.requiredFlags, as: UInt8.self)
+        destination.storeBytes(of: isShort ? 2 : 3, toByteOffset: 1, as: UInt8.self)
+        destination.storeBytes(of: packetID.bigEndian, toByteOffset: 2, as: UInt16.self)
         if isShort { return 4 }
-        place.storeBytes(of: reasonCode.rawValue, toByteOffset: 4, as: UInt8.self)
+        destination.storeBytes(of: reasonCode.rawValue, toByteOffset: 4, as: UInt8.self)
         return 5
     }
 
@@ -40,13 +40,14 @@ package enum AckEncoding {
         reasonCode: ReasonCode, into writer: inout ByteWriter
     ) {
         let size = reasonCode == .success || version != .v5 ? 4 : 5
-        writer.append(count: size) { place in
+        writer.append(count: size) { destination in
             if size == 5 {
-                _ = write(type, version, packetID: packetID, reasonCode: reasonCode, to: place)
+                _ = write(
+                    type, version, packetID: packetID, reasonCode: reasonCode, to: destination)
             } else {
-                place.storeBytes(of: type.rawValue &<< 4 | type.requiredFlags, as: UInt8.self)
-                place.storeBytes(of: 2, toByteOffset: 1, as: UInt8.self)
-                place.storeBytes(of: packetID.bigEndian, toByteOffset: 2, as: UInt16.self)
+                destination.storeBytes(of: type.rawValue &<< 4 | type.requiredFlags, as: UInt8.self)
+                destination.storeBytes(of: 2, toByteOffset: 1, as: UInt8.self)
+                destination.storeBytes(of: packetID.bigEndian, toByteOffset: 2, as: UInt16.self)
             }
         }
     }

@@ -70,58 +70,58 @@ package struct PublishEncoding: Sendable {
     /// all; `forwarded` has at least the size given to `init`.
     @inlinable
     package func writeHeader(
-        to place: UnsafeMutableRawPointer, topic: UnsafeRawBufferPointer,
+        to destination: UnsafeMutableRawPointer, topic: UnsafeRawBufferPointer,
         forwarded: UnsafeRawBufferPointer, subscriptionIDs: UnsafeBufferPointer<UInt32>
     ) {
         invariant(
             topic.count == topicSize && (forwarded.count >= forwardedSize),
             "PUBLISH of topic \(topicSize), properties \(forwardedSize): got \(topic.count), "
                 + "\(forwarded.count)")
-        place.storeBytes(of: fields.firstByte, as: UInt8.self)
-        var at = 1 &+ VariableByteInteger.write(remainingLength, to: place + 1)
+        destination.storeBytes(of: fields.firstByte, as: UInt8.self)
+        var at = 1 &+ VariableByteInteger.write(remainingLength, to: destination + 1)
         if let start = topic.baseAddress {
-            (place + at).copyMemory(from: start, byteCount: topicSize)
+            (destination + at).copyMemory(from: start, byteCount: topicSize)
         }
         at &+= topicSize
         if fields.qos != .atMostOnce {
-            place.storeBytes(of: fields.packetID.bigEndian, toByteOffset: at, as: UInt16.self)
+            destination.storeBytes(of: fields.packetID.bigEndian, toByteOffset: at, as: UInt16.self)
             at &+= 2
         }
         guard fields.version == .v5 else { return }
-        at &+= VariableByteInteger.write(propertiesSize, to: place + at)
+        at &+= VariableByteInteger.write(propertiesSize, to: destination + at)
         if let expiry = fields.messageExpiry {
-            place.storeBytes(of: 0x02, toByteOffset: at, as: UInt8.self)
-            place.storeBytes(of: expiry.bigEndian, toByteOffset: at &+ 1, as: UInt32.self)
+            destination.storeBytes(of: 0x02, toByteOffset: at, as: UInt8.self)
+            destination.storeBytes(of: expiry.bigEndian, toByteOffset: at &+ 1, as: UInt32.self)
             at &+= 5
         }
         if fields.topicAlias != 0 {
-            place.storeBytes(of: 0x23, toByteOffset: at, as: UInt8.self)
-            place.storeBytes(
+            destination.storeBytes(of: 0x23, toByteOffset: at, as: UInt8.self)
+            destination.storeBytes(
                 of: fields.topicAlias.bigEndian, toByteOffset: at &+ 1, as: UInt16.self)
             at &+= 3
         }
         for id in subscriptionIDs {
-            place.storeBytes(of: 0x0B, toByteOffset: at, as: UInt8.self)
-            at &+= 1 &+ VariableByteInteger.write(Int(id), to: place + at + 1)
+            destination.storeBytes(of: 0x0B, toByteOffset: at, as: UInt8.self)
+            at &+= 1 &+ VariableByteInteger.write(Int(id), to: destination + at + 1)
         }
         if forwardedSize > 0, let start = forwarded.baseAddress {
-            (place + at).copyMemory(from: start, byteCount: forwardedSize)
+            (destination + at).copyMemory(from: start, byteCount: forwardedSize)
         }
     }
 
     /// Writes the whole packet, `totalSize` bytes.
     @inlinable
     package func write(
-        to place: UnsafeMutableRawPointer, topic: UnsafeRawBufferPointer,
+        to destination: UnsafeMutableRawPointer, topic: UnsafeRawBufferPointer,
         forwarded: UnsafeRawBufferPointer, subscriptionIDs: UnsafeBufferPointer<UInt32>,
         payload: UnsafeRawBufferPointer
     ) {
         invariant(
             payload.count == payloadSize, "payload of \(payloadSize): got \(payload.count)")
         writeHeader(
-            to: place, topic: topic, forwarded: forwarded, subscriptionIDs: subscriptionIDs)
+            to: destination, topic: topic, forwarded: forwarded, subscriptionIDs: subscriptionIDs)
         if payloadSize > 0, let start = payload.baseAddress {
-            (place + headerSize).copyMemory(from: start, byteCount: payloadSize)
+            (destination + headerSize).copyMemory(from: start, byteCount: payloadSize)
         }
     }
 }
@@ -184,12 +184,12 @@ extension PublishEncoding {
                 fields, topicSize: prefixed.count, forwardedSize: forwarded.count,
                 payloadSize: payload.count, subscriptionIDs: ids)
             invariant(plan.isEncodable, "PUBLISH of \(plan.totalSize) bytes")
-            writer.append(count: plan.totalSize) { place in
+            writer.append(count: plan.totalSize) { destination in
                 prefixed.withUnsafeBytes { topic in
                     forwarded.withUnsafeBytes { forwarded in
                         payload.withUnsafeBytes { payload in
                             plan.write(
-                                to: place, topic: topic, forwarded: forwarded,
+                                to: destination, topic: topic, forwarded: forwarded,
                                 subscriptionIDs: ids, payload: payload)
                         }
                     }

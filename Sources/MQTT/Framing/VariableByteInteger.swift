@@ -13,18 +13,18 @@ package enum VariableByteInteger {
         return value < 2_097_152 ? 3 : 4
     }
 
-    /// Writes the shortest encoding and returns its size; `place` has room for four bytes.
+    /// Writes the shortest encoding and returns its size; `position` has room for four bytes.
     @inlinable
-    package static func write(_ value: Int, to place: UnsafeMutableRawPointer) -> Int {
+    package static func write(_ value: Int, to destination: UnsafeMutableRawPointer) -> Int {
         var rest = UInt32(truncatingIfNeeded: value)
         var count = 0
         while rest >= 128 {
-            place.storeBytes(
+            destination.storeBytes(
                 of: UInt8(truncatingIfNeeded: rest) | 0x80, toByteOffset: count, as: UInt8.self)
             rest &>>= 7
             count &+= 1
         }
-        place.storeBytes(
+        destination.storeBytes(
             of: UInt8(truncatingIfNeeded: rest), toByteOffset: count, as: UInt8.self)
         return count &+ 1
     }

@@ -174,12 +174,12 @@ extension PublishPacket {
                 .sharedSubscriptionAvailable:
                 throw .propertyNotAllowed
             }
-            noteForwarded(property.whole)
+            recordForwarded(property.whole)
         }
     }
 
     @inline(__always)
-    private mutating func noteForwarded(_ part: ByteRange) {
+    private mutating func recordForwarded(_ part: ByteRange) {
         if forwardedSize == 0 { forwarded.offset = part.offset }
         forwarded.count = UInt32(truncatingIfNeeded: part.end) &- forwarded.offset
         forwardedSize &+= part.count

@@ -141,7 +141,7 @@ package struct MessageRecordEncoding: Sendable {
     /// Writes everything before the properties: header, tenant, client id, topic.
     @inlinable
     package func writeHead(
-        to place: UnsafeMutableRawPointer, tenant: RawSpan, clientID: RawSpan, topic: RawSpan
+        to destination: UnsafeMutableRawPointer, tenant: RawSpan, clientID: RawSpan, topic: RawSpan
     ) {
         invariant(
             tenant.byteCount == tenantSize && clientID.byteCount == clientIDSize
@@ -149,53 +149,53 @@ package struct MessageRecordEncoding: Sendable {
             "record parts differ from their planned sizes")
         let flags: UInt8 =
             fields.qos.rawValue | (fields.retain ? 4 : 0) | (fields.expirySeconds == nil ? 0 : 8)
-        place.storeBytes(of: 1, as: UInt8.self)
-        place.storeBytes(
+        destination.storeBytes(of: 1, as: UInt8.self)
+        destination.storeBytes(
             of: UInt8(truncatingIfNeeded: headerSize), toByteOffset: 1, as: UInt8.self)
-        place.storeBytes(of: flags, toByteOffset: 2, as: UInt8.self)
-        place.storeBytes(of: 0, toByteOffset: 3, as: UInt8.self)
-        store(fields.expirySeconds ?? MessageRecord.noExpiry, to: place, at: 4)
-        store(fields.publishedAt.milliseconds, to: place, at: 8)
-        store(fields.publisherHash, to: place, at: 16)
-        store(UInt16(truncatingIfNeeded: tenantSize), to: place, at: 24)
-        store(UInt16(truncatingIfNeeded: clientIDSize), to: place, at: 26)
-        store(UInt16(truncatingIfNeeded: topicSize), to: place, at: 28)
-        store(0 as UInt16, to: place, at: 30)
-        store(UInt32(truncatingIfNeeded: propertiesSize), to: place, at: 32)
-        store(UInt32(truncatingIfNeeded: payloadSize), to: place, at: 36)
-        if fields.retain { store(0 as UInt64, to: place, at: 40) }
-        copy(tenant, to: place + headerSize)
-        copy(clientID, to: place + headerSize + tenantSize)
-        store(UInt16(truncatingIfNeeded: topicSize), to: place, at: topicOffset)
-        copy(topic, to: place + topicOffset + 2)
+        destination.storeBytes(of: flags, toByteOffset: 2, as: UInt8.self)
+        destination.storeBytes(of: 0, toByteOffset: 3, as: UInt8.self)
+        store(fields.expirySeconds ?? MessageRecord.noExpiry, to: destination, at: 4)
+        store(fields.publishedAt.milliseconds, to: destination, at: 8)
+        store(fields.publisherHash, to: destination, at: 16)
+        store(UInt16(truncatingIfNeeded: tenantSize), to: destination, at: 24)
+        store(UInt16(truncatingIfNeeded: clientIDSize), to: destination, at: 26)
+        store(UInt16(truncatingIfNeeded: topicSize), to: destination, at: 28)
+        store(0 as UInt16, to: destination, at: 30)
+        store(UInt32(truncatingIfNeeded: propertiesSize), to: destination, at: 32)
+        store(UInt32(truncatingIfNeeded: payloadSize), to: destination, at: 36)
+        if fields.retain { store(0 as UInt64, to: destination, at: 40) }
+        copy(tenant, to: destination + headerSize)
+        copy(clientID, to: destination + headerSize + tenantSize)
+        store(UInt16(truncatingIfNeeded: topicSize), to: destination, at: topicOffset)
+        copy(topic, to: destination + topicOffset + 2)
     }
 
     /// Writes the whole record, `size` bytes.
     @inlinable
     package func write(
-        to place: UnsafeMutableRawPointer, tenant: RawSpan, clientID: RawSpan, topic: RawSpan,
+        to destination: UnsafeMutableRawPointer, tenant: RawSpan, clientID: RawSpan, topic: RawSpan,
         properties: RawSpan, payload: RawSpan
     ) {
         invariant(
             properties.byteCount == propertiesSize && payload.byteCount == payloadSize,
             "record parts differ from their planned sizes")
-        writeHead(to: place, tenant: tenant, clientID: clientID, topic: topic)
-        copy(properties, to: place + propertiesOffset)
-        copy(payload, to: place + payloadOffset)
+        writeHead(to: destination, tenant: tenant, clientID: clientID, topic: topic)
+        copy(properties, to: destination + propertiesOffset)
+        copy(payload, to: destination + payloadOffset)
     }
 
     @inlinable
     func store<I: FixedWidthInteger & BitwiseCopyable>(
-        _ value: I, to place: UnsafeMutableRawPointer, at offset: Int
+        _ value: I, to destination: UnsafeMutableRawPointer, at offset: Int
     ) {
-        place.storeBytes(of: value.bigEndian, toByteOffset: offset, as: I.self)
+        destination.storeBytes(of: value.bigEndian, toByteOffset: offset, as: I.self)
     }
 
     @inlinable
-    func copy(_ bytes: RawSpan, to place: UnsafeMutableRawPointer) {
+    func copy(_ bytes: RawSpan, to destination: UnsafeMutableRawPointer) {
         bytes.withUnsafeBytes { source in
             guard let start = source.baseAddress, source.count > 0 else { return }
-            place.copyMemory(from: start, byteCount: source.count)
+            destination.copyMemory(from: start, byteCount: source.count)
         }
     }
 }
@@ -207,9 +207,9 @@ extension MessageRecordEncoding {
         into writer: inout ByteWriter, tenant: RawSpan, clientID: RawSpan, topic: RawSpan,
         properties: RawSpan, payload: RawSpan
     ) {
-        writer.append(count: size) { place in
+        writer.append(count: size) { destination in
             write(
-                to: place, tenant: tenant, clientID: clientID, topic: topic,
+                to: destination, tenant: tenant, clientID: clientID, topic: topic,
                 properties: properties, payload: payload)
         }
     }

@@ -60,9 +60,9 @@ extension [RaftEntry] {
     func countWithin(_ weightMax: UInt64, from start: Int, to end: Int) -> Int {
         if weightMax == .max { return end - start }
         var weight: UInt64 = 0
-        for place in start..<end {
-            weight &+= self[place].weight
-            if weight > weightMax, place > start { return place - start }
+        for position in start..<end {
+            weight &+= self[position].weight
+            if weight > weightMax, position > start { return position - start }
         }
         return end - start
     }

@@ -122,15 +122,15 @@ extension RaftLog {
     ) -> AppendResult {
         guard contains(previous) else { return .differs }
         let end = previous.index + UInt64(entries.count)
-        if let place = entries.firstIndex(where: { !contains($0.id) }) {
-            let first = entries[place]
+        if let position = entries.firstIndex(where: { !contains($0.id) }) {
+            let first = entries[position]
             if first.index <= last.index {
                 lines.info(
                     "found conflict at index \(first.index) [existing term: "
                         + "\(termOrZero(at: first.index)), conflicting term: \(first.term)]")
             }
             if first.index <= committed { return .contradicts }
-            append(entries.part(place..<entries.count))
+            append(entries.part(position..<entries.count))
         }
         commit(upTo: min(leaderCommit, end))
         return .matches(upTo: end)

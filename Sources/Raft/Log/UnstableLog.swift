@@ -9,7 +9,7 @@ import Base
 ///
 /// `offset` may lie below the end of the stable log: the next write then cuts it.
 struct UnstableLog: ~Copyable {
-    private var storedSnapshot = Rare<RaftSnapshot>()
+    private var storedSnapshot = Box<RaftSnapshot>()
     /// The snapshot's last entry; index 0 without one.
     private(set) var snapshotLast = EntryID(term: 0, index: 0)
     /// The entry at place 0 has the index `offset`.
@@ -30,7 +30,7 @@ struct UnstableLog: ~Copyable {
     var hasSnapshot: Bool { snapshotLast.index > 0 }
 
     private mutating func keep(_ snapshot: RaftSnapshot?) {
-        storedSnapshot = Rare(snapshot)
+        storedSnapshot = Box(snapshot)
         snapshotLast = snapshot?.last ?? EntryID(term: 0, index: 0)
     }
 

@@ -28,11 +28,11 @@ package struct ProgressTable: ~Copyable, Sendable {
     package func changed(to configuration: GroupConfiguration, lastIndex: UInt64) -> ProgressTable {
         var table = ProgressTable(configuration, lastIndex: lastIndex, inflights: inflights)
         table.votes = votes
-        for place in table.members.indices {
-            guard let old = position(of: table.members[place].id) else { continue }
-            let isLearner = table.members[place].isLearner
-            table.members[place] = members[old]
-            table.members[place].isLearner = isLearner
+        for slot in table.members.indices {
+            guard let old = position(of: table.members[slot].id) else { continue }
+            let isLearner = table.members[slot].isLearner
+            table.members[slot] = members[old]
+            table.members[slot].isLearner = isLearner
         }
         return table
     }
@@ -40,7 +40,7 @@ package struct ProgressTable: ~Copyable, Sendable {
     package func position(of id: ReplicaID) -> Int? { Self.position(of: id, in: members) }
 
     private static func position(of id: ReplicaID, in members: [ReplicaProgress]) -> Int? {
-        for place in members.indices where members[place].id == id { return place }
+        for slot in members.indices where members[slot].id == id { return slot }
         return nil
     }
 

@@ -17,9 +17,9 @@ extension ReplicaSet {
     package func agreedIndex(_ reached: (ReplicaID) -> UInt64?) -> UInt64 {
         if ids.isEmpty { return .max }
         return withUnsafeTemporaryAllocation(of: UInt64.self, capacity: ids.count) { sorted in
-            for (place, id) in ids.enumerated() {
+            for (position, id) in ids.enumerated() {
                 let index = reached(id) ?? 0
-                var slot = place
+                var slot = position
                 while slot > 0, sorted[slot - 1] < index {
                     sorted.initializeElement(at: slot, to: sorted[slot - 1])
                     slot -= 1

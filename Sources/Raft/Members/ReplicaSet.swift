@@ -24,9 +24,9 @@ package struct ReplicaSet: Equatable, Sendable {
     }
 
     package mutating func insert(_ id: ReplicaID) {
-        let place = ids.firstIndex { $0 >= id } ?? ids.endIndex
-        if place < ids.endIndex, ids[place] == id { return }
-        ids.insert(id, at: place)
+        let position = ids.firstIndex { $0 >= id } ?? ids.endIndex
+        if position < ids.endIndex, ids[position] == id { return }
+        ids.insert(id, at: position)
     }
 
     package mutating func remove(_ id: ReplicaID) {

@@ -89,9 +89,9 @@ package struct StorageWork: Equatable, Sendable {
     package var hardState: HardState?
     package var snapshot: RaftSnapshot? {
         get { storedSnapshot.value }
-        set { storedSnapshot = Rare(newValue) }
+        set { storedSnapshot = Box(newValue) }
     }
-    private var storedSnapshot: Rare<RaftSnapshot>
+    private var storedSnapshot: Box<RaftSnapshot>
     /// To be delivered when this and all work before it is on disk; some go to this replica.
     package var responses: [RaftMessage]
 
@@ -99,7 +99,7 @@ package struct StorageWork: Equatable, Sendable {
         hardState: HardState? = nil, snapshot: RaftSnapshot? = nil, responses: [RaftMessage] = []
     ) {
         self.hardState = hardState
-        storedSnapshot = Rare(snapshot)
+        storedSnapshot = Box(snapshot)
         self.responses = responses
     }
 }

@@ -28,8 +28,8 @@ extension RaftNode {
         } else {
             // New members need not wait for a heartbeat.
             var slice = SentSlice()
-            for place in table.members.indices where table.members[place].id != id {
-                _ = trySendAppend(to: place, evenIfEmpty: false, &slice)
+            for position in table.members.indices where table.members[position].id != id {
+                _ = trySendAppend(to: position, evenIfEmpty: false, &slice)
             }
         }
         if transferee != .none, !configuration.voters.contains(transferee) { transferee = .none }

@@ -17,7 +17,7 @@ extension RaftNode {
     /// Whether it may lead: a voter with a log of its own.
     package var isPromotable: Bool {
         guard let own = table.position(of: id) else { return false }
-        return !table.members[own].isLearner && !log.unstable.hasSnapshot && !lacksImposedEntry
+        return !table.members[own].isLearner && !log.unstable.hasSnapshot && !lacksForcedEntry
     }
 
     mutating func campaignIfAllowed(_ reason: CampaignReason) {

@@ -64,13 +64,13 @@ extension RaftNode {
 
     private mutating func takeEntries(_ message: RaftMessage) -> StepResult {
         if message.index < log.committed {
-            answer(message, index: log.committed)
+            respond(message, index: log.committed)
             return .taken
         }
         let previous = EntryID(term: message.logTerm, index: message.index)
         switch log.append(message.entries, after: previous, leaderCommit: message.commit) {
         case .matches(let index):
-            answer(message, index: index)
+            respond(message, index: index)
         case .differs:
             lines.debug(
                 "\(id) [logterm: \(log.termOrZero(at: message.index)), index: \(message.index)] "
@@ -86,7 +86,7 @@ extension RaftNode {
         return .taken
     }
 
-    private mutating func answer(_ message: RaftMessage, index: UInt64) {
+    private mutating func respond(_ message: RaftMessage, index: UInt64) {
         send(RaftMessage(.appendResponse, to: message.from, index: index))
     }
 
@@ -129,13 +129,13 @@ extension RaftNode {
             max(snapshot.last.index, snapshot.last.term) < 1 << 62,
             snapshot.configuration.isConsistent
         else { return .refused }
-        let place = "[index: \(snapshot.last.index), term: \(snapshot.last.term)]"
+        let position = "[index: \(snapshot.last.index), term: \(snapshot.last.term)]"
         if restore(snapshot) {
-            lines.info("\(id) [commit: \(log.committed)] restored snapshot \(place)")
-            answer(message, index: log.last.index)
+            lines.info("\(id) [commit: \(log.committed)] restored snapshot \(position)")
+            respond(message, index: log.last.index)
         } else {
-            lines.info("\(id) [commit: \(log.committed)] ignored snapshot \(place)")
-            answer(message, index: log.committed)
+            lines.info("\(id) [commit: \(log.committed)] ignored snapshot \(position)")
+            respond(message, index: log.committed)
         }
         return .taken
     }

@@ -12,11 +12,11 @@ extension RaftNode {
             read(message)
             return .taken
         case .appendResponse, .heartbeatResponse, .transferLeader:
-            guard let place = table.position(of: message.from) else {
+            guard let position = table.position(of: message.from) else {
                 lines.debug("\(id) no progress available for \(message.from)")
                 return .taken
             }
-            return stepLeader(message, at: place)
+            return stepLeader(message, at: position)
         case .append, .heartbeat, .snapshot, .vote, .voteResponse, .preVote, .preVoteResponse,
             .readIndexResponse, .timeoutNow, .storageAppend, .storageAppendResponse, .storageApply,
             .storageApplyResponse:
@@ -24,21 +24,21 @@ extension RaftNode {
         }
     }
 
-    private mutating func stepLeader(_ message: RaftMessage, at place: Int) -> StepResult {
+    private mutating func stepLeader(_ message: RaftMessage, at position: Int) -> StepResult {
         if message.kind == .transferLeader {
-            transferLeader(toMemberAt: place)
+            transferLeader(toMemberAt: position)
             return .taken
         }
-        table.members[place].isRecentlyActive = true
+        table.members[position].isRecentlyActive = true
         if message.kind == .heartbeatResponse {
-            takeHeartbeatResponse(message, at: place)
+            takeHeartbeatResponse(message, at: position)
         } else if message.isRejected {
-            takeRejection(message, at: place)
+            takeRejection(message, at: position)
         } else if message.index > log.last.index {
             // It cannot have what this log does not have.
             return .refused
         } else {
-            takeAcknowledgement(message, at: place)
+            takeAcknowledgement(message, at: position)
         }
         return .taken
     }
@@ -46,7 +46,7 @@ extension RaftNode {
     /// A follower does not have the entry before the new ones. `hint` and `logTerm` say where its
     /// log may agree; our own terms may say more: behind an entry with a higher term than the
     /// follower has there, nothing can agree.
-    private mutating func takeRejection(_ message: RaftMessage, at place: Int) {
+    private mutating func takeRejection(_ message: RaftMessage, at position: Int) {
         lines.debug(
             "\(id) received MsgAppResp(rejected, hint: (index \(message.hint), term "
                 + "\(message.logTerm))) from \(message.from) for index \(message.index)")
@@ -54,65 +54,66 @@ extension RaftNode {
         if message.logTerm > 0 {
             hint = log.latestAgreement(upTo: hint, term: message.logTerm).index
         }
-        guard table.members[place].reject(message.index, hint: hint) else { return }
+        guard table.members[position].reject(message.index, hint: hint) else { return }
         lines.debug(
-            "\(id) decreased progress of \(message.from) to [\(table.members[place])]")
-        if table.members[place].state == .replicate { table.members[place].becomeProbe() }
-        sendAppend(to: place)
+            "\(id) decreased progress of \(message.from) to [\(table.members[position])]")
+        if table.members[position].state == .replicate { table.members[position].becomeProbe() }
+        sendAppend(to: position)
     }
 
     /// A follower, or the own disk, has everything up to an index.
-    private mutating func takeAcknowledgement(_ message: RaftMessage, at place: Int) {
-        let isNews = table.members[place].accept(message.index)
-        let progress = table.members[place]
+    private mutating func takeAcknowledgement(_ message: RaftMessage, at position: Int) {
+        let isNew = table.members[position].accept(message.index)
+        let progress = table.members[position]
         // What is no news may still be the answer to a probe.
-        guard isNews || progress.state == .probe && progress.match == message.index else { return }
+        guard isNew || progress.state == .probe && progress.match == message.index else { return }
         switch progress.state {
         case .probe:
-            table.members[place].becomeReplicate()
+            table.members[position].becomeReplicate()
         case .snapshot:
             // Whatever snapshot it took, the log reaches it again.
             if progress.match + 1 >= log.firstIndex {
                 lines.debug(
                     "\(id) recovered from needing snapshot, resumed sending replication messages "
                         + "to \(message.from) [\(progress)]")
-                table.members[place].becomeProbe()
-                table.members[place].becomeReplicate()
+                table.members[position].becomeProbe()
+                table.members[position].becomeReplicate()
             }
         case .replicate:
-            table.members[place].inflights.free(upTo: message.index)
+            table.members[position].inflights.free(upTo: message.index)
         }
-        sendWhatIsNew(to: place)
-        if message.from == transferee, table.members[place].match == log.last.index {
+        sendWhatIsNew(to: position)
+        if message.from == transferee, table.members[position].match == log.last.index {
             lines.info("\(id) sent MsgTimeoutNow to \(message.from) after received MsgAppResp")
             send(RaftMessage(.timeoutNow, to: message.from))
         }
     }
 
     /// After an acknowledgement: a new commit index for all, or what the window has room for.
-    private mutating func sendWhatIsNew(to place: Int) {
-        let isOwn = table.members[place].id == id
+    private mutating func sendWhatIsNew(to position: Int) {
+        let isOwn = table.members[position].id == id
         if commitWhatIsAgreed() {
             startEarlyReads()
             broadcastAppend()
-        } else if !isOwn, table.members[place].canRaiseCommit(to: log.committed) {
-            sendAppend(to: place)
+        } else if !isOwn, table.members[position].canRaiseCommit(to: log.committed) {
+            sendAppend(to: position)
         }
         if isOwn { return }
         var slice = SentSlice()
-        while trySendAppend(to: place, evenIfEmpty: false, &slice) {}
+        while trySendAppend(to: position, evenIfEmpty: false, &slice) {}
     }
 
-    private mutating func takeHeartbeatResponse(_ message: RaftMessage, at place: Int) {
-        table.members[place].isFlowPaused = false
+    private mutating func takeHeartbeatResponse(_ message: RaftMessage, at position: Int) {
+        table.members[position].isFlowPaused = false
         // An empty append as well: if all that filled the window was lost, its answer frees it.
-        if table.members[place].match < log.last.index || table.members[place].state == .probe {
-            sendAppend(to: place)
+        if table.members[position].match < log.last.index || table.members[position].state == .probe
+        {
+            sendAppend(to: position)
         }
         guard message.hint > 0, !reads.isEmpty else { return }
-        table.members[place].confirmedRead = max(
-            table.members[place].confirmedRead, min(message.hint, reads.newest))
-        answerConfirmedReads()
+        table.members[position].confirmedRead = max(
+            table.members[position].confirmedRead, min(message.hint, reads.newest))
+        respondToConfirmedReads()
     }
 
     /// Raises the commit index to what a quorum has, if that is an entry of this term: of an older
@@ -137,8 +138,8 @@ extension RaftNode {
         _ = step(RaftMessage(.transferLeader, to: .none, from: replica))
     }
 
-    private mutating func transferLeader(toMemberAt place: Int) {
-        let progress = table.members[place]
+    private mutating func transferLeader(toMemberAt position: Int) {
+        let progress = table.members[position]
         if progress.isLearner {
             lines.debug("\(id) is learner. Ignored transferring leadership")
             return
@@ -167,7 +168,7 @@ extension RaftNode {
                 "\(id) sends MsgTimeoutNow to \(progress.id) immediately as \(progress.id) already "
                     + "has up-to-date log")
         } else {
-            sendAppend(to: place)
+            sendAppend(to: position)
         }
     }
 }
@@ -178,28 +179,28 @@ extension RaftNode {
     /// The last message to a replica could not be sent: what is in flight is probably lost.
     package mutating func reportUnreachable(_ replica: ReplicaID) {
         guard role == .leader else { return }
-        guard let place = table.position(of: replica) else {
+        guard let position = table.position(of: replica) else {
             lines.debug("\(id) no progress available for \(replica)")
             return
         }
-        if table.members[place].state == .replicate { table.members[place].becomeProbe() }
+        if table.members[position].state == .replicate { table.members[position].becomeProbe() }
         lines.debug(
             "\(id) failed to send message to \(replica) because it is unreachable "
-                + "[\(table.members[place])]")
+                + "[\(table.members[position])]")
     }
 
     /// A snapshot has been delivered, or has failed. Without this the leader waits for ever if the
     /// follower's answer is lost.
     package mutating func reportSnapshot(to replica: ReplicaID, isDelivered: Bool) {
-        guard role == .leader, let place = table.position(of: replica),
-            table.members[place].state == .snapshot
+        guard role == .leader, let position = table.position(of: replica),
+            table.members[position].state == .snapshot
         else { return }
-        if !isDelivered { table.members[place].pendingSnapshot = 0 }
-        table.members[place].becomeProbe()
+        if !isDelivered { table.members[position].pendingSnapshot = 0 }
+        table.members[position].becomeProbe()
         lines.debug(
             "\(id) snapshot \(isDelivered ? "succeeded" : "failed"), resumed sending replication "
-                + "messages to \(replica) [\(table.members[place])]")
+                + "messages to \(replica) [\(table.members[position])]")
         // The next append waits for the follower's answer, or for a heartbeat.
-        table.members[place].isFlowPaused = true
+        table.members[position].isFlowPaused = true
     }
 }

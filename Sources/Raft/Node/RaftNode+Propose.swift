@@ -46,13 +46,13 @@ extension RaftNode {
             return .dropped
         }
         var isIgnored = false
-        for place in entries.indices where entries[place].kind != .command {
-            guard let change = ConfigurationChange(payload: entries[place].payload) else {
+        for position in entries.indices where entries[position].kind != .command {
+            guard let change = ConfigurationChange(payload: entries[position].payload) else {
                 return .dropped
             }
-            let index = log.last.index + 1 + UInt64(place)
-            if admit(change, entries[place], at: index) { continue }
-            entries[place] = RaftEntry()
+            let index = log.last.index + 1 + UInt64(position)
+            if admit(change, entries[position], at: index) { continue }
+            entries[position] = RaftEntry()
             isIgnored = true
         }
         if !append(entries) { return .dropped }
@@ -97,9 +97,9 @@ extension RaftNode {
             return false
         }
         uncommittedByteCount += byteCount
-        for place in entries.indices {
-            entries[place].term = term
-            entries[place].index = log.last.index + 1 + UInt64(place)
+        for position in entries.indices {
+            entries[position].term = term
+            entries[position].index = log.last.index + 1 + UInt64(position)
         }
         log.append(entries)
         // The leader counts its own copy when it is on disk, like everybody's.

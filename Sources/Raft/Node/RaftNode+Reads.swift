@@ -12,7 +12,7 @@ extension RaftNode {
     /// The leader's part.
     mutating func read(_ message: RaftMessage) {
         if table.configuration.isSingleton {
-            answer(readOf(message))
+            respond(readOf(message))
         } else if log.termOrZero(at: log.committed) != term {
             // What an older leader has committed may not be known yet.
             earlyReads.append(message)
@@ -27,7 +27,7 @@ extension RaftNode {
 
     private mutating func startRead(_ message: RaftMessage) {
         if options.readMode == .lease, isLeaseProven {
-            answer(readOf(message))
+            respond(readOf(message))
             return
         }
         reads.append(readOf(message))
@@ -43,11 +43,11 @@ extension RaftNode {
         for message in messages { startRead(message) }
     }
 
-    mutating func answerConfirmedReads() {
-        for read in reads.removeConfirmed(upTo: table.confirmedRead()) { answer(read) }
+    mutating func respondToConfirmedReads() {
+        for read in reads.removeConfirmed(upTo: table.confirmedRead()) { respond(read) }
     }
 
-    private mutating func answer(_ read: ReadQueue.Read) {
+    private mutating func respond(_ read: ReadQueue.Read) {
         if read.from == id {
             readStates.append(ReadState(index: read.index, context: read.context))
             return

@@ -5,7 +5,7 @@ import Base
 extension RaftNode {
     /// Appends an entry in a new term and declares the whole log committed. As always, entries are
     /// applied once they are on disk.
-    package mutating func impose(_ change: ConfigurationChange, term newTerm: UInt64) {
+    package mutating func force(_ change: ConfigurationChange, term newTerm: UInt64) {
         invariant(newTerm > term, "\(id) imposes an entry of term \(newTerm) in term \(term)")
         becomeFollower(term: newTerm, leader: .none)
         log.append([
@@ -25,5 +25,5 @@ extension RaftNode {
 
     /// It has heard of the term of an imposed entry and does not have that entry yet: the
     /// configurations before it are void, and it must not be elected by one of them.
-    var lacksImposedEntry: Bool { term - min(term, log.last.term) >= options.imposedTermLeap }
+    var lacksForcedEntry: Bool { term - min(term, log.last.term) >= options.forcedTermLeap }
 }

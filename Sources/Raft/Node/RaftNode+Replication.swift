@@ -15,28 +15,29 @@ extension RaftNode {
     /// Sends every follower what it does not have, and the commit index in any case.
     mutating func broadcastAppend() {
         var slice = SentSlice()
-        for place in table.members.indices where table.members[place].id != id {
-            _ = trySendAppend(to: place, evenIfEmpty: true, &slice)
+        for position in table.members.indices where table.members[position].id != id {
+            _ = trySendAppend(to: position, evenIfEmpty: true, &slice)
         }
     }
 
-    mutating func sendAppend(to place: Int) {
+    mutating func sendAppend(to position: Int) {
         var slice = SentSlice()
-        _ = trySendAppend(to: place, evenIfEmpty: true, &slice)
+        _ = trySendAppend(to: position, evenIfEmpty: true, &slice)
     }
 
     /// Sends one append, or a snapshot if the log does not reach back so far. False if nothing was
     /// sent.
     mutating func trySendAppend(
-        to place: Int, evenIfEmpty: Bool, _ slice: inout SentSlice
+        to position: Int, evenIfEmpty: Bool, _ slice: inout SentSlice
     ) -> Bool {
-        let next = table.members[place].next
-        if table.members[place].isPaused { return false }
+        let next = table.members[position].next
+        if table.members[position].isPaused { return false }
         do throws(LogReadError) {
             let previousTerm = try log.term(at: next - 1)
             // Towards a full window only empty appends, whose answers free it if all was lost.
             let isFull =
-                table.members[place].state == .replicate && table.members[place].inflights.isFull
+                table.members[position].state == .replicate
+                && table.members[position].inflights.isFull
             if isFull {
                 slice = SentSlice()
             } else if slice.start != next || slice.entries.isEmpty {
@@ -44,31 +45,31 @@ extension RaftNode {
                 slice.start = next
             }
             if slice.entries.isEmpty, !evenIfEmpty { return false }
-            sendAppend(to: place, after: previousTerm, slice.entries)
+            sendAppend(to: position, after: previousTerm, slice.entries)
             return true
         } catch {
             switch error {
-            case .compacted: return sendSnapshot(to: place)
+            case .compacted: return sendSnapshot(to: position)
             case .unavailable: return false
             }
         }
     }
 
     private mutating func sendAppend(
-        to place: Int, after previousTerm: UInt64, _ entries: [RaftEntry]
+        to position: Int, after previousTerm: UInt64, _ entries: [RaftEntry]
     ) {
         var message = RaftMessage(
-            .append, to: table.members[place].id, index: table.members[place].next - 1,
+            .append, to: table.members[position].id, index: table.members[position].next - 1,
             logTerm: previousTerm, entries: entries)
         message.commit = log.committed
         send(message)
-        table.members[place].didSend(
+        table.members[position].didSend(
             entryCount: entries.count, byteCount: entries.payloadByteCount, commit: log.committed)
     }
 
-    private mutating func sendSnapshot(to place: Int) -> Bool {
-        let replica = table.members[place].id
-        guard table.members[place].isRecentlyActive else {
+    private mutating func sendSnapshot(to position: Int) -> Bool {
+        let replica = table.members[position].id
+        guard table.members[position].isRecentlyActive else {
             lines.debug("ignore sending snapshot to \(replica) since it is not recently active")
             return false
         }
@@ -85,10 +86,10 @@ extension RaftNode {
         lines.debug(
             "\(id) [firstindex: \(log.firstIndex), commit: \(log.committed)] sent snapshot[index: "
                 + "\(snapshot.last.index), term: \(snapshot.last.term)] to \(replica) "
-                + "[\(table.members[place])]")
-        table.members[place].becomeSnapshot(index: snapshot.last.index)
+                + "[\(table.members[position])]")
+        table.members[position].becomeSnapshot(index: snapshot.last.index)
         lines.debug(
-            "\(id) paused sending replication messages to \(replica) [\(table.members[place])]")
+            "\(id) paused sending replication messages to \(replica) [\(table.members[position])]")
         var message = RaftMessage(.snapshot, to: replica)
         message.snapshot = snapshot
         send(message)
@@ -98,15 +99,15 @@ extension RaftNode {
     /// Tells every follower that the leader lives, and what it may commit: no more than what it is
     /// known to have.
     mutating func broadcastHeartbeat(stillAt last: EntryID? = nil) {
-        for place in table.members.indices where table.members[place].id != id {
-            let commit = min(table.members[place].match, log.committed)
+        for position in table.members.indices where table.members[position].id != id {
+            let commit = min(table.members[position].match, log.committed)
             var message = RaftMessage(
-                .heartbeat, to: table.members[place].id, index: last?.index ?? 0,
+                .heartbeat, to: table.members[position].id, index: last?.index ?? 0,
                 logTerm: last?.term ?? 0)
             message.commit = commit
             message.hint = reads.newest
             send(message)
-            table.members[place].sentCommit = commit
+            table.members[position].sentCommit = commit
         }
     }
 }

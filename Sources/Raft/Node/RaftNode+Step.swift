@@ -38,7 +38,7 @@ extension RaftNode {
         if message.term > term {
             if !meetHigherTerm(message) { return .taken }
         } else if message.term != 0, message.term < term {
-            answerLowerTerm(message)
+            respondToLowerTerm(message)
             return .taken
         }
         switch message.kind {
@@ -71,7 +71,7 @@ extension RaftNode {
     /// Follows a higher term. False if the message is to be ignored.
     private mutating func meetHigherTerm(_ message: RaftMessage) -> Bool {
         let isVote = message.kind == .vote || message.kind == .preVote
-        if isVote, !message.isTransfer, hasLivingLeader {
+        if isVote, !message.isTransfer, hasLiveLeader {
             let remaining = options.electionTicks - electionElapsedTicks
             lines.info(
                 "\(voteLine) ignored \(message.kind) from \(message.from) [logterm: "
@@ -93,15 +93,15 @@ extension RaftNode {
     }
 
     /// Whether a leader was heard so lately that no election can be needed.
-    private var hasLivingLeader: Bool {
+    private var hasLiveLeader: Bool {
         options.checksQuorum && leader != .none && electionElapsedTicks < options.electionTicks
     }
 
-    private var answersOldLeaders: Bool { options.checksQuorum || options.hasPreVote }
+    private var responsesOldLeaders: Bool { options.checksQuorum || options.hasPreVote }
 
-    private mutating func answerLowerTerm(_ message: RaftMessage) {
+    private mutating func respondToLowerTerm(_ message: RaftMessage) {
         switch message.kind {
-        case .heartbeat where answersOldLeaders, .append where answersOldLeaders:
+        case .heartbeat where responsesOldLeaders, .append where responsesOldLeaders:
             // The old leader may not hear of us otherwise: it ignores our elections, or we do not
             // hold any. It steps down by this answer, and a replica that is stuck in a higher term
             // is freed.

@@ -38,8 +38,8 @@ extension RaftNode {
             lines.warning("\(id) stepped down to follower since quorum is not active")
             becomeFollower(term: term, leader: .none)
         }
-        for place in table.members.indices where table.members[place].id != id {
-            table.members[place].isRecentlyActive = false
+        for position in table.members.indices where table.members[position].id != id {
+            table.members[position].isRecentlyActive = false
         }
     }
 
@@ -106,8 +106,8 @@ extension RaftNode {
         electionElapsedTicks = silence
         // The next tick says that the leader lives.
         heartbeatElapsedTicks = options.heartbeatTicks
-        for place in table.members.indices where table.members[place].id != id {
-            table.members[place].isRecentlyActive = false
+        for position in table.members.indices where table.members[position].id != id {
+            table.members[position].isRecentlyActive = false
         }
     }
 }

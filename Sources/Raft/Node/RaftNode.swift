@@ -150,9 +150,9 @@ extension RaftNode {
         electionTimeoutTicks = options.electionTicks + random.below(options.electionTicks)
         table.resetVotes()
         let last = log.last.index
-        for place in table.members.indices {
-            let isOwn = table.members[place].id == id
-            table.members[place].reset(match: isOwn ? last : 0, next: last + 1)
+        for position in table.members.indices {
+            let isOwn = table.members[position].id == id
+            table.members[position].reset(match: isOwn ? last : 0, next: last + 1)
         }
         pendingChangeIndex = 0
         uncommittedByteCount = 0

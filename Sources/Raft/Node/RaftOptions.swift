@@ -48,8 +48,8 @@ package struct RaftOptions: Sendable {
     /// Whether the group stops its clock while nothing happens. See `RaftNode.isQuiescent`. Needs
     /// `checksQuorum`.
     package var isQuiescenceAllowed = false
-    /// By how much at least the term of an imposed entry exceeds all before it: see `impose`.
-    package var imposedTermLeap = UInt64.max
+    /// By how much at least the term of an imposed entry exceeds all before it: see `force`.
+    package var forcedTermLeap = UInt64.max
 
     package init(id: ReplicaID) { self.id = id }
 

@@ -20,9 +20,9 @@ package struct Ready: Sendable {
     /// To be put in place of log and state machine.
     package internal(set) var snapshot: RaftSnapshot? {
         get { storedSnapshot.value }
-        set { storedSnapshot = Rare(newValue) }
+        set { storedSnapshot = Box(newValue) }
     }
-    private var storedSnapshot = Rare<RaftSnapshot>()
+    private var storedSnapshot = Box<RaftSnapshot>()
     package var hasSnapshot: Bool { !storedSnapshot.isEmpty }
     package internal(set) var messages: [RaftMessage] = []
     package internal(set) var committedEntries: [RaftEntry] = []

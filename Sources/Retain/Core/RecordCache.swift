@@ -18,10 +18,10 @@ struct RecordCache: ~Copyable {
     var byteCount: Int { arena.liveBytes }
 
     /// Valid until the cache changes.
-    func record(at place: UInt64, _ byteCount: UInt32) -> UnsafeRawBufferPointer? {
-        guard place >> 32 == generation else { return nil }
+    func record(at position: UInt64, _ byteCount: UInt32) -> UnsafeRawBufferPointer? {
+        guard position >> 32 == generation else { return nil }
         return UnsafeRawBufferPointer(
-            start: arena[UInt32(truncatingIfNeeded: place)], count: Int(byteCount))
+            start: arena[UInt32(truncatingIfNeeded: position)], count: Int(byteCount))
     }
 
     func hasRoom(for byteCount: Int) -> Bool {
@@ -42,8 +42,8 @@ struct RecordCache: ~Copyable {
         return generation << 32 | UInt64(handle)
     }
 
-    mutating func forget(_ place: UInt64, _ byteCount: UInt32) {
-        guard place >> 32 == generation else { return }
-        arena.free(UInt32(truncatingIfNeeded: place), Int(byteCount))
+    mutating func forget(_ position: UInt64, _ byteCount: UInt32) {
+        guard position >> 32 == generation else { return }
+        arena.free(UInt32(truncatingIfNeeded: position), Int(byteCount))
     }
 }

@@ -235,7 +235,7 @@ package enum RetainKeys {
 /// ```
 /// A filter with wildcards is asked of every retain range (`RetainPosition`), one without of the
 /// range at `RetainKeys.routingKey`.
-package enum RetainQuestion {
+package enum RetainQuery {
     package static let formatVersion: UInt8 = 1
     static let match: UInt8 = 1
     static let list: UInt8 = 2
@@ -274,7 +274,7 @@ package enum RetainQuestion {
 }
 
 /// One page of retained messages or of their topics, in place.
-package struct RetainAnswer {
+package struct RetainResponse {
     /// One retained message of the page. `record` is empty in a list, `topic` in a match.
     package struct Item: Equatable, Sendable {
         package var version: UInt64
@@ -298,40 +298,40 @@ package struct RetainAnswer {
     package private(set) var isBusy = false
 
     /// Nil if the bytes are no answer.
-    package init?(_ answer: RawSpan) {
-        var reader = ByteReader(answer)
+    package init?(_ response: RawSpan) {
+        var reader = ByteReader(response)
         do throws(ByteShortage) {
-            guard try reader.readUInt8(answer) == RetainQuestion.formatVersion else { return nil }
-            let op = try reader.readUInt8(answer)
-            let flags = try reader.readUInt8(answer)
-            hasMore = flags & RetainQuestion.more != 0
-            isBusy = flags & RetainQuestion.busy != 0
-            guard op == RetainQuestion.match || op == RetainQuestion.list else { return nil }
-            for _ in 0..<(try reader.readUInt32(answer)) {
+            guard try reader.readUInt8(response) == RetainQuery.formatVersion else { return nil }
+            let op = try reader.readUInt8(response)
+            let flags = try reader.readUInt8(response)
+            hasMore = flags & RetainQuery.more != 0
+            isBusy = flags & RetainQuery.busy != 0
+            guard op == RetainQuery.match || op == RetainQuery.list else { return nil }
+            for _ in 0..<(try reader.readUInt32(response)) {
                 items.append(
-                    try Self.item(answer, &reader, isList: op == RetainQuestion.list))
+                    try Self.item(response, &reader, isList: op == RetainQuery.list))
             }
-            cursor = answer.array(try reader.takeLengthPrefixed16(answer))
-            lastVersion = try reader.readUInt64(answer)
-            let end = try reader.takeLengthPrefixed32(answer)
-            if end.count > 0 { rangeEnd = answer.array(end) }
+            cursor = response.array(try reader.takeLengthPrefixed16(response))
+            lastVersion = try reader.readUInt64(response)
+            let end = try reader.takeLengthPrefixed32(response)
+            if end.count > 0 { rangeEnd = response.array(end) }
         } catch {
             return nil
         }
     }
 
     private static func item(
-        _ answer: RawSpan, _ reader: inout ByteReader, isList: Bool
+        _ response: RawSpan, _ reader: inout ByteReader, isList: Bool
     ) throws(ByteShortage) -> Item {
         var item = Item(
-            version: try reader.readUInt64(answer),
-            expiry: WallTime(milliseconds: try reader.readUInt64(answer)), record: .empty,
+            version: try reader.readUInt64(response),
+            expiry: WallTime(milliseconds: try reader.readUInt64(response)), record: .empty,
             recordBytes: 0, topic: .empty)
         if isList {
-            item.recordBytes = try reader.readUInt32(answer)
-            item.topic = try reader.takeLengthPrefixed16(answer)
+            item.recordBytes = try reader.readUInt32(response)
+            item.topic = try reader.takeLengthPrefixed16(response)
         } else {
-            item.record = try reader.takeLengthPrefixed32(answer)
+            item.record = try reader.takeLengthPrefixed32(response)
             item.recordBytes = item.record.count
         }
         return item

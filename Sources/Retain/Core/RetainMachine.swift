@@ -262,33 +262,33 @@ package final class RetainMachine: RangeMachine {
         var removals: Int
     }
 
-    package func query(_ question: RawSpan, ticket: QueryTicket, output: MachineOutput) {
+    package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
         do throws(ByteShortage) {
-            var reader = ByteReader(question)
-            let version = try reader.readUInt8(question)
-            let op = try reader.readUInt8(question)
-            guard version == RetainQuestion.formatVersion else { throw ByteShortage() }
-            metrics.questions += 1
-            let tenant = question.array(try reader.takeLengthPrefixed16(question))
-            guard op == RetainQuestion.match || op == RetainQuestion.list else {
+            var reader = ByteReader(query)
+            let version = try reader.readUInt8(query)
+            let op = try reader.readUInt8(query)
+            guard version == RetainQuery.formatVersion else { throw ByteShortage() }
+            metrics.queries += 1
+            let tenant = query.array(try reader.takeLengthPrefixed16(query))
+            guard op == RetainQuery.match || op == RetainQuery.list else {
                 throw ByteShortage()
             }
-            let page = try RetainPage(question, &reader, isList: op == RetainQuestion.list)
-            answerPage(page, tenant, ticket, output)
+            let page = try RetainPage(query, &reader, isList: op == RetainQuery.list)
+            respondToPage(page, tenant, ticket, output)
         } catch {
             metrics.unreadableMessages += 1
-            output.answer(ticket) { $0.append(UInt8(0)) }
+            output.respond(ticket) { $0.append(UInt8(0)) }
         }
     }
 
-    private func answerPage(
+    private func respondToPage(
         _ page: RetainPage, _ tenant: [UInt8], _ ticket: QueryTicket, _ output: MachineOutput
     ) {
         let isBusy = !page.isList && openPages.count >= RetainLimits.openReadsMax
         let found = isBusy ? RetainFound() : find(page, tenant)
         if page.isList || found.entries.isEmpty {
-            let op = page.isList ? RetainQuestion.list : RetainQuestion.match
-            output.answer(ticket) { writer in
+            let op = page.isList ? RetainQuery.list : RetainQuery.match
+            output.respond(ticket) { writer in
                 writePageHead(
                     op, found.cursor, isBusy: isBusy, count: found.entries.count, &writer)
                 for entry in found.entries {
@@ -302,7 +302,7 @@ package final class RetainMachine: RangeMachine {
             return
         }
         if found.entries.allSatisfy({ index.record($0) != nil }) {
-            return answerFromMemory(found, ticket, output)
+            return respondFromMemory(found, ticket, output)
         }
         lastToken += 1
         openPages[lastToken] = OpenPage(
@@ -316,9 +316,9 @@ package final class RetainMachine: RangeMachine {
         if page.removals == index.removals { keep(values, of: page.entries) }
         // A topic that was cleared meanwhile is left out; one that was set is as it is now.
         let present = values.compactMap { $0 }.filter { $0.count >= RetainKeys.valueHead }
-        output.answer(page.ticket) { writer in
+        output.respond(page.ticket) { writer in
             writePageHead(
-                RetainQuestion.match, page.cursor, isBusy: false, count: present.count, &writer)
+                RetainQuery.match, page.cursor, isBusy: false, count: present.count, &writer)
             for value in present {
                 // Version and expiry stand in the answer as in the value.
                 writer.append(value.span.bytes.extracting(1..<RetainKeys.valueHead))
@@ -330,12 +330,12 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    private func answerFromMemory(
+    private func respondFromMemory(
         _ found: RetainFound, _ ticket: QueryTicket, _ output: MachineOutput
     ) {
-        output.answer(ticket) { writer in
+        output.respond(ticket) { writer in
             writePageHead(
-                RetainQuestion.match, found.cursor, isBusy: false, count: found.entries.count,
+                RetainQuery.match, found.cursor, isBusy: false, count: found.entries.count,
                 &writer)
             for entry in found.entries {
                 writer.append(bigEndian: index.version(entry))
@@ -363,10 +363,10 @@ package final class RetainMachine: RangeMachine {
     private func writePageHead(
         _ op: UInt8, _ cursor: [UInt8]?, isBusy: Bool, count: Int, _ writer: inout ByteWriter
     ) {
-        writer.append(RetainQuestion.formatVersion)
+        writer.append(RetainQuery.formatVersion)
         writer.append(op)
         writer.append(
-            (cursor == nil ? 0 : RetainQuestion.more) | (isBusy ? RetainQuestion.busy : 0))
+            (cursor == nil ? 0 : RetainQuery.more) | (isBusy ? RetainQuery.busy : 0))
         writer.append(bigEndian: UInt32(count))
     }
 
@@ -383,7 +383,7 @@ package final class RetainMachine: RangeMachine {
     // MARK: The rest of the contract
 
     package func receive(
-        _ kind: MessageKind, _ body: RawSpan, from place: Place, output: MachineOutput
+        _ kind: MessageKind, _ body: RawSpan, from position: WorkerAddress, output: MachineOutput
     ) {
         // Nobody sends messages to retained messages.
     }
@@ -468,7 +468,7 @@ package final class RetainMachine: RangeMachine {
 package struct RetainMetrics: Equatable, Sendable {
     package var refusals: UInt64 = 0
     package var expired: UInt64 = 0
-    package var questions: UInt64 = 0
+    package var queries: UInt64 = 0
     /// Pages read without a question.
     package var walks: UInt64 = 0
     package var unreadablePairs: UInt64 = 0

@@ -10,13 +10,13 @@ struct RetainPage {
     var bytesMax: Int
 
     init(
-        _ question: RawSpan, _ reader: inout ByteReader, isList: Bool
+        _ query: RawSpan, _ reader: inout ByteReader, isList: Bool
     ) throws(ByteShortage) {
         self.isList = isList
-        filter = question.array(try reader.takeLengthPrefixed16(question))
-        cursor = question.array(try reader.takeLengthPrefixed16(question))
-        let messages = Int(try reader.readUInt32(question))
-        let bytes = Int(try reader.readUInt32(question))
+        filter = query.array(try reader.takeLengthPrefixed16(query))
+        cursor = query.array(try reader.takeLengthPrefixed16(query))
+        let messages = Int(try reader.readUInt32(query))
+        let bytes = Int(try reader.readUInt32(query))
         messagesMax = min(max(messages, 1), RetainLimits.pageMessages)
         bytesMax = min(bytes, RetainLimits.pageBytes)
     }
@@ -52,7 +52,7 @@ extension RetainMachine {
         for _ in 0..<RetainLimits.pageVisits {
             guard let entry = index.entry(tenant, position) else { return found }
             let topic = index.topic(entry)
-            switch leap.judge(topic) {
+            switch leap.verdict(topic) {
             case .matches:
                 let size = Int(index.recordBytes(entry))
                 let isFull =

@@ -47,7 +47,7 @@ extension RetainMachine {
                 let topic = index.topic(entry)
                 guard visitsLeft > 0, messagesLeft > 0 else { return .more([UInt8](topic)) }
                 visitsLeft -= 1
-                if case .next(let target) = leap.judge(topic) {
+                if case .next(let target) = leap.verdict(topic) {
                     steps.position = target.withUnsafeBytes { index.lowerBound(tenant, $0) }
                     continue
                 }

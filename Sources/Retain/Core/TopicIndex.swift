@@ -42,7 +42,7 @@ struct TopicIndex: ~Copyable {
         static let expiry = 8
         static let record = 16
         static let recordBytes = 24
-        static let heapPlace = 28
+        static let heapIndex = 28
         static let tenant = 32
         static let count = 36
         static let topic = 38
@@ -83,8 +83,8 @@ struct TopicIndex: ~Copyable {
 
     /// The topic's record, if it is in memory here; valid until the index changes.
     func record(_ entry: UInt32) -> UnsafeRawBufferPointer? {
-        let place = arena[entry].load(fromByteOffset: Entry.record, as: UInt64.self)
-        return records.record(at: place, recordBytes(entry))
+        let position = arena[entry].load(fromByteOffset: Entry.record, as: UInt64.self)
+        return records.record(at: position, recordBytes(entry))
     }
 
     func tenantNumber(_ entry: UInt32) -> Int {
@@ -205,13 +205,13 @@ struct TopicIndex: ~Copyable {
         if let start = topic.baseAddress, topic.count > 0 {
             (base + Entry.topic).copyMemory(from: start, byteCount: topic.count)
         }
-        place(entry, tenant, lowerBound(tenant, topic))
+        insertEntry(entry, tenant, lowerBound(tenant, topic))
         tenants[tenant]?.topics += 1
         count += 1
         return entry
     }
 
-    private mutating func place(_ entry: UInt32, _ tenant: Int, _ position: Position) {
+    private mutating func insertEntry(_ entry: UInt32, _ tenant: Int, _ position: Position) {
         guard let blockCount = tenants[tenant]?.blocks.count else { return }
         var position = position
         if blockCount == 0 {
@@ -269,13 +269,13 @@ struct TopicIndex: ~Copyable {
     /// The topic's record has been read: the next time it is here.
     mutating func keepRecord(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
         guard record.count == Int(recordBytes(entry)), self.record(entry) == nil else { return }
-        let place = records.keep(record)
-        arena[entry].storeBytes(of: place, toByteOffset: Entry.record, as: UInt64.self)
+        let position = records.keep(record)
+        arena[entry].storeBytes(of: position, toByteOffset: Entry.record, as: UInt64.self)
     }
 
     private mutating func forgetRecord(_ entry: UInt32) {
-        let place = arena[entry].load(fromByteOffset: Entry.record, as: UInt64.self)
-        records.forget(place, recordBytes(entry))
+        let position = arena[entry].load(fromByteOffset: Entry.record, as: UInt64.self)
+        records.forget(position, recordBytes(entry))
         arena[entry].storeBytes(of: UInt64(0), toByteOffset: Entry.record, as: UInt64.self)
     }
 
@@ -299,54 +299,54 @@ struct TopicIndex: ~Copyable {
         return first == second ? version(left) < version(right) : first < second
     }
 
-    private func setPlace(_ entry: UInt32, _ place: Int) {
+    private func setPosition(_ entry: UInt32, _ position: Int) {
         arena[entry].storeBytes(
-            of: UInt32(place), toByteOffset: Entry.heapPlace, as: UInt32.self)
+            of: UInt32(position), toByteOffset: Entry.heapIndex, as: UInt32.self)
     }
 
     private mutating func enterHeap(_ entry: UInt32) {
         heap.append(entry)
-        setPlace(entry, heap.count)
+        setPosition(entry, heap.count)
         siftUp(heap.count - 1)
     }
 
     private mutating func leaveHeap(_ entry: UInt32) {
-        let place = Int(arena[entry].load(fromByteOffset: Entry.heapPlace, as: UInt32.self)) - 1
-        guard place >= 0 else { return }
-        setPlace(entry, 0)
+        let position = Int(arena[entry].load(fromByteOffset: Entry.heapIndex, as: UInt32.self)) - 1
+        guard position >= 0 else { return }
+        setPosition(entry, 0)
         let last = heap.removeLast()
-        guard place < heap.count else { return }
-        heap[place] = last
-        setPlace(last, place + 1)
-        siftUp(place)
-        siftDown(place)
+        guard position < heap.count else { return }
+        heap[position] = last
+        setPosition(last, position + 1)
+        siftUp(position)
+        siftDown(position)
     }
 
-    private mutating func swapPlaces(_ left: Int, _ right: Int) {
+    private mutating func swapPositions(_ left: Int, _ right: Int) {
         heap.swapAt(left, right)
-        setPlace(heap[left], left + 1)
-        setPlace(heap[right], right + 1)
+        setPosition(heap[left], left + 1)
+        setPosition(heap[right], right + 1)
     }
 
     private mutating func siftUp(_ start: Int) {
-        var place = start
-        while place > 0, precedes(heap[place], heap[(place - 1) / 2]) {
-            swapPlaces(place, (place - 1) / 2)
-            place = (place - 1) / 2
+        var position = start
+        while position > 0, precedes(heap[position], heap[(position - 1) / 2]) {
+            swapPositions(position, (position - 1) / 2)
+            position = (position - 1) / 2
         }
     }
 
     private mutating func siftDown(_ start: Int) {
-        var place = start
+        var position = start
         while true {
-            var least = place
-            for child in [2 * place + 1, 2 * place + 2]
+            var least = position
+            for child in [2 * position + 1, 2 * position + 2]
             where child < heap.count && precedes(heap[child], heap[least]) {
                 least = child
             }
-            if least == place { return }
-            swapPlaces(place, least)
-            place = least
+            if least == position { return }
+            swapPositions(position, least)
+            position = least
         }
     }
 }

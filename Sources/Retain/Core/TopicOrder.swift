@@ -81,7 +81,7 @@ struct FilterLeap {
     /// The first topic that could match: the levels before the first wildcard.
     var first: [UInt8] { path([], from: 0) }
 
-    func judge(_ topic: UnsafeRawBufferPointer) -> Verdict {
+    func verdict(_ topic: UnsafeRawBufferPointer) -> Verdict {
         if startsWild, topic.first == UInt8(ascii: "$") { return .next([UInt8(ascii: "$") + 1]) }
         var start = 0
         for (index, level) in levels.enumerated() {

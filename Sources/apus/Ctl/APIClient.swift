@@ -6,7 +6,7 @@ import NIOPosix
 
 /// A client of the HTTP API: one connection for each request, and the caller waits.
 ///
-/// Bounded by `timeoutSeconds` from connect to the last byte, and by `AnswerReader.bodyBytesMax`.
+/// Bounded by `timeoutSeconds` from connect to the last byte, and by `ResponseReader.bodyBytesMax`.
 /// It repeats nothing: not every request may be sent twice.
 struct APIClient {
     let address: APIAddress
@@ -23,10 +23,11 @@ struct APIClient {
         head.headers = ["Host": address.authority, "Content-Length": "\(bytes.count)"]
         if body != nil { head.headers.add(name: "Content-Type", value: "application/json") }
         if let key { head.headers.add(name: "Authorization", value: "Bearer \(key)") }
-        let answer = try exchange(head, bytes)
-        let document = answer.body.isEmpty ? JSONValue.null : try? JSONReader.decode(answer.body)
-        if let document, (200..<300).contains(answer.status) { return document }
-        throw failure(answer.status, document)
+        let response = try exchange(head, bytes)
+        let document =
+            response.body.isEmpty ? JSONValue.null : try? JSONReader.decode(response.body)
+        if let document, (200..<300).contains(response.status) { return document }
+        throw failure(response.status, document)
     }
 
     private func failure(_ status: UInt, _ problem: JSONValue?) -> CtlError {
@@ -43,26 +44,26 @@ struct APIClient {
     }
 
     private func exchange(_ head: HTTPRequestHead, _ body: [UInt8]) throws(CtlError)
-        -> AnswerReader.Answer
+        -> ResponseReader.Response
     {
         let deadline = NIODeadline.now() + .seconds(timeoutSeconds)
         let channel = try connect()
         defer { channel.close(promise: nil) }
-        let answer = channel.eventLoop.makePromise(of: AnswerReader.Answer.self)
+        let response = channel.eventLoop.makePromise(of: ResponseReader.Response.self)
         let timer = channel.eventLoop.scheduleTask(deadline: deadline) { [timeoutSeconds] in
-            answer.fail(CtlError(.outcomeUnknown, "timed out after \(timeoutSeconds) s"))
+            response.fail(CtlError(.outcomeUnknown, "timed out after \(timeoutSeconds) s"))
         }
         defer { timer.cancel() }
         channel.eventLoop.submit {
             try channel.pipeline.syncOperations.addHTTPClientHandlers()
-            try channel.pipeline.syncOperations.addHandler(AnswerReader(answer))
+            try channel.pipeline.syncOperations.addHandler(ResponseReader(response))
             channel.write(HTTPClientRequestPart.head(head), promise: nil)
             channel.write(
                 HTTPClientRequestPart.body(.byteBuffer(ByteBuffer(bytes: body))), promise: nil)
-            channel.writeAndFlush(HTTPClientRequestPart.end(nil)).cascadeFailure(to: answer)
-        }.cascadeFailure(to: answer)
+            channel.writeAndFlush(HTTPClientRequestPart.end(nil)).cascadeFailure(to: response)
+        }.cascadeFailure(to: response)
         do {
-            return try answer.futureResult.wait()
+            return try response.futureResult.wait()
         } catch {
             let note = head.method == .GET ? "" : "; the request may still take effect"
             throw CtlError(
@@ -127,31 +128,31 @@ enum APIAddress: CustomStringConvertible {
 }
 
 /// Collects one answer. Confined to its channel's loop; the first outcome counts.
-private final class AnswerReader: ChannelInboundHandler {
+private final class ResponseReader: ChannelInboundHandler {
     typealias InboundIn = HTTPClientResponsePart
 
     /// Status and whole body.
-    struct Answer: Sendable {
+    struct Response: Sendable {
         var status: UInt = 0
         var body: [UInt8] = []
     }
 
     static let bodyBytesMax = 64 << 20
 
-    private let promise: EventLoopPromise<Answer>
-    private var answer = Answer()
+    private let promise: EventLoopPromise<Response>
+    private var response = Response()
 
-    init(_ promise: EventLoopPromise<Answer>) { self.promise = promise }
+    init(_ promise: EventLoopPromise<Response>) { self.promise = promise }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         switch unwrapInboundIn(data) {
-        case .head(let head): answer.status = head.status.code
+        case .head(let head): response.status = head.status.code
         case .body(let part):
-            guard answer.body.count + part.readableBytes <= Self.bodyBytesMax else {
+            guard response.body.count + part.readableBytes <= Self.bodyBytesMax else {
                 return promise.fail(CtlError(.outcomeUnknown, "the body is too large"))
             }
-            answer.body += part.readableBytesView
-        case .end: promise.succeed(answer)
+            response.body += part.readableBytesView
+        case .end: promise.succeed(response)
         }
     }
 

@@ -15,22 +15,23 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let answer = try client.send(.GET, "cluster/nodes")
+            let response = try client.send(.GET, "cluster/nodes")
             let head = [
                 "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION",
             ]
             let fields = [
                 "address", "clients", "rangesLed", "rangesVoted", "rangesFollowed", "version",
             ]
-            let rows: [[String]] = try answer.items("nodes").map { node in
+            let rows: [[String]] = try response.items("nodes").map { node in
                 [node.cell("id"), Self.state(of: node)] + fields.map(node.cell)
             }
             let ranges = try client.send(.GET, "cluster/ranges").items("ranges")
             let lost = ranges.count { $0["hasMajority"]?.flag == false }
-            let count = answer.cell("toleratedFailures")
+            let count = response.cell("toleratedFailures")
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
             if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
-            return CtlReport(json: answer, text: CtlReport.table([head] + rows) + "\n\n" + summary)
+            return CtlReport(
+                json: response, text: CtlReport.table([head] + rows) + "\n\n" + summary)
         }
 
         private static func state(of node: JSONValue) -> String {
@@ -50,11 +51,11 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let answer = try client.send(.GET, "cluster/ranges")
+            let response = try client.send(.GET, "cluster/ranges")
             let head = ["RANGE", "MAJORITY", "LEADER", "VOTERS", "LEARNERS"]
             let fields = ["name", "hasMajority", "leader", "voters", "learners"]
-            let rows = try answer.items("ranges").map { fields.map($0.cell) }
-            return CtlReport(json: answer, text: CtlReport.table([head] + rows))
+            let rows = try response.items("ranges").map { fields.map($0.cell) }
+            return CtlReport(json: response, text: CtlReport.table([head] + rows))
         }
     }
 
@@ -70,8 +71,9 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let answer = try client.send(.POST, "cluster/init")
-            return CtlReport(json: answer, text: "Node \(answer.cell("node")) has begun a cluster.")
+            let response = try client.send(.POST, "cluster/init")
+            return CtlReport(
+                json: response, text: "Node \(response.cell("node")) has begun a cluster.")
         }
     }
 
@@ -98,22 +100,22 @@ struct ClusterCommand: ParsableCommand {
                 }
                 ids.append(.integer(id))
             }
-            let answer = try client.send(
+            let response = try client.send(
                 .POST, "cluster/recover",
                 body: ["lostNodes": .list(ids), "acceptDataLoss": .flag(acceptDataLoss)])
-            let ranges = try answer.items("ranges").compactMap(\.text)
+            let ranges = try response.items("ranges").compactMap(\.text)
             var lines = [
-                "Warning: \(answer.cell("warning"))", "Ranges to recover: \(ranges.count)",
+                "Warning: \(response.cell("warning"))", "Ranges to recover: \(ranges.count)",
             ]
             lines += ranges.map { "  " + $0 }
-            let spans = try answer.items("lostEntirely").compactMap(\.text)
+            let spans = try response.items("lostEntirely").compactMap(\.text)
             if !spans.isEmpty { lines.append("Lost entirely: \(spans.count)") }
             lines += spans.map { "  " + $0 }
             lines.append(
                 acceptDataLoss
                     ? "Recovery has begun: follow it with 'apus ctl cluster ranges'."
                     : "Nothing was changed. To recover, repeat with --accept-data-loss.")
-            return CtlReport(json: answer, text: lines.joined(separator: "\n"))
+            return CtlReport(json: response, text: lines.joined(separator: "\n"))
         }
     }
 }

@@ -38,10 +38,10 @@ final class AdminRig {
         admin.idleTime = Patience.span
         admin.healthTime = Patience.span
         change(&admin)
-        server = try AdminServer(admin, door: node.door, state: state)
+        server = try AdminServer(admin, adminGateway: node.adminGateway, state: state)
         httpPort = server.address.split(separator: ":").last.flatMap { UInt16($0) } ?? 0
         var port: UInt16 = 0
-        if case .ip(let place) = node.listeners[0].address { port = place.port }
+        if case .ip(let address) = node.listeners[0].address { port = address.port }
         mqttPort = port
     }
 

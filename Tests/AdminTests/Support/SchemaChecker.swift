@@ -20,15 +20,16 @@ struct SchemaChecker {
     }
 
     /// Everything that is wrong with a value.
-    func faults(of value: JSONValue, _ schema: JSONValue, at place: String = "body") -> [String] {
-        guard let members = resolve(schema).members else { return ["\(place): no schema"] }
+    func faults(of value: JSONValue, _ schema: JSONValue, at position: String = "body") -> [String]
+    {
+        guard let members = resolve(schema).members else { return ["\(position): no schema"] }
         return members.flatMap { member in
-            faults(of: value, member, resolve(schema), place).map { "\(place): \($0)" }
+            faults(of: value, member, resolve(schema), position).map { "\(position): \($0)" }
         }
     }
 
     private func faults(
-        of value: JSONValue, _ rule: JSONMember, _ schema: JSONValue, _ place: String
+        of value: JSONValue, _ rule: JSONMember, _ schema: JSONValue, _ position: String
     ) -> [String] {
         switch rule.name {
         case "type": return isOfType(value, rule.value.text) ? [] : ["is no \(rule.value)"]

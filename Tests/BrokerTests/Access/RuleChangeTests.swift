@@ -38,7 +38,7 @@ struct RuleChangeTests {
     func manySessions() throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
         let access = try RigStage(authoriser, workers: 1)
-        let clients = (0..<WorkerLimits.rejudgedPerTurn + 88).map { number in
+        let clients = (0..<WorkerLimits.reauthorizedPerTurn + 88).map { number in
             let client = RigClient(access.rig, "client-\(number)")
             access.connect(client, user: number % 2 == 0 ? "even" : "odd")
             return client

@@ -233,7 +233,7 @@ struct BackpressureTests {
     }
 
     @Test("an MQTT 5 burst beyond the window is slowed, not disconnected")
-    func burst() throws {
+    func batch() throws {
         let rig = try SettingRig()
         let subscriber = rig.connect("subscriber", to: 1, expiry: 600)
         #expect(rig.subscribe(subscriber, "q") == "0x2")

@@ -54,7 +54,7 @@ struct FullQueueTests {
         #expect(publisher.acknowledged["1"] == .quotaExceeded)
         // The refusal has freed the packet id for a new message.
         publisher.sendRaw(
-            Greeting.publish("q", Array("2".utf8), qos: .exactlyOnce, packetID: packetID))
+            ConnectOutcome.publish("q", Array("2".utf8), qos: .exactlyOnce, packetID: packetID))
         rig.pass(60)
         #expect(live.receivedNumbers == [0, 1, 2])
     }
@@ -92,11 +92,11 @@ struct FullQueueTests {
         let rig = try SettingRig(["SessionInboxSize": "1"])
         _ = offline(rig)
         #expect(rig.publish(rig.connect("publisher"), "q") == "0x0")
-        var message = DoorMessage(topic: Array("q".utf8))
+        var message = AdminMessage(topic: Array("q".utf8))
         message.qos = .atLeastOnce
-        let answer = RigDoor(rig.rig).ask(
-            .publish(DoorPublish(tenant: .standard, message: message)))
-        #expect(answer == .published(.refused(.quotaExceeded)))
+        let response = RigAdminClient(rig.rig).ask(
+            .publish(AdminPublish(tenant: .standard, message: message)))
+        #expect(response == .published(.refused(.quotaExceeded)))
     }
 
     @Test("the queue of an offline session follows a changed limit")
@@ -130,7 +130,7 @@ struct FullQueueTests {
         limits.diskReserve = 1 << 30
         let load = NodeLoad()
         let caps = [40, 2, 1].map { (free: UInt64) in
-            load.noteDiskSpace(Directory.Space(available: free << 30, total: 100 << 30))
+            load.recordDiskSpace(Directory.Space(available: free << 30, total: 100 << 30))
             return load.backlogBytesMax(limits)
         }
         #expect(caps == [156 << 30, 4 << 30, 0])

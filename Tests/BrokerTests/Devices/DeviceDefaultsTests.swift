@@ -26,13 +26,14 @@ struct DeviceDefaultsTests {
     func bridge(version: ProtocolVersion, cleanStart: Bool) throws {
         let node = try RefusalRig()
         let bridge = try #require(RigWire(node.rig, version))
-        var hello = Greeting.connect(version, "edge") { $0.cleanStart = cleanStart }
+        var hello = ConnectOutcome.connect(version, "edge") { $0.cleanStart = cleanStart }
         hello[4 + Int(hello[3])] |= 0x80
-        bridge.send(hello + Greeting.subscribe("a", qos: .atLeastOnce, version: version))
+        bridge.send(hello + ConnectOutcome.subscribe("a", qos: .atLeastOnce, version: version))
         bridge.hears(.connack(0), .suback([1]))
-        bridge.send(Greeting.publish("a", [1], qos: .atLeastOnce, version: version))
+        bridge.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce, version: version))
         #expect(bridge.next()?.first == 0x40)
-        try node.open("office").send(Greeting.publish("a", [2], qos: .atLeastOnce, retain: true))
+        try node.open("office").send(
+            ConnectOutcome.publish("a", [2], qos: .atLeastOnce, retain: true))
         let delivery = try #require(bridge.next())
         #expect(delivery.first == 0x33 && delivery.last == 2)
     }
@@ -44,10 +45,11 @@ struct DeviceDefaultsTests {
         let node = try RefusalRig()
         let exact = try node.open("exact")
         let wild = try node.open("wild")
-        exact.send(Greeting.subscribe(topic))
-        wild.send(Greeting.subscribe("#"))
+        exact.send(ConnectOutcome.subscribe(topic))
+        wild.send(ConnectOutcome.subscribe("#"))
         node.pass()
-        try node.open("lamp").send(Greeting.publish(topic, [1]) + Greeting.publish("plain", [2]))
+        try node.open("lamp").send(
+            ConnectOutcome.publish(topic, [1]) + ConnectOutcome.publish("plain", [2]))
         #expect(exact.delivery()?.payload == [1])
         #expect(wild.delivery()?.payload == [2])
     }
@@ -61,7 +63,7 @@ struct DeviceDefaultsTests {
         let device = try node.open("device") {
             ($0.will, $0.keepAlive) = (Self.will, 4)
         }
-        node.rig.places[0].worker.drain()
+        node.rig.rigWorkers[0].worker.drain()
         device.hears(.disconnect(0x8B), .closed)
         node.pass()
         observer.read()
@@ -84,11 +86,12 @@ struct DeviceDefaultsTests {
         for number in 0..<20 {
             let topic = "order/\(number)"
             // Retain Handling 2: no retained message is sent for the subscription.
-            let subscribe = Greeting.packet(0x82, [0, 1, 0] + Greeting.text(topic) + [0x20])
-            let unsubscribe = Greeting.packet(0xA2, [0, 1, 0] + Greeting.text(topic))
+            let subscribe = ConnectOutcome.packet(
+                0x82, [0, 1, 0] + ConnectOutcome.text(topic) + [0x20])
+            let unsubscribe = ConnectOutcome.packet(0xA2, [0, 1, 0] + ConnectOutcome.text(topic))
             client.send(
-                Greeting.publish(topic, [1], retain: retain) + subscribe
-                    + Greeting.publish(topic, [2], retain: retain) + unsubscribe)
+                ConnectOutcome.publish(topic, [1], retain: retain) + subscribe
+                    + ConnectOutcome.publish(topic, [2], retain: retain) + unsubscribe)
             let packets = (0..<3).compactMap { _ in client.next() }
             #expect(packets.map { $0[0] >> 4 } == [9, 3, 11])
             #expect(packets.dropFirst().first?.last == 2)
@@ -128,10 +131,10 @@ struct DeviceDefaultsTests {
         let publisher = try node.open("publisher")
         for _ in 0..<10 {
             if reads { subscriber.read() }
-            publisher.send(Greeting.publish("a", [1]))
+            publisher.send(ConnectOutcome.publish("a", [1]))
             node.rig.skip(.seconds(1))
             node.pass(3)
-            node.rig.places[0].worker.checkWrites()
+            node.rig.rigWorkers[0].worker.checkWrites()
         }
         node.pass()
         let timeouts = node.rig.events.filter { $0.event.kind == .writeTimeout }

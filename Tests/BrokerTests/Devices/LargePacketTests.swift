@@ -15,11 +15,12 @@ struct LargePacketTests {
     }
 
     private static func publish(_ size: Int) -> [UInt8] {
-        Greeting.publish("a", [UInt8](repeating: 7, count: size), qos: .atLeastOnce, retain: true)
+        ConnectOutcome.publish(
+            "a", [UInt8](repeating: 7, count: size), qos: .atLeastOnce, retain: true)
     }
 
     private func isPaused(_ wire: RigWire) -> Bool {
-        wire.rig.places[wire.link.worker].port[wire.link.key]?.isPaused == true
+        wire.rig.rigWorkers[wire.link.worker].port[wire.link.key]?.isPaused == true
     }
 
     @Test("a packet of 8 MiB reaches a persistent session, even if it exceeds the budget")
@@ -38,10 +39,11 @@ struct LargePacketTests {
         let node = try RefusalRig(workers: 2)
         let subscriber = try node.subscriber(to: 1)
         let publisher = try node.open("publisher")
-        node.rig.places[0].port.backlog = 1 << 20
+        node.rig.rigWorkers[0].port.backlog = 1 << 20
         let size = (8 << 20) - 16
         publisher.send(
-            Greeting.publish("a", [UInt8](repeating: 7, count: size)) + Greeting.publish("a", [1]))
+            ConnectOutcome.publish("a", [UInt8](repeating: 7, count: size))
+                + ConnectOutcome.publish("a", [1]))
         node.pass()
         #expect(subscriber.delivery()?.payload.count == size)
         #expect(subscriber.delivery()?.payload == [1])

@@ -74,8 +74,8 @@ struct EventRow: CustomTestStringConvertible, Sendable {
 extension RigStage {
     /// How often the workers have counted a kind for the tenant without a name.
     func counted(_ kind: EventKind) -> Int {
-        rig.places.reduce(0) { sum, place in
-            sum + Int(place.worker.eventTotals.value(kind, of: .standard))
+        rig.rigWorkers.reduce(0) { sum, rigWorker in
+            sum + Int(rigWorker.worker.eventTotals.value(kind, of: .standard))
         }
     }
 
@@ -107,11 +107,11 @@ extension RigStage {
 
 /// An authenticator by a closure.
 struct ClosureAuthenticator: Authenticator {
-    let answer: @Sendable (AuthenticationRequest) -> AuthenticationResult
+    let response: @Sendable (AuthenticationRequest) -> AuthenticationResult
 
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
-    ) -> AuthenticationResult? { answer(request) }
+    ) -> AuthenticationResult? { respond(request) }
 }
 
 /// An exchange that goes on for ever.

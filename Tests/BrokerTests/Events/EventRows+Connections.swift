@@ -80,18 +80,20 @@ extension EventRow {
             .channel(.malformedClientIdentifier), clientID: "",
             play: { stage in
                 try stage.raw(
-                    Greeting.packet(
-                        0x10, Greeting.text("MQTT") + [5, 2, 0, 0, 0] + Greeting.text16([0xFF])))
+                    ConnectOutcome.packet(
+                        0x10,
+                        ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 0]
+                            + ConnectOutcome.text16([0xFF])))
             }),
         EventRow(
             "[event malformedUsername] a user name that is no UTF-8",
             .channel(.malformedUsername), clientID: "",
             play: { stage in
                 try stage.raw(
-                    Greeting.packet(
+                    ConnectOutcome.packet(
                         0x10,
-                        Greeting.text("MQTT") + [4, 0x82, 0, 0] + Greeting.text("c")
-                            + Greeting.text16([0xFF])))
+                        ConnectOutcome.text("MQTT") + [4, 0x82, 0, 0] + ConnectOutcome.text("c")
+                            + ConnectOutcome.text16([0xFF])))
             }),
         EventRow(
             "[event malformedWillTopic] a will topic with a wildcard",
@@ -104,15 +106,16 @@ extension EventRow {
             "[event protocolError] CONNECT without an end",
             .channel(.protocolError(statement: "packet ends inside a field ")), clientID: "",
             play: { stage in
-                try stage.raw(Greeting.packet(0x10, Greeting.text("MQTT") + [5, 2, 0]))
+                try stage.raw(ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0]))
             }),
         EventRow(
             "[event unacceptedProtocolVer] version 9", .channel(.unacceptedProtocolVer),
             clientID: "",
             play: { stage in
                 try stage.raw(
-                    Greeting.packet(
-                        0x10, Greeting.text("MQTT") + [9, 2, 0, 0, 0] + Greeting.text("c")))
+                    ConnectOutcome.packet(
+                        0x10,
+                        ConnectOutcome.text("MQTT") + [9, 2, 0, 0, 0] + ConnectOutcome.text("c")))
             }),
         EventRow(
             "[event clientConnected] CONNACK with success",
@@ -141,20 +144,20 @@ extension EventRow {
 
     private static func filters(_ first: UInt8, _ count: Int) -> [UInt8] {
         let options: [UInt8] = first == 0x82 ? [0] : []
-        return Greeting.packet(
-            first, [0, 1, 0] + (0..<count).flatMap { Greeting.text("f/\($0)") + options })
+        return ConnectOutcome.packet(
+            first, [0, 1, 0] + (0..<count).flatMap { ConnectOutcome.text("f/\($0)") + options })
     }
 
     static let disconnects: [EventRow] = [
         sends(
             "[event badPacket] QoS 3", .badPacket(cause: "QoS 3 MQTT-3.3.1-4"),
-            Greeting.packet(0x36, Greeting.text("a") + [0, 1, 0])),
+            ConnectOutcome.packet(0x36, ConnectOutcome.text("a") + [0, 1, 0])),
         sends("[event byClient] DISCONNECT", .byClient(withoutDisconnect: false), [0xE0, 0]),
         EventRow(
             "[event byServer] the node stops", .disconnect(.byServer),
             play: { stage in
                 _ = stage.client("client")
-                for place in stage.rig.places { place.worker.drain() }
+                for rigWorker in stage.rig.rigWorkers { rigWorker.worker.drain() }
             }),
         EventRow(
             "[event serverBusy] a publish of 3.1.1 that comes to nothing",
@@ -195,22 +198,23 @@ extension EventRow {
             }),
         sends(
             "[event invalidTopic] more levels than allowed", .invalidTopic(topic: "a/b/c"),
-            settings: ["MaxTopicLevels": "2"], Greeting.publish("a/b/c")),
+            settings: ["MaxTopicLevels": "2"], ConnectOutcome.publish("a/b/c")),
         sends(
             "[event invalidTopic] a wildcard", .invalidTopic(topic: "a/#"),
-            Greeting.packet(0x30, Greeting.text("a/#") + [0])),
+            ConnectOutcome.packet(0x30, ConnectOutcome.text("a/#") + [0])),
         sends(
             "[event malformedTopic] a topic that is no UTF-8", .malformedTopic(topic: "a\u{FFFD}"),
-            Greeting.packet(0x30, Greeting.text16([0x61, 0xFF]) + [0])),
+            ConnectOutcome.packet(0x30, ConnectOutcome.text16([0x61, 0xFF]) + [0])),
         sends(
             "[event invalidTopicFilter] a wildcard where CONNACK said there are none",
             .invalidTopicFilter(filter: "a/+"),
-            settings: ["WildcardSubscriptionEnabled": "false"], Greeting.subscribe("a/+")),
+            settings: ["WildcardSubscriptionEnabled": "false"], ConnectOutcome.subscribe("a/+")),
         sends(
             "[event malformedTopicFilter] a filter that is no UTF-8",
             .malformedTopicFilter(filter: "\u{FFFD}"),
-            Greeting.packet(
-                0x82, [0, 1, 0] + Greeting.text("a") + [0] + Greeting.text16([0xFF]) + [0])),
+            ConnectOutcome.packet(
+                0x82,
+                [0, 1, 0] + ConnectOutcome.text("a") + [0] + ConnectOutcome.text16([0xFF]) + [0])),
         EventRow(
             "[event kicked] the client id connects elsewhere",
             .disconnect(.kicked(kicker: "another connection")),
@@ -234,29 +238,29 @@ extension EventRow {
                     $0.properties.authenticationData = [1]
                 }
                 client.sendRaw(
-                    Greeting.packet(
-                        0xF0, [0x19] + Greeting.measured([0x15] + Greeting.text("M"))))
+                    ConnectOutcome.packet(
+                        0xF0, [0x19] + ConnectOutcome.measured([0x15] + ConnectOutcome.text("M"))))
             }),
         sends(
             "[event noPubPermission] QoS 0 to a forbidden topic",
             .noPubPermission(topic: "closed", qos: 0, retain: true),
             rules: "deny publish closed\ndefault allow\n",
-            Greeting.publish("closed", retain: true)),
+            ConnectOutcome.publish("closed", retain: true)),
         sends(
             "[event protocolViolation] a second CONNECT",
             .protocolViolation(
                 statement: "packet type that this version or direction does not have "),
-            Greeting.connect(.v5, "client")),
+            ConnectOutcome.connect(.v5, "client")),
         sends(
             "[event exceedReceivingLimit] more open publishes than announced",
             .exceedReceivingLimit(limit: 2), settings: ["ReceivingMaximum": "2"],
             (1...3 as ClosedRange<UInt16>).flatMap {
-                Greeting.publish("a", qos: .exactlyOnce, packetID: $0)
+                ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: $0)
             }),
         sends(
             "[event exceedPubRate] two publishes where one a second is allowed",
             .exceedPubRate(limit: 1), settings: ["MsgPubPerSec": "1"],
-            Greeting.publish("a") + Greeting.publish("a")),
+            ConnectOutcome.publish("a") + ConnectOutcome.publish("a")),
         sends(
             "[event tooLargeSubscription] more filters than allowed",
             .tooLargeSubscription(max: 3, actual: 4), settings: ["MaxTopicFiltersPerSub": "3"],

@@ -198,8 +198,8 @@ extension EventRow {
             play: { stage in
                 _ = stage.subscribe(stage.client("client", to: 2), "a")
                 let publisher = stage.client("publisher")
-                for place in stage.rig.places {
-                    place.port.backlog = WorkerLimits.crowdedBytes + 1
+                for rigWorker in stage.rig.rigWorkers {
+                    rigWorker.port.backlog = WorkerLimits.crowdedBytes + 1
                 }
                 publisher.publish("a", "x")
             }),

@@ -23,7 +23,7 @@ struct NodeEventTests {
             for _ in 0..<50 { node.checkThatOthersAreServed() }
             #expect(notes.count(.acceptPaused) >= 1 && notes.count(.acceptResumed) == 0)
             Descriptors.giveBack(taken)
-            client.send(Greeting.connect(.v5, "late"))
+            client.send(ConnectOutcome.connect(.v5, "late"))
             #expect(client.next()?.first == 0x20)
             #expect(Patience.waits { notes.count(.acceptResumed) > 0 })
             let events = notes.all.map(\.event)
@@ -40,14 +40,14 @@ struct NodeEventTests {
         let wanted = limits
         let stage = try RigStage(workers: 1) { $0.limits = NodeLimitStore(wanted) }
         let client = stage.client("client")
-        let worker = stage.rig.places[0].worker
-        worker.noteTurn(250_000_000)
+        let worker = stage.rig.rigWorkers[0].worker
+        worker.recordTurn(250_000_000)
         stage.pass([client])
         stage.rig.skip(.seconds(60))
         stage.settle([client]) { stage.count(.overloadEnded) == 1 }
-        worker.noteMemory(1_200)
-        worker.noteMemory(1_300)
-        worker.noteMemory(100)
+        worker.recordMemory(1_200)
+        worker.recordMemory(1_300)
+        worker.recordMemory(100)
         stage.pass([client])
         let told = stage.rig.events.map(\.event).filter {
             $0.kind == .overloadStarted || $0.kind == .overloadEnded

@@ -14,7 +14,7 @@ struct DropTests {
     }
 
     private func publish(_ wire: RigWire, _ payload: [UInt8], qos: QoS = .atLeastOnce) {
-        wire.send(Greeting.publish("a", payload, qos: qos, packetID: UInt16(payload[0])))
+        wire.send(ConnectOutcome.publish("a", payload, qos: qos, packetID: UInt16(payload[0])))
     }
 
     @Test(
@@ -74,7 +74,7 @@ struct DropTests {
         publish(publisher, [1])
         publish(publisher, [2])
         publisher.send(
-            Greeting.packet(0x32, Greeting.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
+            ConnectOutcome.packet(0x32, ConnectOutcome.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
         publisher.hears(.puback(0), .puback(0), .puback(0))
         node.rig.skip(.seconds(5))
         var got: [UInt8] = []
@@ -94,7 +94,7 @@ struct DropTests {
         let receiver = try node.subscriber("receiver", change: stored)
         let publisher = try node.open("publisher")
         publisher.send(
-            Greeting.packet(0x32, Greeting.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
+            ConnectOutcome.packet(0x32, ConnectOutcome.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
         publisher.hears(.puback(0))
         #expect(receiver.delivery()?.payload == [3])
         receiver.send([0xE0, 0])
@@ -153,13 +153,13 @@ struct DropTests {
         publish(publisher, [1])
         publisher.hears(.puback(0))
         #expect(receiver.delivery()?.payload == [1])
-        node.rig.places[0].port.backlog = WorkerLimits.crowdedBytes + 1
+        node.rig.rigWorkers[0].port.backlog = WorkerLimits.crowdedBytes + 1
         publish(publisher, [2], qos: .atMostOnce)
         publish(publisher, [3])
         publisher.hears(.puback(0))
         #expect(receiver.delivery()?.payload == [3])
         #expect(node.drops(.mailboxFull) == 1)
-        node.rig.places[0].port.backlog = 0
+        node.rig.rigWorkers[0].port.backlog = 0
         publish(publisher, [4], qos: .atMostOnce)
         #expect(receiver.delivery()?.payload == [4])
     }
@@ -169,13 +169,13 @@ struct DropTests {
         let node = try RefusalRig(["QueueQoS0Offline": "false"])
         let receiver = try node.subscriber("receiver", change: stored)
         let publisher = try node.open("publisher")
-        node.rig.places[0].port.backlog = WorkerLimits.crowdedBytes + 1
+        node.rig.rigWorkers[0].port.backlog = WorkerLimits.crowdedBytes + 1
         publish(publisher, [2], qos: .atMostOnce)
         publish(publisher, [3])
         publisher.hears(.puback(0))
         #expect(receiver.delivery()?.payload == [3])
         #expect(node.drops(.mailboxFull) == 1)
-        node.rig.places[0].port.backlog = 0
+        node.rig.rigWorkers[0].port.backlog = 0
         publish(publisher, [4], qos: .atMostOnce)
         #expect(receiver.delivery()?.payload == [4])
     }
@@ -185,7 +185,7 @@ struct DropTests {
         let node = try RefusalRig(["QueueQoS0Offline": "false"])
         let receiver = try node.subscriber("receiver", change: stored)
         let publisher = try node.open("publisher")
-        node.rig.places[0].port.backlog = WorkerLimits.crowdedBytes - 2_000
+        node.rig.rigWorkers[0].port.backlog = WorkerLimits.crowdedBytes - 2_000
         let payload = [UInt8](repeating: 1, count: 1_500)
         for _ in 0..<10 { publish(publisher, payload, qos: .atMostOnce) }
         node.pass()
@@ -215,7 +215,7 @@ struct DropTests {
         let authoriser = FileAuthoriser(try rules("allow"))
         let node = try RefusalRig { $0.authoriser = authoriser }
         let observer = try node.open("observer")
-        observer.send(Greeting.subscribe("w"))
+        observer.send(ConnectOutcome.subscribe("w"))
         observer.hears(.suback([0]))
         for isAllowed in [true, false] {
             let owner = try node.open("owner-\(isAllowed)") {
@@ -238,7 +238,7 @@ struct DropTests {
     func reservedWill() throws {
         let node = try RefusalRig()
         let observer = try node.open("observer")
-        observer.send(Greeting.subscribe("$SYS/#"))
+        observer.send(ConnectOutcome.subscribe("$SYS/#"))
         observer.hears(.suback([0]))
         for version in [ProtocolVersion.v5, .v311] {
             let bridge = try node.open("bridge", version) {
@@ -262,7 +262,7 @@ struct DropTests {
                 $0.will = WillMessage(
                     topic: Array("w".utf8), payload: [1], qos: .atMostOnce, retain: false)
             }
-            node.rig.places[0].worker.drain()
+            node.rig.rigWorkers[0].worker.drain()
             owner.hears(.disconnect(0x8B), .closed)
             #expect(node.drops(.willSuppressed) == (isOff ? 1 : 0))
         }
@@ -272,10 +272,10 @@ struct DropTests {
     func receiverRefuses() throws {
         let node = try RefusalRig()
         let first = try node.open("first")
-        first.send(Greeting.subscribe("$share/g/a", qos: .exactlyOnce))
+        first.send(ConnectOutcome.subscribe("$share/g/a", qos: .exactlyOnce))
         first.hears(.suback([2]))
         let second = try node.open("second")
-        second.send(Greeting.subscribe("$share/g/a", qos: .exactlyOnce))
+        second.send(ConnectOutcome.subscribe("$share/g/a", qos: .exactlyOnce))
         second.hears(.suback([2]))
         let publisher = try node.open("publisher")
         for qos in [QoS.atLeastOnce, .exactlyOnce] {
@@ -303,16 +303,16 @@ struct DropTests {
         let publisher = try node.open("publisher", change: stored)
         let older = try node.open("older", .v311) { $0.cleanStart = false }
         for number in 1...4_200 as ClosedRange<UInt16> {
-            publisher.send(Greeting.publish("a", qos: .exactlyOnce, packetID: number))
+            publisher.send(ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: number))
         }
-        var answers: [HostileRow.Answer?] = []
-        for _ in 0..<4_200 { answers.append(HostileRow.answer(publisher, .v5)) }
-        let refused = answers.count { $0 == .pubrec(0x97) }
+        var responses: [HostileRow.Response?] = []
+        for _ in 0..<4_200 { responses.append(HostileRow.respond(publisher, .v5)) }
+        let refused = responses.count { $0 == .pubrec(0x97) }
         #expect(refused > 0 && refused < 4_200 - 4_000)
-        #expect(answers.count { $0 == .pubrec(0) } == 4_200 - refused)
+        #expect(responses.count { $0 == .pubrec(0) } == 4_200 - refused)
         var all: [UInt8] = []
         for number in 1...4_200 as ClosedRange<UInt16> {
-            all += Greeting.publish("a", qos: .exactlyOnce, version: .v311, packetID: number)
+            all += ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311, packetID: number)
         }
         older.send(all)
         while let packet = older.next() { #expect(packet[0] == 0x50) }
@@ -326,10 +326,10 @@ struct DropTests {
         var refused = 0
         for _ in 0..<50 {
             publisher.send(
-                packetIDs.flatMap { Greeting.publish("a", qos: .exactlyOnce, packetID: $0) })
-            refused += packetIDs.count { _ in HostileRow.answer(publisher, .v5) != .pubrec(0) }
-            publisher.send(packetIDs.flatMap { Greeting.packet(0x62, [0, UInt8($0)]) })
-            refused += packetIDs.count { _ in HostileRow.answer(publisher, .v5) != .pubcomp(0) }
+                packetIDs.flatMap { ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: $0) })
+            refused += packetIDs.count { _ in HostileRow.respond(publisher, .v5) != .pubrec(0) }
+            publisher.send(packetIDs.flatMap { ConnectOutcome.packet(0x62, [0, UInt8($0)]) })
+            refused += packetIDs.count { _ in HostileRow.respond(publisher, .v5) != .pubcomp(0) }
         }
         #expect(refused == 0)
     }
@@ -380,12 +380,12 @@ struct DropTests {
         let publisher = try node.open("publisher")
         var thousand: [UInt8] = []
         for number in 1...1_000 as ClosedRange<UInt16> {
-            thousand += Greeting.publish("a", [7], qos: .atLeastOnce, packetID: number)
+            thousand += ConnectOutcome.publish("a", [7], qos: .atLeastOnce, packetID: number)
         }
         for _ in 0..<66 {
             publisher.send(thousand)
-            let answers = (0..<1_000).map { _ in HostileRow.answer(publisher, .v5) }
-            #expect(answers.allSatisfy { $0 == .puback(0) })
+            let responses = (0..<1_000).map { _ in HostileRow.respond(publisher, .v5) }
+            #expect(responses.allSatisfy { $0 == .puback(0) })
         }
         for number in [8, 9] as [UInt8] {
             publish(publisher, [number])
@@ -421,7 +421,7 @@ struct DropTests {
         let node = try RefusalRig(["MaxSharedGroupMembers": "2"])
         for (number, version) in [ProtocolVersion.v5, .v311, .v5, .v311].enumerated() {
             let wire = try node.open("member-\(number)", version)
-            wire.send(Greeting.subscribe("$share/g/a", qos: .atLeastOnce, version: version))
+            wire.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce, version: version))
             wire.hears(.suback([number < 2 ? 1 : version == .v5 ? 0x97 : 0x80]))
         }
     }
@@ -430,10 +430,10 @@ struct DropTests {
     func refusedByFullGroup() throws {
         let node = try RefusalRig(["MaxSharedGroupMembers": "1"])
         let member = try node.open("member")
-        member.send(Greeting.subscribe("$share/g/a", qos: .atLeastOnce))
+        member.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce))
         member.hears(.suback([1]))
         let refused = try node.open("refused", change: stored)
-        refused.send(Greeting.subscribe("$share/g/a", qos: .atLeastOnce))
+        refused.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce))
         refused.hears(.suback([0x97]))
         // Time for what would be tried again.
         node.rig.skip(.seconds(1))
@@ -444,17 +444,17 @@ struct DropTests {
         let publisher = try node.open("publisher")
         publish(publisher, [1])
         publisher.hears(.puback(0x10))
-        refused.send(Greeting.packet(0xA2, [0, 2, 0] + Greeting.text("$share/g/a")))
+        refused.send(ConnectOutcome.packet(0xA2, [0, 2, 0] + ConnectOutcome.text("$share/g/a")))
         refused.hears(.unsuback([0x11]))
     }
 
     @Test("a stored session names a thousand filters in one packet, with each connection")
     func manyFilters() throws {
         let node = try RefusalRig()
-        let entries = (0..<1_000).flatMap { Greeting.text("f/\($0)") + [1] as [UInt8] }
+        let entries = (0..<1_000).flatMap { ConnectOutcome.text("f/\($0)") + [1] as [UInt8] }
         for _ in 0..<2 {
             let wire = try node.open("home", change: stored)
-            wire.send(Greeting.packet(0x82, [0, 1, 0] + entries))
+            wire.send(ConnectOutcome.packet(0x82, [0, 1, 0] + entries))
             let suback = try #require(wire.next())
             #expect(suback[0] == 0x90)
             #expect(suback.suffix(1_000).allSatisfy { $0 == 1 })
@@ -465,11 +465,11 @@ struct DropTests {
     }
 
     @Test("[refusal D21] an answer that does not fit the client's packet size even bare")
-    func answerTooLarge() throws {
+    func respondToTooLarge() throws {
         let node = try RefusalRig()
         let wire = try node.open("small") { $0.properties.maximumPacketSize = 60 }
-        let entries = (0..<60).flatMap { Greeting.text("f/\($0)") + [0] as [UInt8] }
-        wire.send(Greeting.packet(0x82, [0, 1, 0] + entries))
+        let entries = (0..<60).flatMap { ConnectOutcome.text("f/\($0)") + [0] as [UInt8] }
+        wire.send(ConnectOutcome.packet(0x82, [0, 1, 0] + entries))
         wire.hears(.disconnect(0x83), .closed)
     }
 }

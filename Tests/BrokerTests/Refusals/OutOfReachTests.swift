@@ -21,7 +21,7 @@ struct OutOfReachTests {
             as [(ProtocolVersion, UInt8)]
         {
             let wire = try #require(RigWire(rig, version))
-            wire.send(Greeting.connect(version, "client"))
+            wire.send(ConnectOutcome.connect(version, "client"))
             wire.hears(.connack(code), .closed)
         }
     }
@@ -32,9 +32,9 @@ struct OutOfReachTests {
         let newer = try node.open("newer")
         let older = try node.open("older", .v311)
         node.rig.setHostFaults(percent: 100)
-        newer.send(Greeting.publish("x/1"))
-        newer.send(Greeting.publish("x/2", qos: .atLeastOnce, packetID: 7))
-        older.send(Greeting.publish("x/3", qos: .atLeastOnce, version: .v311, packetID: 7))
+        newer.send(ConnectOutcome.publish("x/1"))
+        newer.send(ConnectOutcome.publish("x/2", qos: .atLeastOnce, packetID: 7))
+        older.send(ConnectOutcome.publish("x/3", qos: .atLeastOnce, version: .v311, packetID: 7))
         newer.hears(.puback(0x83))
         older.hears(.closed)
         #expect(node.drops(.storeError) == 3)
@@ -48,8 +48,8 @@ struct OutOfReachTests {
         let newer = try node.open("newer") { $0.properties.sessionExpiryInterval = expiry }
         let older = try node.open("older", .v311) { $0.cleanStart = expiry == 0 }
         node.rig.setHostFaults(percent: 100)
-        newer.send(Greeting.subscribe("x"))
-        older.send(Greeting.subscribe("x", version: .v311))
+        newer.send(ConnectOutcome.subscribe("x"))
+        older.send(ConnectOutcome.subscribe("x", version: .v311))
         newer.hears(.suback([0x83]))
         older.hears(.suback([0x80]))
     }
@@ -60,11 +60,11 @@ struct OutOfReachTests {
         let publisher = try node.open("publisher")
         let refused = try node.open("refused")
         node.rig.setHostFaults(percent: 100)
-        refused.send(Greeting.subscribe("a"))
+        refused.send(ConnectOutcome.subscribe("a"))
         refused.hears(.suback([0x83]))
         node.rig.setHostFaults(percent: 0)
         let granted = try node.subscriber("granted")
-        publisher.send(Greeting.publish("a", [1], qos: .atLeastOnce))
+        publisher.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce))
         publisher.hears(.puback(0))
         #expect(granted.delivery()?.payload == [1])
         refused.send([0xC0, 0])
@@ -77,8 +77,8 @@ struct OutOfReachTests {
         let newer = try node.subscriber("newer", change: stored)
         let older = try node.subscriber("older", .v311) { $0.cleanStart = false }
         node.rig.setHostFaults(percent: 100)
-        newer.send(Greeting.packet(0xA2, [0, 1, 0] + Greeting.text("a")))
-        older.send(Greeting.packet(0xA2, [0, 1] + Greeting.text("a")))
+        newer.send(ConnectOutcome.packet(0xA2, [0, 1, 0] + ConnectOutcome.text("a")))
+        older.send(ConnectOutcome.packet(0xA2, [0, 1] + ConnectOutcome.text("a")))
         newer.hears(.unsuback([0x83]))
         older.hears(.closed)
     }
@@ -93,7 +93,7 @@ struct OutOfReachTests {
             if version == .v5 { $0.properties.sessionExpiryInterval = 600 }
         }
         let publisher = try node.open("publisher")
-        publisher.send(Greeting.publish("a", [1], qos: .exactlyOnce))
+        publisher.send(ConnectOutcome.publish("a", [1], qos: .exactlyOnce))
         let delivery = try #require(wire.delivery())
         node.rig.setHostFaults(percent: 100)
         wire.send([0x50, 2] + delivery.packetID)
@@ -109,12 +109,12 @@ struct OutOfReachTests {
         let receiver = try node.subscriber("receiver", change: stored)
         let publisher = try node.open("publisher", version)
         publisher.send(
-            Greeting.publish("a", [1], qos: .atLeastOnce, version: version, packetID: 1))
+            ConnectOutcome.publish("a", [1], qos: .atLeastOnce, version: version, packetID: 1))
         publisher.hears(.puback(0))
         #expect(receiver.delivery()?.payload == [1])
         node.rig.setHostFaults(percent: 100)
         publisher.send(
-            Greeting.publish("a", [2], qos: .atLeastOnce, version: version, packetID: 2))
+            ConnectOutcome.publish("a", [2], qos: .atLeastOnce, version: version, packetID: 2))
         if version == .v5 { publisher.hears(.disconnect(0x89)) }
         publisher.hears(.closed)
     }

@@ -49,10 +49,10 @@ final class RigWire: PacketSource {
 
     /// What the server says next, in order; deliveries between are passed over.
     func hears(
-        _ answers: HostileRow.Answer..., at location: SourceLocation = #_sourceLocation
+        _ responses: HostileRow.Response..., at location: SourceLocation = #_sourceLocation
     ) {
-        for answer in answers {
-            #expect(HostileRow.answer(self, version) == answer, sourceLocation: location)
+        for response in responses {
+            #expect(HostileRow.respond(self, version) == response, sourceLocation: location)
         }
     }
 
@@ -113,7 +113,7 @@ struct RefusalRig {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) throws -> RigWire {
         let wire = try #require(RigWire(rig, version, to: worker), sourceLocation: location)
-        wire.send(Greeting.connect(version, clientID, change: change))
+        wire.send(ConnectOutcome.connect(version, clientID, change: change))
         wire.hears(.connack(0), at: location)
         return wire
     }
@@ -126,7 +126,7 @@ struct RefusalRig {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) throws -> RigWire {
         let wire = try open(clientID, version, to: worker, at: location, change: change)
-        wire.send(Greeting.subscribe("a", qos: qos, version: version))
+        wire.send(ConnectOutcome.subscribe("a", qos: qos, version: version))
         wire.hears(.suback([qos.rawValue]), at: location)
         return wire
     }
@@ -134,6 +134,6 @@ struct RefusalRig {
     func pass(_ steps: Int = 20) { for _ in 0..<steps { rig.step() } }
 
     func drops(_ reason: DropReason) -> Int {
-        rig.places.reduce(0) { $0 + Int($1.worker.eventTotals.value(reason, of: .standard)) }
+        rig.rigWorkers.reduce(0) { $0 + Int($1.worker.eventTotals.value(reason, of: .standard)) }
     }
 }

@@ -22,7 +22,7 @@ struct ClusterWideGroupTests {
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
         for member in members {
             let asked = member.subscribe(["$share/jobs/a"])
-            #expect(rig.settle(all) { member.answers[asked] != nil })
+            #expect(rig.settle(all) { member.responses[asked] != nil })
         }
         var sent = 0
         for (names, parts) in [

@@ -112,7 +112,7 @@ struct QueueSettingTests {
     func drainWithFullGroup() throws {
         let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig)
-        let worker = rig.rig.places[0].worker
+        let worker = rig.rig.rigWorkers[0].worker
         worker.drain()
         #expect(!rig.settle(400) { worker.isDrained })
         #expect(busy.link == nil)
@@ -125,7 +125,7 @@ struct QueueSettingTests {
     func returnedBytes() throws {
         let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig, payloadSize: 1_000)
-        rig.rig.places[0].worker.groupReturnBytesMax = 3_500
+        rig.rig.rigWorkers[0].worker.groupReturnBytesMax = 3_500
         let before = rig.drops(.groupUnavailable)
         busy.cut()
         #expect(rig.settle { rig.drops(.groupUnavailable) > before })
@@ -484,7 +484,7 @@ struct QueueSettingTests {
         for _ in 0..<6 {
             publisher.publish("q", large + "\(rig.next())", qos: .atLeastOnce)
         }
-        func written() -> Int { rig.rig.places[1].port[link.key]?.output.count ?? 0 }
+        func written() -> Int { rig.rig.rigWorkers[1].port[link.key]?.output.count ?? 0 }
         func wait() {
             for _ in 0..<100 {
                 rig.rig.step()

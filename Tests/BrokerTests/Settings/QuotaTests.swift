@@ -16,7 +16,7 @@ struct QuotaTests {
     ) {
         rig.settle {
             Self.totals.allSatisfy { rig.used($0) == 0 }
-                && rig.rig.places.allSatisfy { $0.worker.load.sessions == 0 }
+                && rig.rig.rigWorkers.allSatisfy { $0.worker.load.sessions == 0 }
         }
         for resource in Self.totals {
             let used = rig.used(resource)
@@ -144,7 +144,7 @@ struct QuotaTests {
     }
 
     @Test("a burst of commands cannot pass a limit together")
-    func bursts() throws {
+    func batches() throws {
         let rig = try SettingRig([
             "TotalRetainTopics": "3", "TotalPersistentSubscriptions": "3",
         ])
@@ -153,9 +153,9 @@ struct QuotaTests {
             client.publish("r/\(number)", "\(number)", qos: .atLeastOnce, retain: true)
         }
         let packet = client.subscribe((0..<10).map { "f/\($0)" })
-        rig.settle { client.sending.isEmpty && client.answers[packet] != nil }
+        rig.settle { client.sending.isEmpty && client.responses[packet] != nil }
         #expect(client.acknowledged.values.count { !$0.isFailure } == 3)
-        #expect(client.answers[packet]?.count { !$0.isFailure } == 3)
+        #expect(client.responses[packet]?.count { !$0.isFailure } == 3)
         #expect(rig.used(.totalRetainTopics) == 3)
         #expect(rig.used(.totalPersistentSubscriptions) == 3)
     }

@@ -14,7 +14,7 @@ struct SettingFlipTests {
         var testDescription: String
         var setting: String
         var value: String
-        var answers: (before: String, after: String)
+        var responses: (before: String, after: String)
         /// The 5.0 client has a stored session.
         var isStored: Bool
         /// Does it once; the clients are a 5.0 and a 3.1.1 one, connected all the time.
@@ -28,7 +28,7 @@ struct SettingFlipTests {
             testDescription = title
             self.setting = setting
             self.value = value
-            answers = (before, after)
+            responses = (before, after)
             self.isStored = isStored
             self.act = act
         }
@@ -308,9 +308,9 @@ struct SettingFlipTests {
     private static func readsRetained(_ rig: SettingRig, _ live: Pair) -> String {
         for topic in ["r/1", "r/2"] { _ = rig.publish(live.older, topic, retain: true) }
         return twice {
-            let answer = rig.subscribe(live.newer, "r/#")
+            let response = rig.subscribe(live.newer, "r/#")
             rig.pass()
-            return answer
+            return response
         }
     }
 
@@ -321,10 +321,10 @@ struct SettingFlipTests {
             newer: rig.connect("newer", expiry: flip.isStored ? 100 : 0),
             older: rig.connect("older", .v311, to: 1))
         #expect(pair.newer.isConnected && pair.older.isConnected)
-        #expect(flip.act(rig, pair) == flip.answers.before)
+        #expect(flip.act(rig, pair) == flip.responses.before)
         try rig.set([flip.setting: flip.value])
         // Rates have their tokens again.
         rig.rig.skip(.seconds(2))
-        #expect(flip.act(rig, pair) == flip.answers.after)
+        #expect(flip.act(rig, pair) == flip.responses.after)
     }
 }

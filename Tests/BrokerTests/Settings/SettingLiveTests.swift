@@ -46,9 +46,9 @@ struct SettingLiveTests {
         ])
         let payload = String(repeating: "x", count: 1_000)
         #expect(rig.publish(client, "a", payload) == "0x10")
-        client.sendRaw(Greeting.publish("a", [1], alias: 10))
+        client.sendRaw(ConnectOutcome.publish("a", [1], alias: 10))
         for packetID in 100..<150 as Range<UInt16> {
-            client.sendRaw(Greeting.publish("a", [1], qos: .exactlyOnce, packetID: packetID))
+            client.sendRaw(ConnectOutcome.publish("a", [1], qos: .exactlyOnce, packetID: packetID))
         }
         rig.pass()
         #expect(client.isConnected)
@@ -70,7 +70,7 @@ struct SettingLiveTests {
             }
         }
         try rig.set(["NoLWTWhenServerShuttingDown": "\(isSilent)"])
-        rig.rig.places[0].worker.drain()
+        rig.rig.rigWorkers[0].worker.drain()
         rig.pass(200)
         #expect(reader.payloads == (isSilent ? [] : ["x", "x", "x"]))
         #expect(rig.drops(.willSuppressed) == (isSilent ? 3 : 0))

@@ -135,7 +135,7 @@ final class SettingRig {
     func publish(_ client: RigClient, forwarding bytes: [UInt8], _ payload: [UInt8]) -> String {
         let packetID = UInt16(60_000 + next())
         client.sendRaw(
-            Greeting.publish(
+            ConnectOutcome.publish(
                 "raw", payload, qos: .atLeastOnce, packetID: packetID, forwarded: bytes))
         settle { client.codes[packetID] != nil || end(of: client) != nil }
         return client.codes[packetID].map(Self.text) ?? end(of: client) ?? "no answer"
@@ -146,30 +146,30 @@ final class SettingRig {
         subscriptionID: UInt32 = 0,
         retainHandling: SubscriptionOptions.RetainHandling = .send
     ) -> String {
-        answer(
+        respond(
             client.subscribe(
                 filters, qos: qos, subscriptionID: subscriptionID,
                 retainHandling: retainHandling), client)
     }
 
     func unsubscribe(_ client: RigClient, _ filters: String...) -> String {
-        answer(client.unsubscribe(filters), client)
+        respond(client.unsubscribe(filters), client)
     }
 
-    private func answer(_ packetID: UInt16, _ client: RigClient) -> String {
-        settle { client.answers[packetID] != nil || end(of: client) != nil }
-        return client.answers[packetID].map { $0.map(Self.text).joined(separator: ",") }
+    private func respond(_ packetID: UInt16, _ client: RigClient) -> String {
+        settle { client.responses[packetID] != nil || end(of: client) != nil }
+        return client.responses[packetID].map { $0.map(Self.text).joined(separator: ",") }
             ?? end(of: client) ?? "no answer"
     }
 
     // MARK: Counters
 
     func drops(_ reason: DropReason) -> Int {
-        rig.places.reduce(0) { $0 + Int($1.worker.eventTotals.value(reason, of: .standard)) }
+        rig.rigWorkers.reduce(0) { $0 + Int($1.worker.eventTotals.value(reason, of: .standard)) }
     }
 
     func count(_ kind: EventKind) -> Int {
-        rig.places.reduce(0) { $0 + Int($1.worker.eventTotals.value(kind, of: .standard)) }
+        rig.rigWorkers.reduce(0) { $0 + Int($1.worker.eventTotals.value(kind, of: .standard)) }
     }
 
     func records(_ kind: EventKind) -> Int { rig.events.count { $0.event.kind == kind } }

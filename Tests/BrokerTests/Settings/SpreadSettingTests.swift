@@ -121,15 +121,15 @@ struct SpreadSettingTests {
     func inbound() throws {
         let rig = try SettingRig()
         let publisher = rig.connect("publisher")
-        func burst() -> Double {
+        func batch() -> Double {
             for _ in 0..<10 {
                 publisher.publish("a", text(990) + "\(rig.next())", qos: .atLeastOnce)
             }
             return seconds(rig) { publisher.sending.isEmpty }
         }
-        #expect(burst() < 0.5)
+        #expect(batch() < 0.5)
         try rig.set(["InBoundBandWidth": "2000"])
-        let time = burst()
+        let time = batch()
         #expect(time > 3 && time < 6, "\(time)")
         #expect(rig.end(of: publisher) == nil)
         // Switched off while it is held.
@@ -152,7 +152,7 @@ struct SpreadSettingTests {
         #expect(rig.subscribe(reader, "a") == "0x2")
         let publisher = rig.connect("publisher")
         var sent: [String] = []
-        func burst() -> Double {
+        func batch() -> Double {
             for number in 0..<10 {
                 let payload = text(990) + "\(rig.next())"
                 // QoS 0 waits as well; a stored session's is pushed or dropped.
@@ -162,9 +162,9 @@ struct SpreadSettingTests {
             }
             return seconds(rig) { reader.received.count >= sent.count }
         }
-        #expect(burst() < 0.5)
+        #expect(batch() < 0.5)
         try rig.set(["OutBoundBandWidth": "2000"])
-        let time = burst()
+        let time = batch()
         #expect(time > 3 && time < 7, "\(time)")
         #expect(Set(reader.payloads) == Set(sent) && reader.payloads.count == sent.count)
         for qos in [QoS.atMostOnce, .atLeastOnce] {

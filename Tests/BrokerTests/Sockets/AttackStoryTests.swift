@@ -10,14 +10,14 @@ struct AttackStoryTests {
     private func connect(
         _ node: ServingNode, _ clientID: String, _ version: ProtocolVersion = .v5,
         change: (inout ConnectPacket) -> Void = { _ in }
-    ) -> (client: WireClient, connack: HostileRow.Answer?) {
+    ) -> (client: WireClient, connack: HostileRow.Response?) {
         let client = WireClient(port: node.port)
-        client.send(Greeting.connect(version, clientID, change: change))
-        return (client, HostileRow.answer(client, version))
+        client.send(ConnectOutcome.connect(version, clientID, change: change))
+        return (client, HostileRow.respond(client, version))
     }
 
-    private func next(_ client: WireClient) -> HostileRow.Answer? {
-        HostileRow.answer(client, .v5)
+    private func next(_ client: WireClient) -> HostileRow.Response? {
+        HostileRow.respond(client, .v5)
     }
 
     @Test("[attack 02] many that announce a large CONNECT and fall silent hold nobody up")
@@ -25,7 +25,7 @@ struct AttackStoryTests {
         let node = try ServingNode()
         let silent = (0..<200).map { _ in WireClient(port: node.port) }
         for client in silent {
-            client.send([0x10, 0x80, 0x80, 0x02] + Greeting.text("MQTT") + [5, 2, 0, 0])
+            client.send([0x10, 0x80, 0x80, 0x02] + ConnectOutcome.text("MQTT") + [5, 2, 0, 0])
         }
         node.checkThatOthersAreServed()
         for client in silent { client.close() }
@@ -53,13 +53,13 @@ struct AttackStoryTests {
     func aliasAfterReconnect() throws {
         let node = try ServingNode()
         let (first, _) = connect(node, "hostile")
-        first.send(Greeting.publish("a/b", qos: .atLeastOnce, alias: 3))
-        first.send(Greeting.publish("", qos: .atLeastOnce, packetID: 3, alias: 3))
+        first.send(ConnectOutcome.publish("a/b", qos: .atLeastOnce, alias: 3))
+        first.send(ConnectOutcome.publish("", qos: .atLeastOnce, packetID: 3, alias: 3))
         #expect(next(first) == .puback(0x10))
         #expect(next(first) == .puback(0x10))
         first.close()
         let (second, _) = connect(node, "hostile")
-        second.send(Greeting.publish("", qos: .atLeastOnce, alias: 3))
+        second.send(ConnectOutcome.publish("", qos: .atLeastOnce, alias: 3))
         #expect(next(second) == .disconnect(0x82))
         #expect(next(second) == .closed)
         second.close()
@@ -73,11 +73,11 @@ struct AttackStoryTests {
         let (client, _) = connect(node, "hostile")
         for number in 0..<25 {
             let filter = (0..<15).map { $0 % 2 == 0 ? "+" : "\(number)" }.joined(separator: "/")
-            client.send(Greeting.subscribe(filter + "/#", packetID: UInt16(number + 1)))
+            client.send(ConnectOutcome.subscribe(filter + "/#", packetID: UInt16(number + 1)))
             #expect(next(client) == .suback([number < 20 ? 0 : 0x97]))
         }
         let topic = (0..<16).map { "\($0 % 25)" }.joined(separator: "/")
-        client.send(Greeting.publish(topic, qos: .atLeastOnce))
+        client.send(ConnectOutcome.publish(topic, qos: .atLeastOnce))
         #expect(next(client) == .puback(0x10))
         node.checkThatOthersAreServed()
         client.close()
@@ -102,10 +102,10 @@ struct AttackStoryTests {
         for (number, filter) in ["$share/g/secret/#", "$oshare/g/secret/a", "secret/+"]
             .enumerated()
         {
-            client.send(Greeting.subscribe(filter, packetID: UInt16(number + 1)))
+            client.send(ConnectOutcome.subscribe(filter, packetID: UInt16(number + 1)))
             #expect(next(client) == .suback([0x87]), "\(filter)")
         }
-        client.send(Greeting.subscribe("$share/g/open/#", packetID: 9))
+        client.send(ConnectOutcome.subscribe("$share/g/open/#", packetID: 9))
         #expect(next(client) == .suback([0]))
         client.close()
         node.checkThatOthersAreServed()
@@ -116,13 +116,13 @@ struct AttackStoryTests {
     func broadFilter() throws {
         let node = try guarded()
         let (spy, _) = connect(node, "spy")
-        spy.send(Greeting.subscribe("#", qos: .atLeastOnce))
+        spy.send(ConnectOutcome.subscribe("#", qos: .atLeastOnce))
         #expect(next(spy) == .suback([1]))
         let (boss, connack) = connect(node, "boss") { $0.username = Array("boss".utf8) }
         #expect(connack == .connack(0))
-        boss.send(Greeting.publish("secret/plan", [1], qos: .atLeastOnce))
+        boss.send(ConnectOutcome.publish("secret/plan", [1], qos: .atLeastOnce))
         #expect(next(boss) == .puback(0))
-        boss.send(Greeting.publish("open/plan", [2], qos: .atLeastOnce))
+        boss.send(ConnectOutcome.publish("open/plan", [2], qos: .atLeastOnce))
         #expect(next(boss) == .puback(0))
         let delivery = spy.next()
         #expect(delivery?[0] == 0x32)
@@ -136,7 +136,7 @@ struct AttackStoryTests {
     @Test("[attack 20] a client id belongs to its user, and to its tenant")
     func foreignClientID() throws {
         let node = try ServingNode()
-        func session(_ user: String) -> (client: WireClient, connack: HostileRow.Answer?) {
+        func session(_ user: String) -> (client: WireClient, connack: HostileRow.Response?) {
             connect(node, "device") {
                 $0.username = Array(user.utf8)
                 $0.cleanStart = false
@@ -168,10 +168,10 @@ struct AttackStoryTests {
         var taken = 0
         for number in 0..<100 {
             client.send(
-                Greeting.publish("kept/\(number)", [1], qos: .atLeastOnce, retain: true))
-            let answer = next(client)
-            if answer != .puback(0x97) { taken += 1 }
-            #expect([.puback(0x10), .puback(0x97)].contains(answer))
+                ConnectOutcome.publish("kept/\(number)", [1], qos: .atLeastOnce, retain: true))
+            let response = next(client)
+            if response != .puback(0x97) { taken += 1 }
+            #expect([.puback(0x10), .puback(0x97)].contains(response))
         }
         #expect(taken > 0 && taken <= 8)
         client.close()
@@ -183,9 +183,9 @@ struct AttackStoryTests {
     func correlationData() throws {
         let node = try ServingNode()
         let (client, _) = connect(node, "hostile")
-        let data = [9] + Greeting.text16([UInt8](repeating: 1, count: 60_000))
+        let data = [9] + ConnectOutcome.text16([UInt8](repeating: 1, count: 60_000))
         for _ in 0..<50 {
-            client.send(Greeting.publish("a", qos: .atLeastOnce, forwarded: data))
+            client.send(ConnectOutcome.publish("a", qos: .atLeastOnce, forwarded: data))
             #expect(next(client) == .puback(0x10))
         }
         client.close()
@@ -202,7 +202,7 @@ struct AttackStoryTests {
         for number in 0..<12 {
             let client = WireClient(port: node.port)
             client.send(
-                Greeting.connect(.v5, "eternal-\(number)") {
+                ConnectOutcome.connect(.v5, "eternal-\(number)") {
                     $0.properties.sessionExpiryInterval = .max
                 })
             let connack = client.next() ?? []
@@ -243,18 +243,18 @@ struct AttackStoryTests {
     }
 
     @Test("a burst of connections that go as soon as they have come leaves nothing behind")
-    func burst() throws {
+    func batch() throws {
         let node = try ServingNode()
         for round in 0..<200 {
             let client = WireClient(port: node.port)
-            let hello = Greeting.connect(.v5, "burst-\(round % 7)") {
+            let hello = ConnectOutcome.connect(.v5, "burst-\(round % 7)") {
                 $0.cleanStart = round % 3 != 0
                 $0.properties.sessionExpiryInterval = round % 2 == 0 ? 0 : 60
             }
             // Sometimes cut in the middle, sometimes with more behind it.
             client.send(Array(hello.prefix(round % 4 == 0 ? hello.count / 2 : hello.count)))
-            if round % 5 == 0 { client.send(Greeting.subscribe("x/#", qos: .exactlyOnce)) }
-            if round % 6 == 0 { client.send(Greeting.publish("x/y", [1], qos: .exactlyOnce)) }
+            if round % 5 == 0 { client.send(ConnectOutcome.subscribe("x/#", qos: .exactlyOnce)) }
+            if round % 6 == 0 { client.send(ConnectOutcome.publish("x/y", [1], qos: .exactlyOnce)) }
             client.close()
         }
         node.checkThatOthersAreServed()

@@ -20,18 +20,19 @@ struct ClusterNodeTests {
 
     /// A node with a data directory of that name. It serves when this returns.
     private func serve(
-        _ name: String, at place: String? = nil, nodes: [String] = [], join: [String] = [],
+        _ name: String, at position: String? = nil, nodes: [String] = [], join: [String] = [],
         hasLeft: Latch? = nil, change: (inout NodeOptions) -> Void = { _ in }
     ) throws -> ServingNode {
         try DurabilityTests.serve(directory, "data-" + name) { configuration in
             configuration.listeners = [
-                ListenerConfiguration(name: "links", kind: .links, address: address(place ?? name))
+                ListenerConfiguration(
+                    name: "links", kind: .links, address: address(position ?? name))
             ]
             configuration.cluster.nodes = nodes.map { .address(address($0)) }
             configuration.cluster.join = join.map { .address(address($0)) }
         } change: { options in
             options.seed = UInt64(Checksum.crc32c(Array(name.utf8))) << 20
-            options.itself = Neighbours.Node(version: "test", clientAddress: "\(name).example")
+            options.itself = PeerDirectory.Node(version: "test", clientAddress: "\(name).example")
             if let hasLeft { options.hasLeft = { hasLeft.open() } }
             change(&options)
         }
@@ -60,31 +61,31 @@ struct ClusterNodeTests {
     }
 
     private func ask(
-        _ node: ServingNode, _ request: DoorRequest, _ target: QueryDoor.Target = .any(0)
-    ) -> DoorAnswer? {
-        let answer = Guarded<DoorAnswer?>(nil)
+        _ node: ServingNode, _ request: NodeRequest, _ target: AdminGateway.Target = .any(0)
+    ) -> AdminResponse? {
+        let response = Guarded<AdminResponse?>(nil)
         let isThere = Latch()
-        node.door.ask(request, target) { told in
-            answer.withLock { $0 = told }
+        node.adminGateway.ask(request, target) { told in
+            response.withLock { $0 = told }
             isThere.open()
         }
         isThere.wait()
-        return answer.withLock { $0 }
+        return response.withLock { $0 }
     }
 
-    private func nodes(_ node: ServingNode) -> [DoorNode] {
+    private func nodes(_ node: ServingNode) -> [AdminNode] {
         guard case .nodes(let nodes) = ask(node, .nodes) else { return [] }
         return nodes
     }
 
-    private func itself(_ node: ServingNode) -> DoorNode? { nodes(node).first { $0.isAnswering } }
+    private func itself(_ node: ServingNode) -> AdminNode? { nodes(node).first { $0.isAnswering } }
 
     /// Asks again until the answer is as it is to be: each question goes through the log.
-    private func expect(_ node: ServingNode, _ request: DoorRequest, _ answer: DoorAnswer) {
-        var last: DoorAnswer?
+    private func expect(_ node: ServingNode, _ request: NodeRequest, _ response: AdminResponse) {
+        var last: AdminResponse?
         let isAnswered = Patience.waits {
             last = ask(node, request)
-            return last == answer
+            return last == response
         }
         #expect(isAnswered, "\(request) is answered \(String(describing: last))")
     }
@@ -92,12 +93,12 @@ struct ClusterNodeTests {
     /// A stored session with a message that waits.
     private func store(_ payload: UInt8, for clientID: String, _ node: ServingNode) {
         let (subscriber, _) = DurabilityTests.resume(node, clientID)
-        subscriber.send(Greeting.subscribe("for/\(clientID)", qos: .atLeastOnce))
+        subscriber.send(ConnectOutcome.subscribe("for/\(clientID)", qos: .atLeastOnce))
         #expect(subscriber.next()?.first == 0x90)
         subscriber.send([0xE0, 0])
         #expect(subscriber.next() == nil)
         let publisher = node.open(.v5, "publisher").client
-        publisher.send(Greeting.publish("for/\(clientID)", [payload], qos: .atLeastOnce))
+        publisher.send(ConnectOutcome.publish("for/\(clientID)", [payload], qos: .atLeastOnce))
         #expect(publisher.next()?.first == 0x40)
     }
 
@@ -109,7 +110,7 @@ struct ClusterNodeTests {
         }
         let id = try #require(itself(node)).node.rawValue
         let watcher = node.open(.v5, "watcher").client
-        watcher.send(Greeting.subscribe("$SYS/broker/nodes/\(id)/version", qos: .atMostOnce))
+        watcher.send(ConnectOutcome.subscribe("$SYS/broker/nodes/\(id)/version", qos: .atMostOnce))
         // A message may come before the SUBACK (MQTT 5.0, 3.8.4).
         var packet = try #require(watcher.next())
         if packet[0] == 0x90 { packet = try #require(watcher.next()) }
@@ -124,13 +125,13 @@ struct ClusterNodeTests {
             node.open(.v5, "subscriber-\(number)").client
         }
         for subscriber in subscribers {
-            subscriber.send(Greeting.subscribe("news/#", qos: .atLeastOnce))
+            subscriber.send(ConnectOutcome.subscribe("news/#", qos: .atLeastOnce))
             #expect(subscriber.next()?.first == 0x90)
         }
         for (number, node) in nodes.enumerated() {
             let publisher = node.open(.v5, "publisher-\(number)").client
             publisher.send(
-                Greeting.publish("news/\(number)", [UInt8(number)], qos: .atLeastOnce))
+                ConnectOutcome.publish("news/\(number)", [UInt8(number)], qos: .atLeastOnce))
             #expect(publisher.next()?.first == 0x40)
             for subscriber in subscribers { #expect(subscriber.next()?.last == UInt8(number)) }
         }
@@ -182,10 +183,10 @@ struct ClusterNodeTests {
         try #require(nodes.count == 2)
         let ids = nodes.compactMap { itself($0)?.node }
         let keeper = Placement.order(ids, for: .system).first
-        let place = try #require(ids.firstIndex { $0 != keeper })
-        nodes.remove(at: place).stop()
-        expect(nodes[0], .nodeRemove(ids[place]), .refused(.nodeNeeded))
-        expect(nodes[0], .nodeRemove(ids[place], isForced: true), .done)
+        let position = try #require(ids.firstIndex { $0 != keeper })
+        nodes.remove(at: position).stop()
+        expect(nodes[0], .nodeRemove(ids[position]), .refused(.nodeNeeded))
+        expect(nodes[0], .nodeRemove(ids[position], isForced: true), .done)
         nodes[0].handle.stop()
     }
 
@@ -236,7 +237,7 @@ struct ClusterNodeTests {
     }
 
     @Test("founders that disagree on nodes or voters do not belong to one cluster")
-    func foundersAgree() {
+    func initialMembersAgree() {
         let nodes = ["10.0.0.1:7947", "10.0.0.2:7947"].compactMap { SeedAddress($0) }
         let usual = NodeOptions.clusterID(nodes, votersMax: 3)
         // Nodes that have lost their data must still be known as founders.
@@ -255,7 +256,7 @@ struct ClusterNodeTests {
         let (old, _) = first.open(.v311, "old")
         // By gossip, which nobody has configured: a moment after the link is there.
         let other = try #require(itself(second)).node
-        var told: Neighbours.Node?
+        var told: PeerDirectory.Node?
         let isTold = Patience.waits {
             told = nodes(first).first { $0.node == other }?.itself
             return told?.version == "test"
@@ -264,8 +265,10 @@ struct ClusterNodeTests {
         first.drain()
         #expect(
             modern.next()
-                == Greeting.packet(
-                    0xE0, [0x9C] + Greeting.measured([0x1C] + Greeting.text("second.example"))))
+                == ConnectOutcome.packet(
+                    0xE0,
+                    [0x9C] + ConnectOutcome.measured([0x1C] + ConnectOutcome.text("second.example"))
+                ))
         #expect(modern.next() == nil && old.next() == nil)
         first.stop()
         // The bystander speaks 5.0, too.
@@ -284,9 +287,11 @@ struct ClusterNodeTests {
         #expect(own.state == .up && own.address.isEmpty)
         var led: UInt64 = 0
         for worker in UInt16(0)...1 {
-            let place = Place(node: own.node, worker: WorkerIndex(worker))
-            guard case .figures(let figures) = ask(alone, .figures, .place(place)) else { continue }
-            led += figures[.rangesLed]
+            let address = WorkerAddress(node: own.node, worker: WorkerIndex(worker))
+            guard case .snapshot(let snapshot) = ask(alone, .snapshot, .address(address)) else {
+                continue
+            }
+            led += snapshot[.rangesLed]
         }
         // Among them that of the cluster's nodes, whose log would grow for ever.
         #expect(led == UInt64(own.rangesLed))

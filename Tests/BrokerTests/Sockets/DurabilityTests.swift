@@ -28,7 +28,7 @@ private final class SlowStart: EventSink {
     func receive(_ records: [EventRecord]) {}
 
     /// A worker has begun its work.
-    func noteWork() {
+    func recordWork() {
         let count = made.withLock { $0 }
         madeBefore.withLock { $0 = $0 ?? count }
     }
@@ -66,7 +66,7 @@ struct DurabilityTests {
     ) -> (client: WireClient, hasSession: Bool) {
         let client = WireClient(port: node.port)
         client.send(
-            Greeting.connect(.v5, clientID) {
+            ConnectOutcome.connect(.v5, clientID) {
                 $0.cleanStart = false
                 $0.properties.sessionExpiryInterval = expirySeconds
             })
@@ -102,13 +102,13 @@ struct DurabilityTests {
         try Self.serving(directory) { node in
             let (subscriber, isOld) = Self.resume(node, "subscriber")
             #expect(!isOld)
-            subscriber.send(Greeting.subscribe("news/#", qos: .atLeastOnce))
+            subscriber.send(ConnectOutcome.subscribe("news/#", qos: .atLeastOnce))
             #expect(subscriber.next()?.first == 0x90)
             subscriber.close()
             let publisher = node.open(.v5, "publisher").client
             for number in UInt8(1)...5 {
                 publisher.send(
-                    Greeting.publish(
+                    ConnectOutcome.publish(
                         "news/\(number)", [number], qos: .atLeastOnce, retain: number == 5,
                         packetID: UInt16(number)))
                 #expect(publisher.next()?.first == 0x40)
@@ -123,7 +123,7 @@ struct DurabilityTests {
                     #expect(packet?.last == number, "round \(round): \(packet ?? [])")
                 }
                 let late = node.open(.v5, "late-\(round)").client
-                late.send(Greeting.subscribe("news/+", qos: .atMostOnce))
+                late.send(ConnectOutcome.subscribe("news/+", qos: .atMostOnce))
                 #expect(late.next()?.first == 0x90)
                 #expect(late.next()?.last == 5, "the retained message, round \(round)")
             }
@@ -137,14 +137,14 @@ struct DurabilityTests {
         try Self.serving(directory) { node in
             for number in 0..<count {
                 let subscriber = Self.resume(node, "subscriber-\(number)").client
-                subscriber.send(Greeting.subscribe("news", qos: .atLeastOnce))
+                subscriber.send(ConnectOutcome.subscribe("news", qos: .atLeastOnce))
                 #expect(subscriber.next()?.first == 0x90)
                 subscriber.close()
             }
             let publisher = node.open(.v5, "publisher").client
             for number in UInt8(1)...3 {
                 publisher.send(
-                    Greeting.publish(
+                    ConnectOutcome.publish(
                         "news", [number], qos: .atLeastOnce, packetID: UInt16(number)))
                 #expect(publisher.next()?.first == 0x40)
             }
@@ -167,7 +167,7 @@ struct DurabilityTests {
             options.sinks = [start]
             // The first worker measures as soon as it works.
             options.measureMemory = {
-                start.noteWork()
+                start.recordWork()
                 return nil
             }
         }
@@ -180,14 +180,14 @@ struct DurabilityTests {
         let directory = try TemporaryDirectory("released")
         try Self.serving(directory) { node in
             let subscriber = Self.resume(node, "subscriber").client
-            subscriber.send(Greeting.subscribe("news", qos: .atLeastOnce))
+            subscriber.send(ConnectOutcome.subscribe("news", qos: .atLeastOnce))
             #expect(subscriber.next()?.first == 0x90)
         }
         for number in UInt8(1)...4 {
             try Self.serving(directory) { node in
                 let publisher = Self.resume(node, "publisher").client
                 publisher.send(
-                    Greeting.publish("news", [number], qos: .exactlyOnce, packetID: 1))
+                    ConnectOutcome.publish("news", [number], qos: .exactlyOnce, packetID: 1))
                 #expect(publisher.next()?.first == 0x50)
                 publisher.send([0x62, 2, 0, 1])
                 #expect(publisher.next()?.first == 0x70)

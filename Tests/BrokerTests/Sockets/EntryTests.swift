@@ -26,8 +26,8 @@ struct EntryTests {
     private func auth(
         _ code: UInt8, _ word: String, method: String = GateAuthenticator.method
     ) -> [UInt8] {
-        let properties = [0x15] + Greeting.text(method) + [0x16] + Greeting.text(word)
-        return Greeting.packet(0xF0, [code] + Greeting.measured(properties))
+        let properties = [0x15] + ConnectOutcome.text(method) + [0x16] + ConnectOutcome.text(word)
+        return ConnectOutcome.packet(0xF0, [code] + ConnectOutcome.measured(properties))
     }
 
     @Test("[refusal C11] a wrong password; [refusal C14] an authenticator that fails")
@@ -65,14 +65,14 @@ struct EntryTests {
     @Test("[refusal C16, C17] an enhanced authentication that fails, and one that is disturbed")
     func enhanced() throws {
         let node = try gate()
-        let (refused, answer) = node.open(.v5, "client", change: stepping("no"))
-        #expect(answer == .connack(0x87))
+        let (refused, response) = node.open(.v5, "client", change: stepping("no"))
+        #expect(response == .connack(0x87))
         refused.mustHear(.closed)
         let (late, challenge) = node.open(.v5, "client", change: stepping("go on"))
         #expect(challenge == .auth(0x18))
         late.send(auth(0x18, "no"))
         late.mustHear(.connack(0x87), .closed)
-        for packet in [[0xC0, 0], Greeting.publish("a"), Greeting.subscribe("a")] {
+        for packet in [[0xC0, 0], ConnectOutcome.publish("a"), ConnectOutcome.subscribe("a")] {
             let (client, _) = node.open(.v5, "client", change: stepping("go on"))
             client.send(packet)
             client.mustHear(.connack(0x82), .closed)
@@ -105,7 +105,7 @@ struct EntryTests {
     @Test("[refusal C10] a client id that belongs to another user")
     func boundClientID() throws {
         let node = try ServingNode()
-        func open(_ version: ProtocolVersion, _ user: String) -> HostileRow.Answer? {
+        func open(_ version: ProtocolVersion, _ user: String) -> HostileRow.Response? {
             node.open(version, "device") {
                 $0.username = Array(user.utf8)
                 $0.cleanStart = false

@@ -4,7 +4,7 @@ import Testing
 /// What a client does that it should not, and what it hears.
 struct HostileRow: CustomTestStringConvertible, Sendable {
     /// What the server says, in order.
-    enum Answer: Equatable, Sendable {
+    enum Response: Equatable, Sendable {
         case connack(UInt8)
         case disconnect(UInt8)
         case puback(UInt8)
@@ -23,26 +23,26 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
     let greets: ProtocolVersion?
     let bytes: [UInt8]
     /// Without `closed` at the end the client must still be served: it pings.
-    let answers: [Answer]
+    let responses: [Response]
 
-    init(_ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], _ answers: Answer...) {
-        self.init(title, greets, bytes, answers: answers)
+    init(_ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], _ responses: Response...) {
+        self.init(title, greets, bytes, responses: responses)
     }
 
     init(
-        _ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], answers: [Answer]
+        _ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], responses: [Response]
     ) {
         testDescription = title
         self.greets = greets
         self.bytes = bytes
-        self.answers = answers
+        self.responses = responses
     }
 
     /// Plays the row against a node.
     func check(_ node: ServingNode, at location: SourceLocation = #_sourceLocation) {
         let client = WireClient(port: node.port)
         if let greets {
-            client.send(Greeting.connect(greets, "hostile"))
+            client.send(ConnectOutcome.connect(greets, "hostile"))
             let connack = client.next()
             #expect(connack?.dropFirst(3).first == 0, sourceLocation: location)
         }
@@ -51,14 +51,14 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
         if greets == nil, bytes.count > 8, bytes[2..<8].elementsEqual([0, 4] + "MQTT".utf8) {
             version = ProtocolVersion(rawValue: bytes[8]) ?? .v311
         }
-        for answer in answers {
-            let got = Self.answer(client, version)
-            #expect(got == answer, sourceLocation: location)
+        for response in responses {
+            let got = Self.respond(client, version)
+            #expect(got == response, sourceLocation: location)
             if got == .closed { break }
         }
-        if answers.last != .closed {
+        if responses.last != .closed {
             client.send([0xC0, 0])
-            #expect(Self.answer(client, version) == .pingresp, sourceLocation: location)
+            #expect(Self.respond(client, version) == .pingresp, sourceLocation: location)
         }
         client.close()
         node.checkThatOthersAreServed(at: location)
@@ -66,7 +66,7 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
     }
 
     /// The next packet that is no PUBLISH.
-    static func answer(_ client: some PacketSource, _ version: ProtocolVersion) -> Answer? {
+    static func respond(_ client: some PacketSource, _ version: ProtocolVersion) -> Response? {
         guard let packet = client.next() else { return .closed }
         let code = { (at: Int) in packet.count > at ? packet[at] : 0 }
         switch packet[0] >> 4 {
@@ -81,7 +81,7 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
         case 13: return .pingresp
         case 14: return .disconnect(code(2))
         case 15: return .auth(code(2))
-        case 3: return answer(client, version)
+        case 3: return respond(client, version)
         default: return nil
         }
     }
@@ -96,11 +96,11 @@ protocol PacketSource {
 extension PacketSource {
     /// What the server says next, in order; deliveries between are passed over.
     func mustHear(
-        _ answers: HostileRow.Answer..., version: ProtocolVersion = .v5,
+        _ responses: HostileRow.Response..., version: ProtocolVersion = .v5,
         at location: SourceLocation = #_sourceLocation
     ) {
-        for answer in answers {
-            #expect(HostileRow.answer(self, version) == answer, sourceLocation: location)
+        for response in responses {
+            #expect(HostileRow.respond(self, version) == response, sourceLocation: location)
         }
     }
 }

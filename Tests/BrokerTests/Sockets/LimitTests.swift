@@ -86,7 +86,7 @@ struct LimitTests {
         for node in [byListener, byNode] {
             let clients = (0..<50).map { _ in WireClient(port: node.port) }
             for (number, client) in clients.enumerated() {
-                client.send(Greeting.connect(.v5, "waiting-\(number)"))
+                client.send(ConnectOutcome.connect(.v5, "waiting-\(number)"))
             }
             for client in clients { client.mustHear(.connack(0)) }
             node.checkThatOthersAreServed()
@@ -149,8 +149,8 @@ struct LimitTests {
         node.checkThatOthersAreServed()
         // Slowed, not refused, and other packets are not lost behind it.
         before.send(
-            Greeting.publish("a", qos: .atLeastOnce, packetID: 1)
-                + Greeting.publish("a", qos: .atLeastOnce, packetID: 2) + [0xC0, 0])
+            ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1)
+                + ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 2) + [0xC0, 0])
         before.mustHear(.puback(0x10), .puback(0x10), .pingresp)
         use(770, of: node)
         #expect(node.open(.v5, "newer").connack == .connack(0x89), "it ends further below")
@@ -166,16 +166,16 @@ struct LimitTests {
         let (older, _) = node.open(.v311, "older")
         use(1_000, of: node)
         node.turn()
-        newer.send(Greeting.publish("a", qos: .atLeastOnce, packetID: 1))
+        newer.send(ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1))
         newer.mustHear(.puback(0x83))
-        newer.send(Greeting.publish("a", qos: .exactlyOnce, packetID: 2))
+        newer.send(ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 2))
         newer.mustHear(.pubrec(0x83))
-        newer.send(Greeting.publish("a") + [0xC0, 0])
+        newer.send(ConnectOutcome.publish("a") + [0xC0, 0])
         newer.mustHear(.pingresp)
-        older.send(Greeting.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1))
+        older.send(ConnectOutcome.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1))
         older.mustHear(.closed, version: .v311)
         use(0, of: node)
-        newer.send(Greeting.publish("a", qos: .atLeastOnce, packetID: 3))
+        newer.send(ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 3))
         newer.mustHear(.puback(0x10))
         node.checkThatOthersAreServed()
         #expect(
@@ -195,11 +195,11 @@ struct LimitTests {
         node.turn()
         #expect(node.open(.v5, "newer").connack == .connack(0x89))
         #expect(node.open(.v31, "older").connack == .connack(0x03))
-        client.send(Greeting.subscribe("a"))
+        client.send(ConnectOutcome.subscribe("a"))
         client.mustHear(.suback([0]))
-        client.send(Greeting.publish("a", [1]) + [0xC0, 0])
+        client.send(ConnectOutcome.publish("a", [1]) + [0xC0, 0])
         #expect(client.next() == [0xD0, 0], "QoS 0 was to be dropped")
-        client.send(Greeting.publish("a", [2], qos: .atLeastOnce))
+        client.send(ConnectOutcome.publish("a", [2], qos: .atLeastOnce))
         client.mustHear(.puback(0))
         node.checkThatOthersAreServed()
         #expect(notes.drops(for: .loopLate) == [.qos0DistError])

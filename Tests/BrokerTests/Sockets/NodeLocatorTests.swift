@@ -80,9 +80,10 @@ struct NodeLocatorTests {
 
     @Test("a node waits for its name, and notices when a stale address is corrected")
     func lateName() throws {
-        let answers = Guarded<[[String]]>([[], [], ["10.0.0.9"], ["10.0.0.9"], ["10.0.0.2"]])
+        let responses = Guarded<[[String]]>([[], [], ["10.0.0.9"], ["10.0.0.9"], ["10.0.0.2"]])
         var network = network()
-        network.resolve = { _ in answers.withLock { $0.removeFirst() }.compactMap { IPAddress($0) }
+        network.resolve = { _ in
+            responses.withLock { $0.removeFirst() }.compactMap { IPAddress($0) }
         }
         let locator = locator("listeners.links=:7 cluster.address=pod:7", network)
         var notices: [String] = []

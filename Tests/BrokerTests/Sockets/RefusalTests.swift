@@ -18,22 +18,22 @@ struct RefusalTests {
 
     private static func row(
         _ title: String, _ settings: [String: String], _ greets: ProtocolVersion?,
-        _ bytes: [UInt8], _ answers: HostileRow.Answer...
+        _ bytes: [UInt8], _ responses: HostileRow.Response...
     ) -> Row {
-        Row(settings: settings, row: HostileRow(title, greets, bytes, answers: answers))
+        Row(settings: settings, row: HostileRow(title, greets, bytes, responses: responses))
     }
 
     private static func row(
         _ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8],
-        _ answers: HostileRow.Answer...
+        _ responses: HostileRow.Response...
     ) -> Row {
-        Row(settings: [:], row: HostileRow(title, greets, bytes, answers: answers))
+        Row(settings: [:], row: HostileRow(title, greets, bytes, responses: responses))
     }
 
     private static func connect(
         _ version: ProtocolVersion, _ clientID: String = "refused",
         change: (inout ConnectPacket) -> Void = { _ in }
-    ) -> [UInt8] { Greeting.connect(version, clientID, change: change) }
+    ) -> [UInt8] { ConnectOutcome.connect(version, clientID, change: change) }
 
     private static func will(
         _ topic: String = "w", _ payload: [UInt8] = [1], qos: QoS = .atMostOnce,
@@ -44,47 +44,51 @@ struct RefusalTests {
 
     private static func filters(_ count: Int, _ version: ProtocolVersion = .v5) -> [UInt8] {
         let options: [UInt8] = [0]
-        return Greeting.packet(
+        return ConnectOutcome.packet(
             0x82,
             [0, 1] + (version == .v5 ? [0] : [])
-                + (0..<count).flatMap { Greeting.text("f/\($0)") + options })
+                + (0..<count).flatMap { ConnectOutcome.text("f/\($0)") + options })
     }
 
     private static func unsubscribe(_ filters: [String], _ version: ProtocolVersion) -> [UInt8] {
-        Greeting.packet(
+        ConnectOutcome.packet(
             0xA2,
-            [0, 1] + (version == .v5 ? [0] : []) + filters.flatMap { Greeting.text($0) })
+            [0, 1] + (version == .v5 ? [0] : []) + filters.flatMap { ConnectOutcome.text($0) })
     }
 
     private static func ack(_ first: UInt8, _ packetID: UInt8, _ code: [UInt8] = []) -> [UInt8] {
-        Greeting.packet(first, [0, packetID] + code)
+        ConnectOutcome.packet(first, [0, packetID] + code)
     }
 
     static let connects: [Row] = [
         row("[refusal C02] not CONNECT first", nil, [0xC0, 0], .closed),
         row(
             "[refusal C03] CONNECT cut short, 5.0", nil,
-            Greeting.packet(0x10, Greeting.text("MQTT") + [5, 2, 0]), .closed),
+            ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0]), .closed),
         row(
             "[refusal C03] a reserved flag in CONNECT, 5.0", nil,
-            Greeting.packet(
-                0x10, Greeting.text("MQTT") + [5, 3, 0, 0, 0] + Greeting.text("c")),
+            ConnectOutcome.packet(
+                0x10, ConnectOutcome.text("MQTT") + [5, 3, 0, 0, 0] + ConnectOutcome.text("c")),
             .connack(0x81), .closed),
         row(
             "[refusal C03] CONNECT cut short, 3.1.1", nil,
-            Greeting.packet(0x10, Greeting.text("MQTT") + [4, 2, 0]), .closed),
+            ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [4, 2, 0]), .closed),
         row(
             "[refusal C04] receive maximum 0", nil,
-            Greeting.packet(
-                0x10, Greeting.text("MQTT") + [5, 2, 0, 0, 3, 0x21, 0, 0] + Greeting.text("c")),
+            ConnectOutcome.packet(
+                0x10,
+                ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 3, 0x21, 0, 0] + ConnectOutcome.text("c")
+            ),
             .connack(0x82), .closed),
         row(
             "[refusal C05] another protocol name", nil,
-            Greeting.packet(0x10, Greeting.text("AMQP") + [5, 2, 0, 0, 0] + Greeting.text("c")),
+            ConnectOutcome.packet(
+                0x10, ConnectOutcome.text("AMQP") + [5, 2, 0, 0, 0] + ConnectOutcome.text("c")),
             .closed),
         row(
             "[refusal C06] an unknown version", nil,
-            Greeting.packet(0x10, Greeting.text("MQTT") + [9, 2, 0, 0, 0] + Greeting.text("c")),
+            ConnectOutcome.packet(
+                0x10, ConnectOutcome.text("MQTT") + [9, 2, 0, 0, 0] + ConnectOutcome.text("c")),
             .connack(0x01), .closed),
         row(
             "[refusal C06] 3.1.1 switched off", ["MQTT4Enabled": "false"], nil, connect(.v311),
@@ -155,10 +159,10 @@ struct RefusalTests {
             }, .connack(0x99), .closed),
         row(
             "[refusal C30] more user properties than allowed", ["MaxUserProperties": "2"], nil,
-            Greeting.packet(
+            ConnectOutcome.packet(
                 0x10,
-                Greeting.text("MQTT") + [5, 2, 0, 0, 15]
-                    + [38, 0, 0, 0, 0, 38, 0, 0, 0, 0, 38, 0, 0, 0, 0] + Greeting.text("c")),
+                ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 15]
+                    + [38, 0, 0, 0, 0, 38, 0, 0, 0, 0, 38, 0, 0, 0, 0] + ConnectOutcome.text("c")),
             .connack(0x97), .closed),
         row(
             "[refusal C31] no CONNACK fits", nil,
@@ -182,11 +186,12 @@ struct RefusalTests {
             .disconnect(0x82), .closed),
         row(
             "[refusal D19] AUTH without a method in CONNECT", .v5,
-            Greeting.packet(0xF0, [0x19, 4, 0x15] + Greeting.text("x")), .disconnect(0x82),
+            ConnectOutcome.packet(0xF0, [0x19, 4, 0x15] + ConnectOutcome.text("x")),
+            .disconnect(0x82),
             .closed),
         row(
             "[refusal D20] more user properties than allowed", ["MaxUserProperties": "1"], .v5,
-            Greeting.publish(
+            ConnectOutcome.publish(
                 "a", qos: .atLeastOnce, forwarded: [38, 0, 0, 0, 0, 38, 0, 0, 0, 0]),
             .disconnect(0x97), .closed),
     ]
@@ -194,133 +199,142 @@ struct RefusalTests {
     static let publishes: [Row] = [
         row(
             "[refusal P03] topic with too many levels, QoS 0", ["MaxTopicLevels": "2"], .v5,
-            Greeting.publish("a/b/c"), .disconnect(0x90), .closed),
+            ConnectOutcome.publish("a/b/c"), .disconnect(0x90), .closed),
         row(
             "[refusal P03] topic with too many levels, QoS 1", ["MaxTopicLevels": "2"], .v5,
-            Greeting.publish("a/b/c", qos: .atLeastOnce), .puback(0x90)),
+            ConnectOutcome.publish("a/b/c", qos: .atLeastOnce), .puback(0x90)),
         row(
             "[refusal P03] a level too long, QoS 2", ["MaxTopicLevelLength": "3"], .v5,
-            Greeting.publish("a/bcde", qos: .exactlyOnce), .pubrec(0x90)),
+            ConnectOutcome.publish("a/bcde", qos: .exactlyOnce), .pubrec(0x90)),
         row(
             "[refusal P03] topic too long, 3.1.1", ["MaxTopicLength": "10"], .v311,
-            Greeting.publish("a/b/c/d/e/f", qos: .atLeastOnce, version: .v311), .closed),
+            ConnectOutcome.publish("a/b/c/d/e/f", qos: .atLeastOnce, version: .v311), .closed),
         row(
-            "[refusal P04] topic with a wildcard, QoS 0", .v5, Greeting.publish("a/+"),
+            "[refusal P04] topic with a wildcard, QoS 0", .v5, ConnectOutcome.publish("a/+"),
             .disconnect(0x90), .closed),
         row(
             "[refusal P04] topic with a wildcard, QoS 1", .v5,
-            Greeting.publish("a/#", qos: .atLeastOnce), .disconnect(0x90), .closed),
+            ConnectOutcome.publish("a/#", qos: .atLeastOnce), .disconnect(0x90), .closed),
         row(
             "[refusal P04] topic with a wildcard, 3.1.1", .v311,
-            Greeting.publish("#", version: .v311), .closed),
+            ConnectOutcome.publish("#", version: .v311), .closed),
         row(
-            "[refusal P05] empty topic without an alias", .v5, Greeting.publish(""),
+            "[refusal P05] empty topic without an alias", .v5, ConnectOutcome.publish(""),
             .disconnect(0x82), .closed),
         row(
-            "[refusal P06] a reserved name, QoS 0", .v5, Greeting.publish("$SYS/x") + [0xC0, 0],
+            "[refusal P06] a reserved name, QoS 0", .v5,
+            ConnectOutcome.publish("$SYS/x") + [0xC0, 0],
             .pingresp),
         row(
             "[refusal P06] a reserved name, QoS 2", .v5,
-            Greeting.publish("$SYS/x", qos: .exactlyOnce), .pubrec(0x90)),
+            ConnectOutcome.publish("$SYS/x", qos: .exactlyOnce), .pubrec(0x90)),
         row(
             "[refusal P06] a reserved name, 3.1", .v31,
-            Greeting.publish("$SYS/x", version: .v31)
-                + Greeting.publish("$SYS/x", qos: .exactlyOnce, version: .v31),
+            ConnectOutcome.publish("$SYS/x", version: .v31)
+                + ConnectOutcome.publish("$SYS/x", qos: .exactlyOnce, version: .v31),
             .pubrec(0)),
         row(
-            "[refusal P07] alias above the maximum", .v5, Greeting.publish("a", alias: 11),
+            "[refusal P07] alias above the maximum", .v5, ConnectOutcome.publish("a", alias: 11),
             .disconnect(0x94), .closed),
         row(
-            "[refusal P07] alias that is not known", .v5, Greeting.publish("", alias: 10),
+            "[refusal P07] alias that is not known", .v5, ConnectOutcome.publish("", alias: 10),
             .disconnect(0x82), .closed),
         row(
             "[refusal P08] QoS above the maximum, 5.0", ["MaximumQoS": "1"], .v5,
-            Greeting.publish("a", qos: .exactlyOnce), .disconnect(0x9B), .closed),
+            ConnectOutcome.publish("a", qos: .exactlyOnce), .disconnect(0x9B), .closed),
         row(
             "[refusal P08] QoS above the maximum, 3.1.1", ["MaximumQoS": "1"], .v311,
-            Greeting.publish("a", qos: .exactlyOnce, version: .v311), .closed),
+            ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311), .closed),
         row(
             "[refusal P09] RETAIN where retaining is off, QoS 0", ["RetainEnabled": "false"], .v5,
-            Greeting.publish("a", retain: true), .disconnect(0x9A), .closed),
+            ConnectOutcome.publish("a", retain: true), .disconnect(0x9A), .closed),
         row(
             "[refusal P09] RETAIN where retaining is off, QoS 1", ["RetainEnabled": "false"], .v5,
-            Greeting.publish("a", qos: .atLeastOnce, retain: true), .disconnect(0x9A), .closed),
+            ConnectOutcome.publish("a", qos: .atLeastOnce, retain: true), .disconnect(0x9A), .closed
+        ),
         row(
             "[refusal P09] RETAIN where retaining is off, 3.1.1", ["RetainEnabled": "false"],
-            .v311, Greeting.publish("a", retain: true, version: .v311), .closed),
+            .v311, ConnectOutcome.publish("a", retain: true, version: .v311), .closed),
         row(
             "[refusal P10] more open publishes than the receive maximum",
             ["ReceivingMaximum": "2"], .v5,
             (1...3 as ClosedRange<UInt16>).flatMap {
-                Greeting.publish("a", qos: .exactlyOnce, packetID: $0)
+                ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: $0)
             }, .disconnect(0x93), .closed),
         row(
             "[refusal P12] payload that is not the text it claims, QoS 0", .v5,
-            Greeting.publish("a", [0xFF], forwarded: [1, 1]), .disconnect(0x99), .closed),
+            ConnectOutcome.publish("a", [0xFF], forwarded: [1, 1]), .disconnect(0x99), .closed),
         row(
             "[refusal P12] payload that is not the text it claims, QoS 1", .v5,
-            Greeting.publish("a", [0xFF], qos: .atLeastOnce, forwarded: [1, 1]), .puback(0x99)),
+            ConnectOutcome.publish("a", [0xFF], qos: .atLeastOnce, forwarded: [1, 1]), .puback(0x99)
+        ),
         row(
             "[refusal P13] publish rate passed, 5.0", ["MsgPubPerSec": "1"], .v5,
-            Greeting.publish("a") + Greeting.publish("a"), .disconnect(0x96), .closed),
+            ConnectOutcome.publish("a") + ConnectOutcome.publish("a"), .disconnect(0x96), .closed),
         row(
             "[refusal P13] publish rate passed, 3.1.1", ["MsgPubPerSec": "1"], .v311,
-            Greeting.publish("a", version: .v311) + Greeting.publish("a", version: .v311),
+            ConnectOutcome.publish("a", version: .v311)
+                + ConnectOutcome.publish("a", version: .v311),
             .closed),
         row(
             "[refusal P19] subscription identifier in a PUBLISH", .v5,
-            Greeting.packet(0x30, Greeting.text("a") + [2, 0x0B, 1]), .disconnect(0x82), .closed),
+            ConnectOutcome.packet(0x30, ConnectOutcome.text("a") + [2, 0x0B, 1]), .disconnect(0x82),
+            .closed),
     ]
 
     static let subscribes: [Row] = [
         row(
             "[refusal S01] a wildcard misplaced, 5.0", .v5,
-            Greeting.packet(
-                0x82, [0, 1, 0] + Greeting.text("a/b#") + [0] + Greeting.text("a/b") + [1]),
+            ConnectOutcome.packet(
+                0x82,
+                [0, 1, 0] + ConnectOutcome.text("a/b#") + [0] + ConnectOutcome.text("a/b") + [1]),
             .disconnect(0x81), .closed),
         row(
-            "[refusal S01] a share name without a filter, 5.0", .v5, Greeting.subscribe("$share/p"),
+            "[refusal S01] a share name without a filter, 5.0", .v5,
+            ConnectOutcome.subscribe("$share/p"),
             .disconnect(0x81), .closed),
         row(
             "[refusal S01] a share name without a filter, 3.1.1", .v311,
-            Greeting.subscribe("$share/p", version: .v311), .suback([0x80])),
+            ConnectOutcome.subscribe("$share/p", version: .v311), .suback([0x80])),
         row(
             "[refusal S01] a wildcard misplaced, 3.1.1", .v311,
-            Greeting.subscribe("a/b#", version: .v311), .closed),
+            ConnectOutcome.subscribe("a/b#", version: .v311), .closed),
         row(
-            "[refusal S17] an empty filter, 5.0", .v5, Greeting.subscribe(""), .disconnect(0x82),
+            "[refusal S17] an empty filter, 5.0", .v5, ConnectOutcome.subscribe(""),
+            .disconnect(0x82),
             .closed),
         row(
-            "[refusal S17] an empty filter, 3.1.1", .v311, Greeting.subscribe("", version: .v311),
+            "[refusal S17] an empty filter, 3.1.1", .v311,
+            ConnectOutcome.subscribe("", version: .v311),
             .closed),
         row(
             "[refusal S02] too many levels, 5.0", ["MaxTopicLevels": "2"], .v5,
-            Greeting.subscribe("a/b/c"), .suback([0x8F])),
+            ConnectOutcome.subscribe("a/b/c"), .suback([0x8F])),
         row(
             "[refusal S02] too many levels, 3.1.1", ["MaxTopicLevels": "2"], .v311,
-            Greeting.subscribe("a/b/c", version: .v311), .suback([0x80])),
+            ConnectOutcome.subscribe("a/b/c", version: .v311), .suback([0x80])),
         row(
             "[refusal S05] wildcards off, 5.0", ["WildcardSubscriptionEnabled": "false"], .v5,
-            Greeting.subscribe("a/+"), .disconnect(0xA2), .closed),
+            ConnectOutcome.subscribe("a/+"), .disconnect(0xA2), .closed),
         row(
             "[refusal S05] wildcards off, 3.1.1", ["WildcardSubscriptionEnabled": "false"], .v311,
-            Greeting.subscribe("a/+", version: .v311), .suback([0x80])),
+            ConnectOutcome.subscribe("a/+", version: .v311), .suback([0x80])),
         row(
             "[refusal S06] shared subscriptions off, 5.0",
-            ["SharedSubscriptionEnabled": "false"], .v5, Greeting.subscribe("$share/g/a"),
+            ["SharedSubscriptionEnabled": "false"], .v5, ConnectOutcome.subscribe("$share/g/a"),
             .disconnect(0x9E), .closed),
         row(
             "[refusal S06] shared subscriptions off, 3.1.1",
             ["SharedSubscriptionEnabled": "false"], .v311,
-            Greeting.subscribe("$share/g/a", version: .v311), .suback([0x80])),
+            ConnectOutcome.subscribe("$share/g/a", version: .v311), .suback([0x80])),
         row(
             "[refusal S07] subscription identifiers off",
             ["SubscriptionIdentifierEnabled": "false"], .v5,
-            Greeting.packet(0x82, [0, 1, 2, 0x0B, 5] + Greeting.text("a") + [0]),
+            ConnectOutcome.packet(0x82, [0, 1, 2, 0x0B, 5] + ConnectOutcome.text("a") + [0]),
             .disconnect(0xA1), .closed),
         row(
             "[refusal S08] no local on a shared subscription", .v5,
-            Greeting.packet(0x82, [0, 1, 0] + Greeting.text("$share/g/a") + [4]),
+            ConnectOutcome.packet(0x82, [0, 1, 0] + ConnectOutcome.text("$share/g/a") + [4]),
             .disconnect(0x82), .closed),
         row(
             "[refusal S09] too many filters in one packet, 5.0", ["MaxTopicFiltersPerSub": "3"],
@@ -360,21 +374,21 @@ struct RefusalTests {
         row("[refusal A02] PUBREC of the unknown, 3.1.1", .v311, ack(0x50, 9), .pubrel(0)),
         row(
             "[refusal S16] SUBSCRIBE with an identifier in use", .v5,
-            Greeting.publish("a", qos: .exactlyOnce, packetID: 1)
-                + Greeting.subscribe("a", packetID: 1), .pubrec(0x10), .suback([0x91])),
+            ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1)
+                + ConnectOutcome.subscribe("a", packetID: 1), .pubrec(0x10), .suback([0x91])),
         row(
             "[refusal U07] UNSUBSCRIBE with an identifier in use", .v5,
-            Greeting.publish("a", qos: .exactlyOnce, packetID: 1) + unsubscribe(["a"], .v5),
+            ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1) + unsubscribe(["a"], .v5),
             .pubrec(0x10), .unsuback([0x91])),
         row(
             "[refusal P11] an identifier of an open QoS 2 exchange, 5.0", .v5,
-            Greeting.publish("a", qos: .exactlyOnce, packetID: 1)
-                + Greeting.publish("a", qos: .atLeastOnce, packetID: 1), .pubrec(0x10),
+            ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1)
+                + ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1), .pubrec(0x10),
             .puback(0x91)),
         row(
             "[refusal P11] an identifier of an open QoS 2 exchange, 3.1.1", .v311,
-            Greeting.publish("a", qos: .exactlyOnce, version: .v311, packetID: 1)
-                + Greeting.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1),
+            ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311, packetID: 1)
+                + ConnectOutcome.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1),
             .closed),
         row("[refusal A03] PUBACK of the unknown", .v5, ack(0x40, 9)),
         row("[refusal A03] PUBCOMP of the unknown, 3.1.1", .v311, ack(0x70, 9)),
@@ -392,18 +406,18 @@ struct RefusalTests {
     private func open(
         _ node: ServingNode, _ version: ProtocolVersion = .v5, _ clientID: String = "refused",
         change: (inout ConnectPacket) -> Void = { _ in }
-    ) -> (client: WireClient, connack: HostileRow.Answer?) {
+    ) -> (client: WireClient, connack: HostileRow.Response?) {
         let client = WireClient(port: node.port)
-        client.send(Greeting.connect(version, clientID, change: change))
-        return (client, HostileRow.answer(client, version))
+        client.send(ConnectOutcome.connect(version, clientID, change: change))
+        return (client, HostileRow.respond(client, version))
     }
 
     private func expect(
-        _ client: WireClient, _ answers: HostileRow.Answer..., version: ProtocolVersion = .v5,
+        _ client: WireClient, _ responses: HostileRow.Response..., version: ProtocolVersion = .v5,
         at location: SourceLocation = #_sourceLocation
     ) {
-        for answer in answers {
-            #expect(HostileRow.answer(client, version) == answer, sourceLocation: location)
+        for response in responses {
+            #expect(HostileRow.respond(client, version) == response, sourceLocation: location)
         }
     }
 
@@ -469,16 +483,16 @@ struct RefusalTests {
     func publishDenied() throws {
         let node = try ruled()
         let (patient, _) = open(node, .v5, "patient")
-        patient.send(Greeting.publish("closed/a", qos: .atLeastOnce))
+        patient.send(ConnectOutcome.publish("closed/a", qos: .atLeastOnce))
         expect(patient, .puback(0x87))
-        patient.send(Greeting.publish("closed/a", qos: .exactlyOnce))
+        patient.send(ConnectOutcome.publish("closed/a", qos: .exactlyOnce))
         expect(patient, .pubrec(0x87))
-        patient.send(Greeting.publish("open/a", qos: .exactlyOnce))
+        patient.send(ConnectOutcome.publish("open/a", qos: .exactlyOnce))
         expect(patient, .pubrec(0x10))
-        patient.send(Greeting.publish("closed/a"))
+        patient.send(ConnectOutcome.publish("closed/a"))
         expect(patient, .disconnect(0x87), .closed)
         let (older, _) = open(node, .v311, "older")
-        older.send(Greeting.publish("closed/a", qos: .atLeastOnce, version: .v311))
+        older.send(ConnectOutcome.publish("closed/a", qos: .atLeastOnce, version: .v311))
         expect(older, .closed, version: .v311)
         node.checkThatOthersAreServed()
     }
@@ -489,9 +503,9 @@ struct RefusalTests {
         let filters = ["closed/a", "open/a", "#", "$share/g/closed/#"]
         for version in [ProtocolVersion.v5, .v311] {
             let (client, _) = open(node, version, "client-\(version)")
-            let entries = filters.flatMap { filter -> [UInt8] in Greeting.text(filter) + [1] }
+            let entries = filters.flatMap { filter -> [UInt8] in ConnectOutcome.text(filter) + [1] }
             let properties: [UInt8] = version == .v5 ? [0] : []
-            client.send(Greeting.packet(0x82, [0, 1] + properties + entries))
+            client.send(ConnectOutcome.packet(0x82, [0, 1] + properties + entries))
             let no: UInt8 = version == .v5 ? 0x87 : 0x80
             expect(client, .suback([no, 1, no, no]), version: version)
         }
@@ -531,9 +545,9 @@ struct RefusalTests {
         let node = try ServingNode()
         for version in [ProtocolVersion.v5, .v311] {
             let (client, _) = open(node, version, "wrong")
-            client.send(Greeting.subscribe("a", qos: qos, version: version))
+            client.send(ConnectOutcome.subscribe("a", qos: qos, version: version))
             expect(client, .suback([qos.rawValue]), version: version)
-            client.send(Greeting.publish("a", qos: qos, version: version))
+            client.send(ConnectOutcome.publish("a", qos: qos, version: version))
             var delivery = client.next() ?? []
             if delivery.first.map({ $0 >> 4 }) != 3 { delivery = client.next() ?? [] }
             guard delivery.count > 6 else {
@@ -541,12 +555,12 @@ struct RefusalTests {
                 continue
             }
             client.send([first, 2, delivery[5], delivery[6]])
-            var last = HostileRow.answer(client, version)
-            if case .puback = last { last = HostileRow.answer(client, version) }
-            if case .pubrec = last { last = HostileRow.answer(client, version) }
+            var last = HostileRow.respond(client, version)
+            if case .puback = last { last = HostileRow.respond(client, version) }
+            if case .pubrec = last { last = HostileRow.respond(client, version) }
             if version == .v5 {
                 #expect(last == .disconnect(0x82))
-                last = HostileRow.answer(client, version)
+                last = HostileRow.respond(client, version)
             }
             #expect(last == .closed)
         }
@@ -557,11 +571,12 @@ struct RefusalTests {
     func oversize() throws {
         let node = try ServingNode()
         let (client, _) = open(node) { $0.properties.maximumPacketSize = 60 }
-        client.send(Greeting.subscribe("a", qos: .atLeastOnce))
+        client.send(ConnectOutcome.subscribe("a", qos: .atLeastOnce))
         expect(client, .suback([1]))
-        client.send(Greeting.publish("a", [UInt8](repeating: 1, count: 60), qos: .atLeastOnce))
+        client.send(
+            ConnectOutcome.publish("a", [UInt8](repeating: 1, count: 60), qos: .atLeastOnce))
         expect(client, .puback(0))
-        client.send(Greeting.publish("a", [2]))
+        client.send(ConnectOutcome.publish("a", [2]))
         #expect(client.next()?.last == 2)
         node.checkThatOthersAreServed()
     }

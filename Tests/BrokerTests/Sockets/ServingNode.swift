@@ -46,7 +46,7 @@ final class ServingNode {
         node = try Node(options)
         ports = node.listeners.map { listener -> UInt16 in
             switch listener.address {
-            case .ip(let place): place.port
+            case .ip(let address): address.port
             case .unix: 0
             }
         }
@@ -54,12 +54,12 @@ final class ServingNode {
         bystander = WireClient(port: ports[0])
         // In a tenant of its own, which the settings of a test do not concern.
         bystander.send(
-            Greeting.connect(.v5, "bystander-\(ports[0])") {
+            ConnectOutcome.connect(.v5, "bystander-\(ports[0])") {
                 $0.username = Array("other/bystander".utf8)
             })
         let connack = bystander.next()
         #expect(connack?.first == 0x20 && connack?[3] == 0, "the bystander: \(connack ?? [])")
-        bystander.send(Greeting.subscribe("bystander/#", qos: .atLeastOnce))
+        bystander.send(ConnectOutcome.subscribe("bystander/#", qos: .atLeastOnce))
         #expect(bystander.next()?.first == 0x90)
     }
 
@@ -82,13 +82,13 @@ final class ServingNode {
     func open(
         _ version: ProtocolVersion = .v5, _ clientID: String = "client",
         change: (inout ConnectPacket) -> Void = { _ in }
-    ) -> (client: WireClient, connack: HostileRow.Answer?) {
+    ) -> (client: WireClient, connack: HostileRow.Response?) {
         let client = WireClient(port: port)
-        client.send(Greeting.connect(version, clientID, change: change))
-        return (client, HostileRow.answer(client, version))
+        client.send(ConnectOutcome.connect(version, clientID, change: change))
+        return (client, HostileRow.respond(client, version))
     }
 
-    var door: QueryDoor { node.door }
+    var adminGateway: AdminGateway { node.adminGateway }
 
     /// Ends the node before its time.
     func stop() {
@@ -106,10 +106,10 @@ final class ServingNode {
                 topic: Array("bystander/x".utf8), forwarded: [], subscriptionIDs: [],
                 payload: [1], into: &$0)
         }
-        let answers = [bystander.next(), bystander.next()]
-        let types = Set(answers.compactMap { $0.map { $0[0] >> 4 } })
-        #expect(types == [3, 4], "the bystander got \(answers)", sourceLocation: location)
-        if let delivery = answers.compactMap({ $0 }).first(where: { $0[0] >> 4 == 3 }) {
+        let responses = [bystander.next(), bystander.next()]
+        let types = Set(responses.compactMap { $0.map { $0[0] >> 4 } })
+        #expect(types == [3, 4], "the bystander got \(responses)", sourceLocation: location)
+        if let delivery = responses.compactMap({ $0 }).first(where: { $0[0] >> 4 == 3 }) {
             // Behind the topic: the packet identifier.
             let at = 2 + 2 + "bystander/x".utf8.count
             bystander.send([0x40, 2, delivery[at], delivery[at + 1]])
@@ -153,7 +153,7 @@ final class ServingNode {
 }
 
 /// Packets that correct clients send.
-enum Greeting {
+enum ConnectOutcome {
     static func bytes(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
         var writer = ByteWriter()
         write(&writer)

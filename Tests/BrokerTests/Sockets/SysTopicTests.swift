@@ -31,7 +31,7 @@ struct SysTopicTests {
     }
 
     private func subscribe(_ client: WireClient, _ filter: String) {
-        client.send(Greeting.subscribe(filter, qos: .atMostOnce))
+        client.send(ConnectOutcome.subscribe(filter, qos: .atMostOnce))
     }
 
     /// Reads until the numbers of the topics are such; false if patience ends first.
@@ -59,9 +59,9 @@ struct SysTopicTests {
             wait(watcher, &known) {
                 $0["clients/connected"] == 2 && ($0["subscriptions/count"] ?? 0) >= 2
             }, "the bystander and the watcher: \(known)")
-        let (other, answer) = node.open(.v5, "other")
-        #expect(answer == .connack(0))
-        other.send(Greeting.publish("a/b", qos: .atLeastOnce))
+        let (other, response) = node.open(.v5, "other")
+        #expect(response == .connack(0))
+        other.send(ConnectOutcome.publish("a/b", qos: .atLeastOnce))
         #expect(
             wait(watcher, &known) {
                 $0["clients/connected"] == 3 && $0["clients/maximum"] == 3
@@ -104,13 +104,13 @@ struct SysTopicTests {
         }
         subscribe(stranger, "$SYS/#")
         let (publisher, _) = node.open(.v5, "publisher")
-        publisher.send(Greeting.publish("$SYS/broker/uptime", qos: .atLeastOnce))
-        #expect(HostileRow.answer(publisher, .v5) == .puback(0x90))
+        publisher.send(ConnectOutcome.publish("$SYS/broker/uptime", qos: .atLeastOnce))
+        #expect(HostileRow.respond(publisher, .v5) == .puback(0x90))
         // Both would have had something by the time this arrives.
-        publisher.send(Greeting.publish("end", qos: .atLeastOnce))
+        publisher.send(ConnectOutcome.publish("end", qos: .atLeastOnce))
         #expect(message(all)?.topic == "end")
         stranger.send([0xC0, 0])
-        #expect(HostileRow.answer(stranger, .v5) == .suback([0]))
-        #expect(HostileRow.answer(stranger, .v5) == .pingresp)
+        #expect(HostileRow.respond(stranger, .v5) == .suback([0]))
+        #expect(HostileRow.respond(stranger, .v5) == .pingresp)
     }
 }

@@ -44,7 +44,7 @@ struct TransportAttackTests {
             try TLSContext.server(options, ticketKeys: TLSTicketKeys()))
     }
 
-    private static func measured16(_ bytes: [UInt8]) -> [UInt8] { Greeting.text16(bytes) }
+    private static func measured16(_ bytes: [UInt8]) -> [UInt8] { ConnectOutcome.text16(bytes) }
 
     /// A ClientHello of TLS 1.2 with a server name and the given protocols.
     private static func hello(name: [UInt8], protocols: [UInt8]) -> [UInt8] {
@@ -76,8 +76,8 @@ struct TransportAttackTests {
         let clients = (0..<10).map { _ in WireClient(port: node.ports[2]) }
         for client in clients { client.send(Self.good) }
         node.checkThatOthersAreServed()
-        let answers = clients.map { $0.readAll() }
-        #expect(answers.count { $0.first == 22 } == 4, "the server's part of the handshake")
+        let responses = clients.map { $0.readAll() }
+        #expect(responses.count { $0.first == 22 } == 4, "the server's part of the handshake")
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()
         let later = WireClient(port: node.ports[2])
@@ -93,7 +93,7 @@ struct TransportAttackTests {
         let node = try node { $0.socket.tls = store }
         let long = [UInt8](repeating: 0x61, count: 255)
         let inputs: [[UInt8]] = [
-            Greeting.connect(.v5, "plain"), [UInt8](repeating: 0, count: 100),
+            ConnectOutcome.connect(.v5, "plain"), [UInt8](repeating: 0, count: 100),
             [UInt8](repeating: 0xFF, count: 20_000), [22, 3, 1, 0xFF, 0xFF],
             [22, 3, 1, 0, 5, 1, 0xFF, 0xFF, 0xFF, 0],
             Self.hello(name: Array("localhost".utf8), protocols: [200, 1, 2, 3]),
@@ -106,8 +106,9 @@ struct TransportAttackTests {
             let client = WireClient(port: node.ports[2])
             client.send(input)
             client.endSending()
-            let answer = client.readAll()
-            #expect(answer.isEmpty || answer[0] == 21, "\(input.prefix(20)): \(answer.prefix(9))")
+            let response = client.readAll()
+            #expect(
+                response.isEmpty || response[0] == 21, "\(input.prefix(20)): \(response.prefix(9))")
         }
         // A name that is as long as names may be is merely unknown.
         let client = WireClient(port: node.ports[2])
@@ -132,17 +133,17 @@ struct TransportAttackTests {
     @Test("[attack 26] [refusal W06, W07] PROXY headers: not trusted, truncated, LOCAL, garbage")
     func proxy() throws {
         let node = try proxied("127.0.0.0/8")
-        let connect = Greeting.connect(.v5, "behind")
+        let connect = ConnectOutcome.connect(.v5, "behind")
         let header = Self.signature + [0x21, 0x11, 0, 12] + Self.addresses
-        func answer(_ bytes: [UInt8]) -> HostileRow.Answer? {
+        func respond(_ bytes: [UInt8]) -> HostileRow.Response? {
             let client = WireClient(port: node.ports[2])
             client.send(bytes)
             defer { client.close() }
-            return HostileRow.answer(client, .v5)
+            return HostileRow.respond(client, .v5)
         }
         // Anonymous clients are served on loopback only: the header's address counts.
-        #expect(answer(header + connect) == .connack(0x87))
-        #expect(answer(Self.signature + [0x20, 0, 0, 0] + connect) == .connack(0), "LOCAL")
+        #expect(respond(header + connect) == .connack(0x87))
+        #expect(respond(Self.signature + [0x20, 0, 0, 0] + connect) == .connack(0), "LOCAL")
         for wrong in [
             connect, Array("PROXY TCP4 1.2.3.4\r\n".utf8) + connect,
             Array("PROXY TCP4 ".utf8) + [UInt8](repeating: 0x31, count: 200),
@@ -152,7 +153,7 @@ struct TransportAttackTests {
             // A field that says to be longer than the header.
             Self.signature + [0x21, 0x11, 0, 15] + Self.addresses + [4, 0, 9] + connect,
         ] {
-            #expect(answer(wrong) == .closed, "\(wrong.prefix(30))")
+            #expect(respond(wrong) == .closed, "\(wrong.prefix(30))")
         }
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()

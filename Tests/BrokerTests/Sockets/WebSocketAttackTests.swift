@@ -12,7 +12,7 @@ struct WebSocketAttackTests {
     private static func request(
         path: String = "/mqtt", subprotocols: String? = "mqtt", origin: String? = nil
     ) -> [UInt8] {
-        Greeting.bytes {
+        ConnectOutcome.bytes {
             ClientFrameEncoder.appendRequest(
                 path: path, key: key, subprotocols: subprotocols, origin: origin, to: &$0)
         }
@@ -21,7 +21,7 @@ struct WebSocketAttackTests {
     private static func frame(
         _ payload: [UInt8], _ opcode: Opcode = .binary, isFinal: Bool = true
     ) -> [UInt8] {
-        Greeting.bytes {
+        ConnectOutcome.bytes {
             ClientFrameEncoder.append(
                 opcode, payload, isFinal: isFinal, mask: 0x1234_5678, to: &$0)
         }
@@ -56,15 +56,15 @@ struct WebSocketAttackTests {
     func reassembly() throws {
         let node = try ServingNode()
         let client = open(node)
-        let hello = Greeting.connect(.v5, "websocket")
+        let hello = ConnectOutcome.connect(.v5, "websocket")
         for byte in hello { client.send(Self.frame([byte])) }
         let connack = next(client)
         #expect(connack?.opcode == 2 && connack?.payload.first == 0x20)
         let ping: [UInt8] = [0xC0, 0]
         client.send(Self.frame(ping + ping + [0xC0]) + Self.frame([0]))
-        var answers: [UInt8] = []
-        while answers.count < 6, let frame = next(client) { answers += frame.payload }
-        #expect(answers == [0xD0, 0, 0xD0, 0, 0xD0, 0])
+        var responses: [UInt8] = []
+        while responses.count < 6, let frame = next(client) { responses += frame.payload }
+        #expect(responses == [0xD0, 0, 0xD0, 0, 0xD0, 0])
         // A remaining length far beyond the frame, then the end.
         client.send(Self.frame([0x30, 0xFF, 0x7F, 0, 1, 0x61]))
         client.close()
@@ -103,7 +103,7 @@ struct WebSocketAttackTests {
     func wrongFrame(title: String, bytes: [UInt8], code: UInt16) throws {
         let node = try ServingNode()
         let client = open(node)
-        client.send(Self.frame(Greeting.connect(.v5, "websocket")))
+        client.send(Self.frame(ConnectOutcome.connect(.v5, "websocket")))
         #expect(next(client)?.payload.first == 0x20)
         client.send(bytes)
         let close = next(client)
@@ -119,7 +119,7 @@ struct WebSocketAttackTests {
     func pingFlood() throws {
         let node = try ServingNode()
         let client = open(node)
-        client.send(Self.frame(Greeting.connect(.v5, "websocket")))
+        client.send(Self.frame(ConnectOutcome.connect(.v5, "websocket")))
         for _ in 0..<2_000 { client.send(Self.frame([1, 2, 3], .ping)) }
         var last: (opcode: UInt8, payload: [UInt8])?
         while let frame = next(client) { last = frame }
@@ -134,15 +134,15 @@ struct WebSocketAttackTests {
         let notes = EventNotes()
         let node = try ServingNode(["MaxUserPayloadBytes": "20000000"]) { $0.sinks = [notes] }
         let client = open(node)
-        client.send(Self.frame(Greeting.connect(.v5, "deaf") + Greeting.subscribe("a")))
-        var answers: [UInt8] = []
+        client.send(Self.frame(ConnectOutcome.connect(.v5, "deaf") + ConnectOutcome.subscribe("a")))
+        var responses: [UInt8] = []
         // CONNACK, and SUBACK behind it.
-        while !answers.suffix(6).starts(with: [0x90, 4]), let frame = next(client) {
-            answers += frame.payload
+        while !responses.suffix(6).starts(with: [0x90, 4]), let frame = next(client) {
+            responses += frame.payload
         }
         let (publisher, _) = node.open(.v5, "publisher")
         // Far more than the kernel takes: the last one is dropped.
-        let packet = Greeting.publish("a", [UInt8](repeating: 7, count: 16_000_000))
+        let packet = ConnectOutcome.publish("a", [UInt8](repeating: 7, count: 16_000_000))
         for _ in 0..<5 { publisher.send(packet) }
         #expect(Patience.waits { !notes.drops(for: .slowConsumer).isEmpty })
         publisher.send([0xC0, 0])
@@ -191,13 +191,13 @@ struct WebSocketAttackTests {
     func closeBehindPackets() throws {
         let node = try ServingNode()
         let (receiver, _) = node.open()
-        receiver.send(Greeting.subscribe("last/words"))
+        receiver.send(ConnectOutcome.subscribe("last/words"))
         receiver.mustHear(.suback([0]))
         for number in 0..<20 as Range<UInt8> {
             let client = open(node)
             client.send(
-                Self.frame(Greeting.connect(.v5, "brief"))
-                    + Self.frame(Greeting.publish("last/words", [number]))
+                Self.frame(ConnectOutcome.connect(.v5, "brief"))
+                    + Self.frame(ConnectOutcome.publish("last/words", [number]))
                     + Self.frame([0x03, 0xE8], .close))
             #expect(receiver.next()?.last == number)
             while let frame = next(client) {
@@ -219,7 +219,7 @@ struct WebSocketAttackTests {
     func refusedPacket() throws {
         let node = try ServingNode()
         let client = open(node)
-        client.send(Self.frame(Greeting.connect(.v5, "websocket") + [0x00, 0]))
+        client.send(Self.frame(ConnectOutcome.connect(.v5, "websocket") + [0x00, 0]))
         var packets: [UInt8] = []
         var closes = 0
         while let frame = next(client) {
@@ -243,7 +243,7 @@ struct WebSocketAttackTests {
             Array("POST /mqtt HTTP/1.1\r\nHost: a\r\n\r\n".utf8), "405"
         ),
         ("[refusal W10] no upgrade", Array("GET /mqtt HTTP/1.1\r\nHost: a\r\n\r\n".utf8), "426"),
-        ("[refusal W11] MQTT on the WebSocket port", Greeting.connect(.v5, "lost"), "400"),
+        ("[refusal W11] MQTT on the WebSocket port", ConnectOutcome.connect(.v5, "lost"), "400"),
         (
             "[attack 23] [refusal W12] a megabyte of headers",
             Array("GET /mqtt HTTP/1.1\r\nX: ".utf8) + [UInt8](repeating: 0x61, count: 1 << 20),
@@ -265,8 +265,8 @@ struct WebSocketAttackTests {
         let node = try ServingNode()
         let client = WireClient(port: node.webSocketPort)
         client.send(bytes)
-        let answer = String(decoding: client.readAll(), as: UTF8.self)
-        #expect(answer.hasPrefix("HTTP/1.1 \(status) "))
+        let response = String(decoding: client.readAll(), as: UTF8.self)
+        #expect(response.hasPrefix("HTTP/1.1 \(status) "))
         client.close()
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()

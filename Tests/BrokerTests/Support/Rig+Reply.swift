@@ -5,11 +5,11 @@ extension Rig {
     /// Hands a worker mail in a turn of its own, past the rig's; returns what it writes to the
     /// sender.
     func reply(of worker: Int, to mail: [UInt8], from sender: Int) -> [UInt8] {
-        let (receiver, author) = (places[worker].worker, places[sender].worker.place)
+        let (receiver, author) = (rigWorkers[worker].worker, rigWorkers[sender].worker.address)
         receiver.beginTurn(now: now, wallTime: wallTime)
         mail.withUnsafeBytes { receiver.mail($0, from: author) }
         _ = receiver.endTurn()
-        let block = receiver.outbox.block(to: author)
+        let block = receiver.sendBuffer.block(to: author)
         defer { block.bytes.removeAll() }
         return block.bytes.array
     }
@@ -18,7 +18,7 @@ extension Rig {
     static func count(_ kind: MessageKind, in block: [UInt8]) -> Int {
         var count = 0
         let isWhole = block.withUnsafeBytes { bytes in
-            Outbox.forEachFrame(in: bytes) { found, _ in count += found == kind ? 1 : 0 }
+            SendBuffer.forEachFrame(in: bytes) { found, _ in count += found == kind ? 1 : 0 }
         }
         return isWhole ? count : -1
     }

@@ -79,13 +79,13 @@ struct RigStage {
         at location: SourceLocation = #_sourceLocation
     ) -> [ReasonCode] {
         let packetID = client.subscribe(filters, qos: qos)
-        settle([client], at: location) { client.answers[packetID] != nil }
-        return client.answers[packetID] ?? []
+        settle([client], at: location) { client.responses[packetID] != nil }
+        return client.responses[packetID] ?? []
     }
 
     func drops(_ reason: DropReason) -> Int {
-        rig.places.reduce(0) { sum, place in
-            sum + Int(place.worker.eventTotals.value(reason, of: .standard))
+        rig.rigWorkers.reduce(0) { sum, rigWorker in
+            sum + Int(rigWorker.worker.eventTotals.value(reason, of: .standard))
         }
     }
 

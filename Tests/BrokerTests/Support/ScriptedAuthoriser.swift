@@ -4,7 +4,7 @@ import Policy
 /// An authoriser that wants to be asked for everything, and answers by a script: at once, when the
 /// test says so, or never.
 final class ScriptedAuthoriser: Authoriser {
-    enum Answer: Sendable {
+    enum Response: Sendable {
         case now(AccessVerdict)
         case later(AccessVerdict)
         case never
@@ -12,7 +12,7 @@ final class ScriptedAuthoriser: Authoriser {
 
     private struct State: Sendable {
         var epoch: UInt64 = 1
-        var script: @Sendable (AccessAction) -> Answer
+        var script: @Sendable (AccessAction) -> Response
         var asked: [AccessAction] = []
         var waiting: [@Sendable () -> Void] = []
     }
@@ -23,14 +23,14 @@ final class ScriptedAuthoriser: Authoriser {
 
     private let state: Guarded<State>
 
-    init(_ script: @escaping @Sendable (AccessAction) -> Answer) {
+    init(_ script: @escaping @Sendable (AccessAction) -> Response) {
         state = Guarded(State(script: script))
     }
 
     var epoch: UInt64 { state.withLock { $0.epoch } }
 
     /// Other answers from now on, to be noticed by live sessions.
-    func change(_ script: @escaping @Sendable (AccessAction) -> Answer) {
+    func change(_ script: @escaping @Sendable (AccessAction) -> Response) {
         state.withLock {
             $0.script = script
             $0.epoch += 1
@@ -61,7 +61,7 @@ final class ScriptedAuthoriser: Authoriser {
     var waitingCount: Int { state.withLock { $0.waiting.count } }
 
     /// Gives the answers that wait, the latest first if `backwards`.
-    func answer(backwards: Bool = false) {
+    func respond(backwards: Bool = false) {
         let waiting = state.withLock { state in
             defer { state.waiting = [] }
             return state.waiting

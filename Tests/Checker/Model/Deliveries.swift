@@ -75,10 +75,10 @@ extension HistoryChecker {
         let match = match(message, delivery, at: session)
         judgeCause(message, delivery, match, at: session)
         judgePermission(message, delivery, at: session)
-        if delivery.isRetained { noteRead(id, match, at: session) }
+        if delivery.isRetained { recordRead(id, match, at: session) }
         let isReplay = delivery.isRetained && !match.keepsFlag
         if match.plain == 0 && match.shared == 1 && !isReplay {
-            noteGroup(id, match.sharedFilter, delivery.qos, on: number)
+            recordGroup(id, match.sharedFilter, delivery.qos, on: number)
         }
         note(id, delivery, match, on: number)
     }
@@ -322,7 +322,7 @@ extension HistoryChecker {
 
     // MARK: Retained messages and groups
 
-    private mutating func noteRead(_ id: Int, _ match: Match, at session: Int) {
+    private mutating func recordRead(_ id: Int, _ match: Match, at session: Int) {
         let message = messages[id]
         report.check(.retained)
         guard message.publish.isRetained else {
@@ -348,7 +348,7 @@ extension HistoryChecker {
         reads[id] = read
     }
 
-    private mutating func noteGroup(_ id: Int, _ filter: Int, _ qos: UInt8, on number: Int) {
+    private mutating func recordGroup(_ id: Int, _ filter: Int, _ qos: UInt8, on number: Int) {
         let session = connections[number].session
         report.check(.sharedOnce)
         let pair = Pair(session: filter, message: id)

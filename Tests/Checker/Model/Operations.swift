@@ -88,11 +88,11 @@ extension HistoryChecker {
             Request(
                 kind: .grant, connection: -1, invoked: event, invokedAt: time, owner: client),
             permission.id)
-        for place in clients[client].revocations.indices
-        where clients[client].revocations[place].filter == permission.filter
-            && clients[client].revocations[place].granted == never
+        for position in clients[client].revocations.indices
+        where clients[client].revocations[position].filter == permission.filter
+            && clients[client].revocations[position].granted == never
         {
-            clients[client].revocations[place].granted = event
+            clients[client].revocations[position].granted = event
         }
     }
 
@@ -159,8 +159,8 @@ extension HistoryChecker {
             let last = row.indices.last, row[last].begun <= request.invoked
         else { return }
         // Answers come in the order of asking.
-        if outcome != .unknown, let place = row[last].replays.firstIndex(of: never) {
-            row[last].replays[place] = event
+        if outcome != .unknown, let position = row[last].replays.firstIndex(of: never) {
+            row[last].replays[position] = event
         }
         switch outcome {
         case .ok:

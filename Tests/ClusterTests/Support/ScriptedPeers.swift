@@ -10,11 +10,11 @@ struct ScriptedPeers {
         var to: NodeID
         /// Of ping, ack and nack: who is meant.
         var about: NodeID?
-        var news: [News]
+        var update: [GossipUpdate]
 
-        func statement(about node: NodeID) -> MemberStatement? {
-            for case .member(let statement) in news where statement.node == node {
-                return statement
+        func memberUpdate(about node: NodeID) -> MemberUpdate? {
+            for case .member(let memberUpdate) in update where memberUpdate.node == node {
+                return memberUpdate
             }
             return nil
         }
@@ -46,21 +46,21 @@ struct ScriptedPeers {
         MemberAddress(IPAddress(v4: 0x0A00_0000 + UInt32(node.rawValue)), port: 7946)
     }
 
-    static func alive(_ node: NodeID, incarnation: UInt32 = 0) -> MemberStatement {
-        var statement = MemberStatement(
+    static func alive(_ node: NodeID, incarnation: UInt32 = 0) -> MemberUpdate {
+        var memberUpdate = MemberUpdate(
             node: node, epoch: LivenessEpoch(1), address: address(of: node))
-        statement.incarnation = incarnation
-        return statement
+        memberUpdate.incarnation = incarnation
+        return memberUpdate
     }
 
-    static func statement(
+    static func memberUpdate(
         _ node: NodeID, _ state: MemberState, incarnation: UInt32 = 0,
         by accuser: NodeID = NodeID(0)
-    ) -> MemberStatement {
-        var statement = alive(node, incarnation: incarnation)
-        statement.state = state
-        statement.accuser = accuser
-        return statement
+    ) -> MemberUpdate {
+        var memberUpdate = alive(node, incarnation: incarnation)
+        memberUpdate.state = state
+        memberUpdate.accuser = accuser
+        return memberUpdate
     }
 
     // MARK: Saying
@@ -77,7 +77,7 @@ struct ScriptedPeers {
     @discardableResult
     mutating func say(
         _ head: GossipHead, about node: NodeID? = nil, at address: MemberAddress? = nil,
-        _ news: [MemberStatement] = []
+        _ update: [MemberUpdate] = []
     ) -> [Sent] {
         var writer = ByteWriter()
         head.encode(into: &writer)
@@ -87,7 +87,7 @@ struct ScriptedPeers {
             writer.append(bigEndian: address.ip.v4)
             writer.append(bigEndian: address.port)
         }
-        for statement in news { NewsFormat.encode(statement, into: &writer) }
+        for memberUpdate in update { GossipUpdateFormat.encode(memberUpdate, into: &writer) }
         return say(writer.array, from: Self.address(of: head.node))
     }
 
@@ -100,16 +100,17 @@ struct ScriptedPeers {
 
     /// News from node 1, or another.
     @discardableResult
-    mutating func hear(_ news: [MemberStatement], from node: NodeID = NodeID(1)) -> [Sent] {
+    mutating func hear(_ update: [MemberUpdate], from node: NodeID = NodeID(1)) -> [Sent] {
         var sent: [Sent] = []
-        for start in stride(from: 0, to: news.count, by: 20) {
-            sent += say(head(.news, from: node), Array(news[start..<min(start + 20, news.count)]))
+        for start in stride(from: 0, to: update.count, by: 20) {
+            sent += say(
+                head(.update, from: node), Array(update[start..<min(start + 20, update.count)]))
         }
         return sent
     }
 
     /// Answers a ping as the pinged one, or as a helper about it.
-    mutating func answer(_ ping: Sent, from node: NodeID? = nil, _ kind: GossipKind = .ack) {
+    mutating func respond(_ ping: Sent, from node: NodeID? = nil, _ kind: GossipKind = .ack) {
         say(
             head(kind, from: node ?? ping.to, number: ping.head.number),
             about: ping.about ?? ping.to)
@@ -140,8 +141,8 @@ struct ScriptedPeers {
     /// Every ping is answered, as by healthy peers, but not by these.
     mutating func runAnswering(_ span: Duration, except silent: Set<NodeID> = []) -> [Sent] {
         run(span) { peers, message in
-            if message.head.kind == .ping, !silent.contains(message.to) { peers.answer(message) }
-            if message.head.kind == .pingRequest { peers.answer(message, from: message.to, .nack) }
+            if message.head.kind == .ping, !silent.contains(message.to) { peers.respond(message) }
+            if message.head.kind == .pingRequest { peers.respond(message, from: message.to, .nack) }
         }
     }
 
@@ -165,14 +166,16 @@ struct ScriptedPeers {
             var reader = ByteReader(span)
             guard let head = try? GossipHead(span, reader: &reader) else { return nil }
             var sent = Sent(
-                head: head, to: NodeID(UInt64(address.ip.v4 - 0x0A00_0000)), about: nil, news: [])
+                head: head, to: NodeID(UInt64(address.ip.v4 - 0x0A00_0000)), about: nil, update: [])
             guard head.kind != .refusal else { return sent }
-            if head.kind != .news {
+            if head.kind != .update {
                 sent.about = (try? reader.readUInt64(span)).map { NodeID($0) }
             }
             if head.kind == .pingRequest { _ = try? reader.take(7) }
-            while !reader.isAtEnd, let news = try? NewsFormat.decode(span, reader: &reader) {
-                sent.news.append(news)
+            while !reader.isAtEnd,
+                let update = try? GossipUpdateFormat.decode(span, reader: &reader)
+            {
+                sent.update.append(update)
             }
             return sent
         }

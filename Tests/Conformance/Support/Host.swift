@@ -84,7 +84,7 @@ struct Host: Sendable, CustomStringConvertible {
     private static func ports(_ node: Node) -> Ports? {
         let ports = node.listeners.compactMap { listener -> UInt16? in
             switch listener.address {
-            case .ip(let place): place.port
+            case .ip(let position): position.port
             case .unix: nil
             }
         }

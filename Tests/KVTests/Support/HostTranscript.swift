@@ -11,19 +11,19 @@ import RangeSimulation
 /// ```
 /// A lane is a worker of node 1; the host is on node 9. Ranges made by splits are r2, r3, ...
 final class HostTranscript {
-    private let outbox = Outbox()
+    private let sendBuffer = SendBuffer()
     private let host: RangeHost
     private var names: [UInt64: String] = [1: "r1"]
     private var now = Instant(nanoseconds: 1)
     private var wallTime = WallTime(milliseconds: 1000)
 
     init() {
-        let place = Place(node: NodeID(9), worker: WorkerIndex(0))
+        let address = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         let range = RangeDescriptor(
-            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: place,
-            voters: [place.node])
+            id: RangeID(store: .inbox, number: 1), bounds: .all, leader: address,
+            voters: [address.node])
         host = RangeHost(
-            place: place, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1)
+            address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]), seed: 1)
         host.add(range, machine: JournalMachine())
     }
 
@@ -71,8 +71,8 @@ final class HostTranscript {
     private func receive(_ kind: MessageKind, lane: UInt64, _ write: (inout ByteWriter) -> Void) {
         var frame = ByteWriter()
         write(&frame)
-        let place = Place(node: NodeID(1), worker: WorkerIndex(UInt16(lane)))
-        frame.withSpan { host.receive(kind, $0, from: place, now: now) }
+        let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(UInt16(lane)))
+        frame.withSpan { host.receive(kind, $0, from: address, now: now) }
     }
 
     private func propose(_ options: [String: String], _ commands: [String]) {
@@ -100,7 +100,7 @@ final class HostTranscript {
 
     private func ask(_ options: [String: String], _ rest: [String]) {
         receive(.query, lane: 1) { writer in
-            Question(
+            Query(
                 range: range(options), boundaryVersion: number(options, "version"),
                 epoch: LivenessEpoch(1), request: 5
             ).encode(into: &writer)
@@ -141,12 +141,12 @@ final class HostTranscript {
 
     private func drain() -> [String] {
         var lines: [String] = []
-        for block in outbox.blocks where !block.bytes.isEmpty {
-            _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
+        for block in sendBuffer.blocks where !block.bytes.isEmpty {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
                 let line = (try? describe(kind, body)) ?? "damaged \(kind)"
                 lines.append(
-                    block.place.node.rawValue == 9
-                        ? line : "to lane \(block.place.worker.rawValue): \(line)")
+                    block.address.node.rawValue == 9
+                        ? line : "to lane \(block.address.worker.rawValue): \(line)")
             }
             block.bytes.removeAll()
         }
@@ -156,18 +156,18 @@ final class HostTranscript {
     private func describe(_ kind: MessageKind, _ body: RawSpan) throws -> String {
         var reader = ByteReader(body)
         if kind == .rangeMap { return "map: \(ranges(try RangeMapMessage.decode(body)))" }
-        if kind == .queryAnswer {
-            let answer = try QuestionAnswer(body, reader: &reader)
+        if kind == .queryResponse {
+            let response = try QueryResponse(body, reader: &reader)
             let rest = body.extracting(reader.offset..<reader.end)
-            return answer.status == .answered
-                ? "answered: \(Self.numbers(rest))" : "question \(answer.status)"
+            return response.status == .answered
+                ? "answered: \(Self.numbers(rest))" : "question \(response.status)"
         }
-        let answer = try ProposalAnswer(body, reader: &reader)
-        let head = "\(answer.status) number=\(answer.number) next=\(answer.nextNumber)"
-        if answer.status == .staleBoundary {
+        let response = try ProposalResponse(body, reader: &reader)
+        let head = "\(response.status) number=\(response.number) next=\(response.nextNumber)"
+        if response.status == .staleBoundary {
             return "\(head) \(ranges(try RangeDescriptor.decodeList(body, reader: &reader)))"
         }
-        guard answer.status == .applied else { return head }
+        guard response.status == .applied else { return head }
         var results: [String] = []
         for _ in 0..<(try reader.readUInt32(body)) {
             let result = body.extracting(try reader.takeLengthPrefixed32(body).range)

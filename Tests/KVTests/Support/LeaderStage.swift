@@ -5,16 +5,16 @@ import RangeSimulation
 /// A host that leads one range of three nodes. The test plays everybody else: the log, which
 /// commits what it gets at once, and the other nodes, whose mail it writes and reads.
 final class LeaderStage {
-    let place = Place(node: NodeID(1), worker: WorkerIndex(0))
+    let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     let range: RangeDescriptor
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     /// Last entry of the log.
     private(set) var index: UInt64
-    private let consensus = Place(node: NodeID(1), worker: .consensus)
-    private let outbox = Outbox()
+    private let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
+    private let sendBuffer = SendBuffer()
     private let host: RangeHost
     /// What has left for other nodes, or for clients of this one, and was not taken yet.
-    private var sent: [(to: Place, kind: MessageKind, body: [UInt8])] = []
+    private var sent: [(to: WorkerAddress, kind: MessageKind, body: [UInt8])] = []
     /// The other nodes take their time to confirm that this one leads: reads wait for them.
     var areOthersSlow = false {
         didSet {
@@ -26,13 +26,14 @@ final class LeaderStage {
     private var permits: [[UInt8]] = []
 
     init(_ store: StoreKind, machine: any RangeMachine = JournalMachine(), leader: UInt64 = 1) {
-        var range = RangeMap.initialRanges(store: store, count: 1, node: place.node, workers: 1)[0]
+        var range = RangeMap.initialRanges(store: store, count: 1, node: address.node, workers: 1)[
+            0]
         range.voters = (1...3).map { NodeID($0) }
         self.range = range
         let state = AppliedState(range)
         index = state.logIndex
         host = RangeHost(
-            place: place, workers: 1, outbox: outbox, map: RangeMap([range]), seed: 1,
+            address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]), seed: 1,
             consensus: consensus)
         host.isClustered = true
         host.open(state, machine: machine)
@@ -42,12 +43,13 @@ final class LeaderStage {
         }
     }
 
-    static func place(_ node: UInt64) -> Place {
-        Place(node: NodeID(node), worker: WorkerIndex(0))
+    static func address(_ node: UInt64) -> WorkerAddress {
+        WorkerAddress(node: NodeID(node), worker: WorkerIndex(0))
     }
 
     /// Gives a frame to the host and lets it work until nothing is left to do.
-    func hear(_ kind: MessageKind, from sender: Place, _ write: (inout ByteWriter) -> Void) {
+    func hear(_ kind: MessageKind, from sender: WorkerAddress, _ write: (inout ByteWriter) -> Void)
+    {
         var body = ByteWriter()
         write(&body)
         host.receive(kind, body.array.span.bytes, from: sender, now: now)
@@ -65,7 +67,7 @@ final class LeaderStage {
     /// This one leads again.
     func lead() {
         hear(.leadership, from: consensus) {
-            Leadership(range: range.id, term: 4, isHere: true, leader: place.node)
+            Leadership(range: range.id, term: 4, isHere: true, leader: address.node)
                 .encode(into: &$0)
         }
     }
@@ -93,7 +95,7 @@ final class LeaderStage {
 
     /// What has been sent of a kind to a node since this was last asked.
     func take(_ kind: MessageKind, to node: UInt64) -> [[UInt8]] {
-        let isWanted = { (frame: (to: Place, kind: MessageKind, body: [UInt8])) in
+        let isWanted = { (frame: (to: WorkerAddress, kind: MessageKind, body: [UInt8])) in
             frame.kind == kind && frame.to.node == NodeID(node)
         }
         defer { sent.removeAll(where: isWanted) }
@@ -104,18 +106,18 @@ final class LeaderStage {
         var isBusy = true
         while isBusy {
             isBusy = host.turn(now: now, wallTime: WallTime(milliseconds: 1))
-            var mail: [(to: Place, kind: MessageKind, body: [UInt8])] = []
-            for block in outbox.blocks where !block.bytes.isEmpty {
-                _ = Outbox.forEachFrame(in: block.bytes.bytes) { kind, body in
-                    mail.append((block.place, kind, body.array))
+            var mail: [(to: WorkerAddress, kind: MessageKind, body: [UInt8])] = []
+            for block in sendBuffer.blocks where !block.bytes.isEmpty {
+                _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
+                    mail.append((block.address, kind, body.array))
                 }
                 block.bytes.removeAll()
             }
             for frame in mail {
                 if frame.to == consensus, frame.kind != .nodeSilent {
                     order(frame.kind, frame.body)
-                } else if frame.to == place, frame.kind != .proposalAnswer {
-                    host.receive(frame.kind, frame.body.span.bytes, from: place, now: now)
+                } else if frame.to == address, frame.kind != .proposalResponse {
+                    host.receive(frame.kind, frame.body.span.bytes, from: address, now: now)
                 } else {
                     sent.append(frame)
                 }
@@ -133,17 +135,17 @@ final class LeaderStage {
 
     /// The log's side: every entry is committed, every read permitted.
     private func order(_ kind: MessageKind, _ body: [UInt8]) {
-        var answer = ByteWriter()
+        var response = ByteWriter()
         var reader = ByteReader(body.span.bytes)
         guard let range = try? reader.readRangeID(body.span.bytes) else { return }
         if kind == .entryProposal {
             index += 1
             CommittedEntry(range: range, index: index, term: 2)
-                .encode(Array(body[reader.offset...]), into: &answer)
-            host.receive(.entryCommitted, answer.array.span.bytes, from: consensus, now: now)
+                .encode(Array(body[reader.offset...]), into: &response)
+            host.receive(.entryCommitted, response.array.span.bytes, from: consensus, now: now)
         } else if kind == .readRequest, let number = try? reader.readUInt64(body.span.bytes) {
-            ReadPermit(range: range, number: number, index: index).encode(into: &answer)
-            permits.append(answer.array)
+            ReadPermit(range: range, number: number, index: index).encode(into: &response)
+            permits.append(response.array)
             if !areOthersSlow { permitReads() }
         }
     }

@@ -4,7 +4,7 @@ import RangeSimulation
 import Testing
 
 /// A node's log whose writes are done at once, unless it hangs.
-final class PromptLog: LogDoor {
+final class PromptLog: LogPort {
     let recovery: LogRecovery
     private let log: EntryLog
     private var written: [LogBatch] = []

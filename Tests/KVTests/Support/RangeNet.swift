@@ -6,22 +6,23 @@ import RangeSimulation
 /// one turn arrive in the next. One thread, virtual time of one millisecond a turn.
 final class RangeNet {
     final class Worker {
-        let place: Place
-        let outbox = Outbox()
+        let address: WorkerAddress
+        let sendBuffer = SendBuffer()
         let client: RangeClient
         let host: RangeHost
         let completions = CompletionList()
-        var inbox: [(from: Place, bytes: [UInt8])] = []
+        var inbox: [(from: WorkerAddress, bytes: [UInt8])] = []
 
         init(
-            place: Place, workers: Int, map: RangeMap, epoch: UInt64, seed: UInt64,
+            address: WorkerAddress, workers: Int, map: RangeMap, epoch: UInt64, seed: UInt64,
             fault: FaultKnob?
         ) {
-            self.place = place
+            self.address = address
             client = RangeClient(
-                place: place, epoch: LivenessEpoch(epoch), map: map, seed: seed)
+                address: address, epoch: LivenessEpoch(epoch), map: map, seed: seed)
             host = RangeHost(
-                place: place, workers: workers, outbox: outbox, map: map, seed: seed &+ 1,
+                address: address, workers: workers, sendBuffer: sendBuffer, map: map,
+                seed: seed &+ 1,
                 fault: fault)
         }
     }
@@ -46,7 +47,8 @@ final class RangeNet {
                 ? nil : FaultKnob(percent: faultPercent, splitsMax: splitsMax, seed: salt)
             workers.append(
                 Worker(
-                    place: Place(node: node, worker: WorkerIndex(UInt16(index))), workers: count,
+                    address: WorkerAddress(node: node, worker: WorkerIndex(UInt16(index))),
+                    workers: count,
                     map: RangeMap(list), epoch: 1, seed: salt, fault: fault))
         }
         for descriptor in list {
@@ -65,7 +67,7 @@ final class RangeNet {
                 worker.client.tick(now: now, completions: worker.completions)
             }
             if worker.host.turn(now: now, wallTime: wallTime) { isIdle = false }
-            worker.client.flush(worker.outbox, now: now)
+            worker.client.flush(worker.sendBuffer, now: now)
         }
         for worker in workers { carry(worker) }
     }
@@ -91,13 +93,13 @@ final class RangeNet {
         worker.inbox = []
         for (from, bytes) in mail {
             bytes.withUnsafeBytes { block in
-                let isWhole = Outbox.forEachFrame(in: block) { kind, body in
+                let isWhole = SendBuffer.forEachFrame(in: block) { kind, body in
                     // News of the map goes to both: hosts pass messages on by it.
-                    if kind == .proposalAnswer || kind == .queryAnswer || kind == .rangeMap {
+                    if kind == .proposalResponse || kind == .queryResponse || kind == .rangeMap {
                         worker.client.receive(
                             kind, body, from: from, now: now, completions: worker.completions)
                     }
-                    if kind != .proposalAnswer, kind != .queryAnswer {
+                    if kind != .proposalResponse, kind != .queryResponse {
                         worker.host.receive(kind, body, from: from, now: now)
                     }
                 }
@@ -107,9 +109,9 @@ final class RangeNet {
     }
 
     private func carry(_ worker: Worker) {
-        for block in worker.outbox.blocks where !block.bytes.isEmpty {
-            workers[Int(block.place.worker.rawValue)].inbox.append(
-                (worker.place, block.bytes.array))
+        for block in worker.sendBuffer.blocks where !block.bytes.isEmpty {
+            workers[Int(block.address.worker.rawValue)].inbox.append(
+                (worker.address, block.bytes.array))
             isIdle = false
             block.bytes.removeAll()
         }

@@ -23,9 +23,9 @@ struct ClientRules {
         let ready = group.handle(1)
         #expect(ready.readStates.isEmpty && ready.messages.map(\.kind) == [.heartbeat, .heartbeat])
         _ = group[1].propose([1])
-        var answer = message(.heartbeatResponse, 2, 1, term: 1)
-        answer.hint = ready.messages[0].hint
-        group[1].receive(answer)
+        var response = message(.heartbeatResponse, 2, 1, term: 1)
+        response.hint = ready.messages[0].hint
+        group[1].receive(response)
         #expect(group[1].ready().readStates == [ReadState(index: 3, context: 77)])
     }
 
@@ -34,21 +34,21 @@ struct ClientRules {
         let group = PaperGroup.led()
         for context in 1...3 { group[1].read(UInt64(context)) }
         let newest = group.handle(1).messages.map(\.hint).max()
-        var answer = message(.heartbeatResponse, 3, 1, term: 1)
-        answer.hint = newest ?? 0
-        group[1].receive(answer)
+        var response = message(.heartbeatResponse, 3, 1, term: 1)
+        response.hint = newest ?? 0
+        group[1].receive(response)
         #expect(group[1].ready().readStates.map(\.context) == [1, 2, 3])
     }
 
     @Test("an old answer to a heartbeat confirms no newer read")
-    func oldAnswersDoNotCount() {
+    func oldResponsesDoNotCount() {
         let group = PaperGroup.led()
         group[1].read(1)
         let first = group.handle(1).messages[0].hint
         group[1].read(2)
-        var answer = message(.heartbeatResponse, 2, 1, term: 1)
-        answer.hint = first
-        group[1].receive(answer)
+        var response = message(.heartbeatResponse, 2, 1, term: 1)
+        response.hint = first
+        group[1].receive(response)
         #expect(group[1].ready().readStates.map(\.context) == [1])
     }
 

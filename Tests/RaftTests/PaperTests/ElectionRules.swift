@@ -64,8 +64,8 @@ struct ElectionRules {
         let one = PaperReplica()
         for (candidate, isGranted) in [(2, true), (3, false), (2, true)] as [(UInt64, Bool)] {
             one.node.receive(message(.vote, candidate, 1, term: 2, at: (1, 2)))
-            let answer = one.node.ready().messages.last
-            #expect(answer?.to == ReplicaID(candidate) && answer?.isRejected == !isGranted)
+            let response = one.node.ready().messages.last
+            #expect(response?.to == ReplicaID(candidate) && response?.isRejected == !isGranted)
             one.node.advance()
         }
         #expect(one.node.ready().hardState == nil)
@@ -96,8 +96,8 @@ struct ElectionRules {
         let one = PaperReplica(of: count)
         one.node.campaign()
         one.handle()
-        for (place, isGranted) in votes.enumerated() {
-            var vote = message(.voteResponse, UInt64(place + 2), 1, term: 2)
+        for (position, isGranted) in votes.enumerated() {
+            var vote = message(.voteResponse, UInt64(position + 2), 1, term: 2)
             vote.isRejected = !isGranted
             one.node.receive(vote)
         }

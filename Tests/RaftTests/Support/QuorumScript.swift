@@ -7,7 +7,7 @@ struct QuorumScript {
     private var incoming: [ReplicaID] = []
     private var outgoing: [ReplicaID] = []
     private var isJoint = false
-    private var answers: [String] = []
+    private var responses: [String] = []
 
     static func play(_ command: ScriptCommand) -> String {
         var script = QuorumScript()
@@ -18,7 +18,7 @@ struct QuorumScript {
             case "cfgj":
                 script.outgoing = ids
                 script.isJoint = !argument.values.isEmpty
-            case "idx", "votes": script.answers = argument.values
+            case "idx", "votes": script.responses = argument.values
             default: return "unknown arg \(argument.key)"
             }
         }
@@ -29,30 +29,30 @@ struct QuorumScript {
         let quorum = JointQuorum(
             incoming: ReplicaSet(incoming), outgoing: ReplicaSet(outgoing))
         let voters = quorum.all
-        if voters.count != answers.count {
+        if voters.count != responses.count {
             return "error: mismatched input (explicit or _) for voters "
                 + "map[\(voters.ids.map { "\($0.rawValue):{}" }.joined(separator: " "))]: "
-                + "[\(answers.map { Self.number($0) }.joined(separator: " "))]"
+                + "[\(responses.map { Self.number($0) }.joined(separator: " "))]"
         }
         var named: [ReplicaID] = []
         for id in incoming + outgoing where !named.contains(id) { named.append(id) }
-        let answer: (ReplicaID) -> String? = { id in
-            named.firstIndex(of: id).map { answers[$0] }.flatMap { $0 == "_" ? nil : $0 }
+        let response: (ReplicaID) -> String? = { id in
+            named.firstIndex(of: id).map { responses[$0] }.flatMap { $0 == "_" ? nil : $0 }
         }
-        return name == "vote" ? vote(quorum, answer) : committed(quorum, answer)
+        return name == "vote" ? vote(quorum, response) : committed(quorum, response)
     }
 
-    private static func number(_ answer: String) -> String {
-        switch answer {
+    private static func number(_ response: String) -> String {
+        switch response {
         case "_": "0"
         case "n": "1"
         case "y": "2"
-        default: answer
+        default: response
         }
     }
 
-    private func vote(_ quorum: JointQuorum, _ answer: (ReplicaID) -> String?) -> String {
-        let votes: (ReplicaID) -> Bool? = { answer($0).map { $0 == "y" } }
+    private func vote(_ quorum: JointQuorum, _ response: (ReplicaID) -> String?) -> String {
+        let votes: (ReplicaID) -> Bool? = { response($0).map { $0 == "y" } }
         let result = quorum.result(votes)
         let mirrored = JointQuorum(incoming: quorum.outgoing, outgoing: quorum.incoming)
         var text = ""
@@ -65,8 +65,8 @@ struct QuorumScript {
         return text
     }
 
-    private func committed(_ quorum: JointQuorum, _ answer: (ReplicaID) -> String?) -> String {
-        let reached: (ReplicaID) -> UInt64? = { answer($0).flatMap { UInt64($0) } }
+    private func committed(_ quorum: JointQuorum, _ response: (ReplicaID) -> String?) -> String {
+        let reached: (ReplicaID) -> UInt64? = { response($0).flatMap { UInt64($0) } }
         let index = quorum.agreedIndex(reached)
         var text = chart(quorum.all, reached)
         let others = [

@@ -66,7 +66,7 @@ struct ScriptFile {
     private mutating func nextCommand() -> ScriptCommand? {
         while let line = nextLine() {
             var line = Self.trimmed(line)
-            let place = next
+            let position = next
             if line.hasPrefix("#") || line.isEmpty { continue }
             while line.hasSuffix("\\"), let more = nextLine() {
                 line = line.dropLast() + " " + Self.trimmed(more)
@@ -80,7 +80,7 @@ struct ScriptFile {
             return ScriptCommand(
                 name: name, arguments: words.map(Self.argument),
                 input: Self.trimmed(input.joined(separator: "\n")), expected: expected,
-                line: place, expectedLines: start..<next)
+                line: position, expectedLines: start..<next)
         }
         return nil
     }

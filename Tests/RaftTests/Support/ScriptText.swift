@@ -72,7 +72,7 @@ enum ScriptText {
     static func text(_ message: RaftMessage, indent: String = "") -> String {
         let work = message.work
         let hard = work?.hardState
-        var text = "\(indent)\(place(message.from))->\(place(message.to)) \(message.kind) "
+        var text = "\(indent)\(position(message.from))->\(position(message.to)) \(message.kind) "
         text += "Term:\(hard?.term ?? message.term) Log:\(message.logTerm)/\(message.index)"
         if message.isRejected { text += " Rejected (Hint: \(message.hint))" }
         let commit = hard?.commit ?? message.commit
@@ -94,7 +94,7 @@ enum ScriptText {
         return text
     }
 
-    private static func place(_ id: ReplicaID) -> String {
+    private static func position(_ id: ReplicaID) -> String {
         switch id {
         case .none: "None"
         case .appendThread: "AppendThread"

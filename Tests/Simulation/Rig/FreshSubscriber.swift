@@ -17,11 +17,11 @@ final class FreshSubscriber {
 
     private static let restSteps = 50
     /// Steps for which answers are waited for; a wrong one needs no other node, and comes at once.
-    private static let answerSteps = 30
+    private static let responseSteps = 30
 
     let client: RigClient
     private let rig: Rig
-    private let door: RigDoor
+    private let admin: RigAdminClient
     private var phase = Phase.resting(until: 0)
     private var number = 0
     /// One of each node, where the topic is published.
@@ -29,9 +29,9 @@ final class FreshSubscriber {
     /// Publishes that came right behind a SUBACK.
     private(set) var publishCount = 0
 
-    init(_ rig: Rig, _ door: RigDoor) {
+    init(_ rig: Rig, _ admin: RigAdminClient) {
         self.rig = rig
-        self.door = door
+        self.admin = admin
         client = RigClient(rig, "fresh-subscriber")
     }
 
@@ -41,7 +41,7 @@ final class FreshSubscriber {
         client.receive()
         if client.link == nil {
             phase = .resting(until: step)
-            let worker = random.below(rig.places.count)
+            let worker = random.below(rig.rigWorkers.count)
             client.connect(to: worker, cleanStart: false, expirySeconds: 3_600)
         }
         switch phase {
@@ -54,14 +54,14 @@ final class FreshSubscriber {
             if random.chance(percent: 50) { _ = publish() }
             phase = .subscribing(packetID: client.subscribe([topic], qos: .atLeastOnce))
         case .subscribing(let packetID):
-            guard let codes = client.answers[packetID] else { return }
+            guard let codes = client.responses[packetID] else { return }
             let errands = codes.contains(where: \.isFailure) ? [] : publish()
             publishCount += errands.count
-            phase = .publishing(errands, until: step + Self.answerSteps)
+            phase = .publishing(errands, until: step + Self.responseSteps)
         case .publishing(let errands, let end):
             guard step >= end else { return }
             for (ticket, worker) in errands
-            where door.answer(ticket, by: worker) == .published(.noMatchingSubscribers) {
+            where admin.respond(ticket, by: worker) == .published(.noMatchingSubscribers) {
                 journal.fail("worker \(worker) missed \(topic) behind its SUBACK at step \(step)")
             }
             _ = client.unsubscribe([topic])
@@ -70,10 +70,10 @@ final class FreshSubscriber {
     }
 
     private func publish() -> [(ticket: UInt64, worker: Int)] {
-        var message = DoorMessage(topic: Array(topic.utf8))
+        var message = AdminMessage(topic: Array(topic.utf8))
         message.qos = .atLeastOnce
-        let request = DoorRequest.publish(DoorPublish(tenant: .standard, message: message))
+        let request = NodeRequest.publish(AdminPublish(tenant: .standard, message: message))
         return workers.filter { rig.isServing($0 / rig.options.workers) }
-            .map { (door.post(request, to: $0), $0) }
+            .map { (admin.post(request, to: $0), $0) }
     }
 }

@@ -57,10 +57,10 @@ package struct GroupJournal: Sendable {
             if open[number] != 0, open[number] != current { ends[number][open[number]] = step }
             open[number] = current
         }
-        noteSteady(steady)
+        recordSteady(steady)
     }
 
-    private mutating func noteSteady(_ steady: SimulatedActor) {
+    private mutating func recordSteady(_ steady: SimulatedActor) {
         if since != nil, !steady.isStored, steady.client.connectionCount != steadyConnection {
             since = nil
         }

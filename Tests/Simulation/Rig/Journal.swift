@@ -61,28 +61,28 @@ package struct Journal: Sendable {
         if failures.count < Self.failuresMax { failures.append(text) }
     }
 
-    package mutating func noteSent(
+    package mutating func recordSent(
         _ payload: String, topic: String, qos: QoS, step: Int, connection: Int
     ) {
         sent[payload] = Sent(topic: topic, qos: qos, step: step, connection: connection)
     }
 
-    package mutating func noteDeath(_ step: Int) { deaths.append(step) }
+    package mutating func recordDeath(_ step: Int) { deaths.append(step) }
 
-    package mutating func noteSeparation(_ step: Int) {
+    package mutating func recordSeparation(_ step: Int) {
         deaths.append(step)
         if separations.last?.upperBound != .max { separations.append(step ..< .max) }
     }
 
-    package mutating func noteReturn(_ step: Int) { returns.append(step) }
+    package mutating func recordReturn(_ step: Int) { returns.append(step) }
 
-    package mutating func noteHealing(_ step: Int) {
+    package mutating func recordHealing(_ step: Int) {
         returns.append(step)
         guard let open = separations.last, open.upperBound == .max else { return }
         separations[separations.count - 1] = open.lowerBound..<step
     }
 
-    package mutating func noteMove(_ step: Int) { moves.append(step) }
+    package mutating func recordMove(_ step: Int) { moves.append(step) }
 
     /// Whether a QoS 2 message may come once more to members of an ordered group: the node that was
     /// sending it on died on the way, or no longer leads, and the next one may choose another way.
@@ -116,7 +116,7 @@ package struct Journal: Sendable {
         return deaths.contains { message.step <= $0 && $0 - Self.returnSteps < start }
     }
 
-    package mutating func noteAcknowledged(_ actor: SimulatedActor) {
+    package mutating func recordAcknowledged(_ actor: SimulatedActor) {
         for (payload, step) in zip(actor.client.acknowledgedInOrder, actor.acknowledgedAt) {
             sent[payload]?.acknowledgedAt = step
         }
@@ -135,7 +135,7 @@ package struct Journal: Sendable {
     }
 
     /// A message that is no client's own has reached everyone who is to have it.
-    package mutating func noteAcknowledged(_ payload: String, at step: Int? = nil) {
+    package mutating func recordAcknowledged(_ payload: String, at step: Int? = nil) {
         sent[payload]?.code = .success
         sent[payload]?.acknowledgedAt = step
         acknowledgedCount += 1

@@ -22,7 +22,7 @@ package struct RetainedJournal: Sendable {
 
     package var writeCount: Int { writes.values.reduce(0) { $0 + $1.count } }
 
-    package mutating func noteWrite(_ topic: String, _ payload: String) {
+    package mutating func recordWrite(_ topic: String, _ payload: String) {
         writes[topic, default: []].append(payload)
     }
 
@@ -45,7 +45,7 @@ package struct RetainedJournal: Sendable {
     }
 
     /// Compares what a subscriber got with what was settled when it subscribed.
-    package mutating func judge(
+    package mutating func verify(
         _ name: String, _ received: [RigMessage], settled: [String: Int]
     ) {
         for (topic, count) in settled.sorted(by: { $0.key < $1.key }) where count > 0 {
@@ -78,25 +78,25 @@ package struct RetainedJournal: Sendable {
     /// What came retained does not come live as well, except behind an older one: what came last is
     /// the newest.
     private mutating func judgeLive(_ name: String, _ received: [RigMessage], _ topic: String) {
-        guard let place = received.firstIndex(where: \.isRetained),
-            let found = writes[topic]?.firstIndex(of: received[place].payload),
-            !repeated.contains(received[place].payload)
+        guard let position = received.firstIndex(where: \.isRetained),
+            let found = writes[topic]?.firstIndex(of: received[position].payload),
+            !repeated.contains(received[position].payload)
         else { return }
         let order = received.map(\.payload)
         // An older one may have come since, or came last: those that clear look alike.
         var hasOlder = false
         var isOlder = false
-        for (index, message) in received.enumerated() where index != place {
+        for (index, message) in received.enumerated() where index != position {
             let written = writes[topic]?.firstIndex(of: message.payload) ?? 0
             if written == found, !hasOlder, !areClocksApart {
                 failures.append(
                     "\(name) got '\(message.payload)' retained and live, among \(order)")
             }
-            if index < place { continue }
+            if index < position { continue }
             isOlder = written < found && !message.payload.isEmpty
             hasOlder = written != found && (hasOlder || written < found)
         }
-        if isOlder, received[place].qos != .atMostOnce,
+        if isOlder, received[position].qos != .atMostOnce,
             !repeated.contains(received[received.count - 1].payload)
         {
             failures.append("\(name) got an older message of \(topic) last: \(order)")
@@ -109,9 +109,9 @@ package struct RetainedJournal: Sendable {
     ) -> Bool {
         let order = writes[topic] ?? []
         guard let found = replayed.first, let index = order.firstIndex(of: found.payload),
-            let place = received.firstIndex(where: { $0.topic == topic && $0.isRetained })
+            let position = received.firstIndex(where: { $0.topic == topic && $0.isRetained })
         else { return false }
         let newer = Set(order[(index + 1)...]).subtracting(repeated).subtracting([""])
-        return received[..<place].contains { $0.topic == topic && newer.contains($0.payload) }
+        return received[..<position].contains { $0.topic == topic && newer.contains($0.payload) }
     }
 }

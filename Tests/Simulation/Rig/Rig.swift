@@ -19,7 +19,7 @@ package struct RigOptions: Sendable {
     package var clocksBehind: [Int: UInt64] = [:]
     package var rangesPerStore = 4
     /// Nodes that replicate routes and retained messages.
-    package var copiesMax = Roster.usualCopies
+    package var copiesMax = NodeRegistry.usualCopies
     /// Per cent of proposals, questions and answers that the range hosts lose, refuse or delay.
     package var hostFaultPercent = 0
     /// Ranges that are cut while the rig runs.
@@ -29,7 +29,7 @@ package struct RigOptions: Sendable {
     /// Per cent of a turn's blocks that wait for a later turn; order between two places holds.
     package var lateMailPercent = 0
     /// Per cent of authentications that are answered in a later turn.
-    package var lateAnswerPercent = 0
+    package var lateResponsePercent = 0
     /// Bytes of changes after which a worker of several nodes writes a checkpoint.
     package var layerBytesMax = RangeLimits.layerBytesMax
     package var tenants = TenantStore()
@@ -84,7 +84,7 @@ package final class Rig {
         var clock: SteadyClock?
     }
 
-    package private(set) var places: [RigWorker] = []
+    package private(set) var rigWorkers: [RigWorker] = []
     package private(set) var now = Instant(nanoseconds: 1_000_000_000)
     package private(set) var wallTime = WallTime(milliseconds: 1_700_000_000_000)
     package var random: SeededRandom
@@ -109,7 +109,7 @@ package final class Rig {
     /// What each node is started with.
     private var settings = NodeOptions()
     /// Nodes, from 0, whose process has ended.
-    package private(set) var dead: Set<Int> = [] { didSet { noteFaults() } }
+    package private(set) var dead: Set<Int> = [] { didSet { recordFaults() } }
     /// Processes that have ended.
     package private(set) var deaths = 0
     /// Checkpoints of processes that have been followed by others.
@@ -123,15 +123,15 @@ package final class Rig {
     /// Blocks that were made to wait.
     package private(set) var lateBlocks = 0
     /// Changes whenever a range's leader does.
-    package var leaderChanges: UInt64 { places.reduce(0) { $0 &+ $1.worker.host.homeChanges } }
+    package var leaderChanges: UInt64 { rigWorkers.reduce(0) { $0 &+ $1.worker.host.homeChanges } }
     /// Workers whose mail, in both directions, waits: their ranges are out of reach.
-    package var isolated: Set<Int> = [] { didSet { noteFaults() } }
+    package var isolated: Set<Int> = [] { didSet { recordFaults() } }
     /// Nodes, from 0, that no other hears and that hear nobody.
-    package var cutOff: Set<Int> = [] { didSet { noteFaults() } }
+    package var cutOff: Set<Int> = [] { didSet { recordFaults() } }
     /// Ways on which mail waits.
-    var severed: Set<Direction> = [] { didSet { noteFaults() } }
+    var severed: Set<Direction> = [] { didSet { recordFaults() } }
     /// Nodes whose process stands still.
-    var paused: Set<Int> = [] { didSet { noteFaults() } }
+    var paused: Set<Int> = [] { didSet { recordFaults() } }
     /// How long mail takes between a node and any other.
     var latencies: [Int: Duration] = [:]
     /// When the last block of a slow link arrives.
@@ -180,7 +180,7 @@ package final class Rig {
             let port = RigPort(random: SeededRandom(seed: random.next()), options)
             let worker = settings.makeWorker(
                 port: port, index: WorkerIndex(UInt16(index)), now: now, wallTime)
-            places.append(RigWorker(worker: worker, port: port))
+            rigWorkers.append(RigWorker(worker: worker, port: port))
         }
     }
 
@@ -190,16 +190,17 @@ package final class Rig {
 
     private func beginCluster() {
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
-        for id in ids { settings.founders[id] = Self.address(of: id) }
+        for id in ids { settings.initialMembers[id] = Self.address(of: id) }
         let ranges = NodeOptions.initialRanges(
-            perStore: options.rangesPerStore, node: ids[0], workers: options.workers, founders: ids,
+            perStore: options.rangesPerStore, node: ids[0], workers: options.workers,
+            initialMembers: ids,
             votersMax: options.votersMax)
         for (index, id) in ids.enumerated() {
             disks.append(RigDisk(id, ranges, seed: random.next()))
             start(index)
         }
         // A node takes clients when it is ready.
-        let isReady = run(20_000) { places.allSatisfy { $0.worker.isReady } }
+        let isReady = run(20_000) { rigWorkers.allSatisfy { $0.worker.isReady } }
         precondition(isReady, "no cluster came to be")
         startedAfter = now - Instant(nanoseconds: 1_000_000_000)
     }
@@ -218,37 +219,37 @@ package final class Rig {
         settings.seed = random.next()
         let workers = (0..<options.workers).map { index in
             let port = RigPort(random: SeededRandom(seed: random.next()), options)
-            let door = SimulatedStateDoor(disk.store, stage, seed: random.next())
+            let storePort = SimulatedStateStorePort(disk.store, stage, seed: random.next())
             let worker = settings.makeWorker(
                 port: port, index: WorkerIndex(UInt16(index)), now: now, wallTime(of: node),
-                source: disk, door: door)
+                source: disk, storePort: storePort)
             worker.host.layerBytesMax = options.layerBytesMax
-            return RigWorker(worker: worker, port: port, door: door)
+            return RigWorker(worker: worker, port: port, storePort: storePort)
         }
         if node < consensus.count {
             consensus[node] = loop
-            for place in places[self.workers(of: node)] {
-                earlierCheckpoints += Int(place.worker.host.metrics.checkpoints)
+            for rigWorker in rigWorkers[self.workers(of: node)] {
+                earlierCheckpoints += Int(rigWorker.worker.host.metrics.checkpoints)
             }
-            places.replaceSubrange(self.workers(of: node), with: workers)
+            rigWorkers.replaceSubrange(self.workers(of: node), with: workers)
         } else {
             consensus.append(loop)
-            places += workers
+            rigWorkers += workers
         }
         openLinks(of: node)
     }
 
     /// Links lead to a new process, and from it.
     private func openLinks(of node: Int) {
-        for index in places.indices where !lateLinks.contains(index) {
+        for index in rigWorkers.indices where !lateLinks.contains(index) {
             let own = self.node(of: index)
             let peers =
                 own == node ? disks.indices.filter { $0 != node && !dead.contains($0) } : [node]
-            let worker = places[index].worker
+            let worker = rigWorkers[index].worker
             if options.mimicsShell { beginTurn(index) }
             for peer in peers {
                 worker.peerChanged(disks[peer].node, to: disks[peer].epoch)
-                if options.mimicsShell { worker.tellRoster(to: disks[peer].node) }
+                if options.mimicsShell { worker.sendNodeRegistry(to: disks[peer].node) }
             }
         }
     }
@@ -263,23 +264,23 @@ package final class Rig {
     /// once all others would take its links: true then.
     func replace(_ node: Int) -> Bool {
         let id = NodeID(id(of: node).rawValue + UInt64(options.nodes))
-        let unaware = places.indices.filter {
-            !dead.contains(self.node(of: $0)) && places[$0].worker.host.roster[id] == nil
+        let unaware = rigWorkers.indices.filter {
+            !dead.contains(self.node(of: $0)) && rigWorkers[$0].worker.host.nodeRegistry[id] == nil
         }
         if let asked = unaware.randomElement(using: &random) {
             beginTurn(asked)
-            places[asked].worker.nodeKnocked(id, from: Self.address(of: id))
+            rigWorkers[asked].worker.nodeKnocked(id, from: Self.address(of: id))
             return false
         }
-        settings.founders[id] = Self.address(of: id)
+        settings.initialMembers[id] = Self.address(of: id)
         disks[node] = RigDisk(id, [], seed: random.next())
         revive(node)
         return true
     }
 
     /// A node gives away what it leads, before its process ends.
-    func beginEnd(_ node: Int) {
-        consensus[node].beginEnd()
+    func beginShutdown(_ node: Int) {
+        consensus[node].beginShutdown()
         isMoving = true
     }
 
@@ -288,7 +289,9 @@ package final class Rig {
         deaths += 1
         dead.insert(node)
         nodes[node].isServing = false
-        for index in places.indices where self.node(of: index) == node { places[index].port.die() }
+        for index in rigWorkers.indices where self.node(of: index) == node {
+            rigWorkers[index].port.die()
+        }
         if losesPower { disks[node].losePower() }
     }
 
@@ -319,7 +322,7 @@ package final class Rig {
     package func reviveEnded() -> [Int] {
         var ended: [Int] = []
         for node in consensus.indices where nodes[node].isRunning {
-            guard workers(of: node).contains(where: { places[$0].port.isLifeOver }) else {
+            guard workers(of: node).contains(where: { rigWorkers[$0].port.isNodeFenced }) else {
                 continue
             }
             kill(node, losesPower: false)
@@ -334,21 +337,21 @@ package final class Rig {
         if consensus.isEmpty { return true }
         guard nodes[node].isRunning else { return false }
         if !nodes[node].isServing {
-            nodes[node].isServing = workers(of: node).allSatisfy { places[$0].worker.isReady }
+            nodes[node].isServing = workers(of: node).allSatisfy { rigWorkers[$0].worker.isReady }
         }
         return nodes[node].isServing
     }
 
     /// Where the mail of a place is kept; nil if its node was replaced, or has not started yet.
-    private func index(of place: Place) -> Int? {
-        let node = (Int(place.node.rawValue) - 1) % nodes.count
-        guard disks.isEmpty || disks[node].node == place.node else { return nil }
-        return place.worker == .consensus
-            ? places.count + node : node * options.workers + Int(place.worker.rawValue)
+    private func index(of address: WorkerAddress) -> Int? {
+        let node = (Int(address.node.rawValue) - 1) % nodes.count
+        guard disks.isEmpty || disks[node].node == address.node else { return nil }
+        return address.worker == .consensus
+            ? rigWorkers.count + node : node * options.workers + Int(address.worker.rawValue)
     }
 
     /// Fills the tables that every step reads.
-    private func noteFaults() {
+    private func recordFaults() {
         for node in nodes.indices {
             nodes[node].isRunning = !dead.contains(node) && !paused.contains(node)
         }
@@ -373,32 +376,32 @@ package final class Rig {
     /// Opens a connection to a worker; nil if the worker does not take it.
     package func connect(to worker: Int) -> Link? {
         guard isServing(node(of: worker)) else { return nil }
-        let place = places[worker]
+        let rigWorker = rigWorkers[worker]
         let key = ConnectionKey(nextKey)
         nextKey += 1
-        place.port.open(key)
+        rigWorker.port.open(key)
         beginTurn(worker)
-        let slot = place.worker.accepted(
+        let slot = rigWorker.worker.accepted(
             key, listener: 0,
             peer: PeerName(
                 address: .v4Loopback, port: UInt16(truncatingIfNeeded: key.rawValue),
                 listener: "rig", tenant: nil))
         guard slot >= 0 else {
-            place.port.remove(key)
+            rigWorker.port.remove(key)
             return nil
         }
-        place.port[key]?.slot = slot
+        rigWorker.port[key]?.slot = slot
         isMoving = true
         return Link(worker: worker, key: key)
     }
 
     package func send(_ link: Link, _ bytes: [UInt8]) {
-        places[link.worker].port[link.key]?.input += bytes
+        rigWorkers[link.worker].port[link.key]?.input += bytes
         isMoving = true
     }
 
     package func take(_ link: Link) -> [UInt8] {
-        let output = places[link.worker].port.takeOutput(link.key)
+        let output = rigWorkers[link.worker].port.takeOutput(link.key)
         if !output.isEmpty {
             runningDigest.add(.clientOutput, step: steps, source: link.key.rawValue, output)
         }
@@ -409,8 +412,8 @@ package final class Rig {
     package var digest: SimulationDigest {
         var digest = runningDigest
         for disk in disks { digest.add(.log, step: steps, source: disk.writeChecksum) }
-        for (index, place) in places.enumerated() {
-            withUnsafeBytes(of: place.worker.metrics) {
+        for (index, rigWorker) in rigWorkers.enumerated() {
+            withUnsafeBytes(of: rigWorker.worker.metrics) {
                 digest.add(.metrics, step: steps, source: UInt64(index), $0)
             }
         }
@@ -419,8 +422,8 @@ package final class Rig {
 
     /// From now on so many per cent of what ranges are asked is lost, refused or late.
     package func setHostFaults(percent: Int) {
-        for place in places {
-            place.worker.host.fault =
+        for rigWorker in rigWorkers {
+            rigWorker.worker.host.fault =
                 percent == 0
                 ? nil : FaultKnob(percent: percent, splitsMax: 0, seed: random.next())
         }
@@ -428,13 +431,13 @@ package final class Rig {
 
     /// The client ends the connection, or loses it.
     package func cut(_ link: Link) {
-        places[link.worker].port[link.key]?.isLost = true
+        rigWorkers[link.worker].port[link.key]?.isLost = true
         isMoving = true
     }
 
     /// The connection breaks.
     package func fail(_ link: Link, _ cause: String) {
-        let connection = places[link.worker].port[link.key]
+        let connection = rigWorkers[link.worker].port[link.key]
         connection?.isLost = true
         connection?.loss = .failed(cause)
         isMoving = true
@@ -442,7 +445,7 @@ package final class Rig {
 
     /// Still there, as far as the server is concerned.
     package func isOpen(_ link: Link) -> Bool {
-        guard let connection = places[link.worker].port[link.key] else { return false }
+        guard let connection = rigWorkers[link.worker].port[link.key] else { return false }
         return !connection.isClosing && !connection.isLost
     }
 
@@ -452,19 +455,20 @@ package final class Rig {
         guard let apartAt = nodes[node].apartAt, steps < apartAt + Self.learningSteps else {
             return false
         }
-        return places.contains { place in
-            place.worker.host.roster[id(of: node)].map { $0.ended >= disks[node].epoch } ?? false
+        return rigWorkers.contains { rigWorker in
+            rigWorker.worker.host.nodeRegistry[id(of: node)].map { $0.ended >= disks[node].epoch }
+                ?? false
         }
     }
 
     /// Closed, and everything it said has been taken.
     package func isGone(_ link: Link) -> Bool {
-        guard let connection = places[link.worker].port[link.key] else { return true }
+        guard let connection = rigWorkers[link.worker].port[link.key] else { return true }
         return connection.isLost || connection.isClosing && connection.output.isEmpty
     }
 
     /// The server has nothing of it any more.
-    package func isForgotten(_ link: Link) -> Bool { places[link.worker].port[link.key] == nil }
+    package func isForgotten(_ link: Link) -> Bool { rigWorkers[link.worker].port[link.key] == nil }
 
     /// Blocks of frames on their way between two workers.
     package func blocks(from sender: Int, to receiver: Int) -> [[UInt8]] {
@@ -480,7 +484,7 @@ package final class Rig {
         for node in paused { nodes[node].apartAt = steps }
         for way in severed { (nodes[way.from].apartAt, nodes[way.to].apartAt) = (steps, steps) }
         order.removeAll(keepingCapacity: true)
-        order += places.indices
+        order += rigWorkers.indices
         order.shuffle(using: &random)
         for index in order where nodes[node(of: index)].isRunning && isAwake(index) { turn(index) }
         for index in consensus.indices where nodes[index].isRunning { turnConsensus(index) }
@@ -525,10 +529,10 @@ package final class Rig {
     private func advance() {
         var next = now + .milliseconds(1)
         if !isMoving, slowUntil <= now {
-            let living = places.indices.filter { nodes[node(of: $0)].isRunning }
+            let alive = rigWorkers.indices.filter { nodes[node(of: $0)].isRunning }
             let loops = consensus.indices.filter { nodes[$0].isRunning }
             let deadlines =
-                living.map { places[$0].deadline } + loops.map { consensus[$0].nextDeadline }
+                alive.map { rigWorkers[$0].deadline } + loops.map { consensus[$0].nextDeadline }
             let earliest = deadlines.min() ?? next
             // In steps, so that what a test waits for does not lie far behind it.
             next = max(next, min(earliest, now + .milliseconds(250)))
@@ -544,14 +548,14 @@ package final class Rig {
 
     /// Something is about to be handed to a worker; its turn ends in the next step at the latest.
     func beginTurn(_ index: Int) {
-        let place = places[index]
-        place.wakesAt = .zero
-        place.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
+        let rigWorker = rigWorkers[index]
+        rigWorker.wakesAt = .zero
+        rigWorker.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
     }
 
     private func isAwake(_ index: Int) -> Bool {
-        !options.mimicsShell || places[index].wakesAt <= now || hasMail(index)
-            || places[index].port.hasNews
+        !options.mimicsShell || rigWorkers[index].wakesAt <= now || hasMail(index)
+            || rigWorkers[index].port.isReadyToPoll
     }
 
     private func hasMail(_ loop: Int) -> Bool {
@@ -560,42 +564,48 @@ package final class Rig {
     }
 
     private func turn(_ index: Int) {
-        let place = places[index]
+        let rigWorker = rigWorkers[index]
         beginTurn(index)
         deliverMail(index)
-        for question in place.port.takeQuestions() {
-            place.worker.completeAuthentication(token: question.token, question.result)
+        for query in rigWorker.port.takeQueries() {
+            rigWorker.worker.completeAuthentication(token: query.token, query.result)
         }
-        for answer in place.port.takeVerdicts() {
-            place.worker.completeJudgement(token: answer.token, answer.verdict)
+        for response in rigWorker.port.takeVerdicts() {
+            rigWorker.worker.completeAuthorization(token: response.token, response.verdict)
         }
-        for connection in place.port.connections where !options.mimicsShell || connection.hasNews {
+        for connection in rigWorker.port.connections
+        where !options.mimicsShell || connection.isReadyToPoll {
             connections.append(connection)
         }
         connections.shuffle(using: &random)
-        for connection in connections { handle(connection, of: place) }
+        for connection in connections { handle(connection, of: rigWorker) }
         connections.removeAll(keepingCapacity: true)
-        place.door?.deliver(to: place.worker.host, at: steps)
-        if place.worker.endTurn() { isMoving = true } else { place.wakesAt = place.deadline }
-        observe(place, index)
-        carry(place.worker.outbox, from: place.worker.place, index)
+        rigWorker.storePort?.deliver(to: rigWorker.worker.host, at: steps)
+        if rigWorker.worker.endTurn() {
+            isMoving = true
+        } else {
+            rigWorker.wakesAt = rigWorker.deadline
+        }
+        observe(rigWorker, index)
+        carry(rigWorker.worker.sendBuffer, from: rigWorker.worker.address, index)
     }
 
     /// Collects the events and admin responses of a worker's turn.
-    private func observe(_ place: RigWorker, _ index: Int) {
-        for (ticket, answer) in place.port.doorAnswers[place.observedResponseCount...] {
-            runningDigest.add(.adminResponse, step: steps, source: ticket, answer)
+    private func observe(_ rigWorker: RigWorker, _ index: Int) {
+        for (ticket, response) in rigWorker.port.adminResponses[rigWorker.observedResponseCount...]
+        {
+            runningDigest.add(.adminResponse, step: steps, source: ticket, response)
         }
-        place.observedResponseCount = place.port.doorAnswers.count
+        rigWorker.observedResponseCount = rigWorker.port.adminResponses.count
         guard options.keepsEvents else { return }
-        for record in place.worker.takeEvents() {
+        for record in rigWorker.worker.takeEvents() {
             runningDigest.add(record, step: steps, source: UInt64(index))
             events.append(record)
         }
     }
 
     private func turnConsensus(_ index: Int) {
-        let own = places.count + index
+        let own = rigWorkers.count + index
         let (loop, box) = (consensus[index], mail[own])
         guard !options.mimicsShell || loop.nextDeadline <= now || hasMail(own) else { return }
         for sender in box.senders where !isCut(sender, own) {
@@ -604,7 +614,7 @@ package final class Rig {
         }
         box.settle()
         loop.endTurn(now: now, wallTime: wallTime(of: index))
-        carry(loop.outbox, from: loop.place, own)
+        carry(loop.sendBuffer, from: loop.address, own)
     }
 
     private func isCut(_ sender: Int, _ receiver: Int) -> Bool {
@@ -614,7 +624,7 @@ package final class Rig {
     private func node(of loop: Int) -> Int { loopNodes[loop] }
 
     private func deliverMail(_ index: Int) {
-        let (worker, box) = (places[index].worker, mail[index])
+        let (worker, box) = (rigWorkers[index].worker, mail[index])
         senders.removeAll(keepingCapacity: true)
         senders += box.senders
         senders.shuffle(using: &random)
@@ -632,52 +642,54 @@ package final class Rig {
         box.settle()
     }
 
-    private func handle(_ connection: RigPort.Connection, of place: RigWorker) {
+    private func handle(_ connection: RigPort.Connection, of address: RigWorker) {
         let key = connection.key
         if connection.isLost {
-            place.port.remove(key)
-            place.worker.closed(connection.slot, connection.loss)
+            address.port.remove(key)
+            address.worker.closed(connection.slot, connection.loss)
         } else if connection.isClosing {
             // Gone for the worker once the client has had what was written before.
             if connection.output.isEmpty {
-                place.port.remove(key)
-                place.worker.closed(connection.slot, .byUs)
+                address.port.remove(key)
+                address.worker.closed(connection.slot, .byUs)
                 runningDigest.add(.close, step: steps, source: key.rawValue)
             }
         } else {
             if connection.wasFull, connection.output.isEmpty {
                 connection.wasFull = false
-                place.worker.outputDrained(connection.slot)
+                address.worker.outputDrained(connection.slot)
             }
-            hand(connection, to: place)
+            hand(connection, to: address)
         }
     }
 
     /// Hands input over, often not all of it at once: packets come in pieces.
-    private func hand(_ connection: RigPort.Connection, to place: RigWorker) {
+    private func hand(_ connection: RigPort.Connection, to rigWorker: RigWorker) {
         guard !connection.isPaused, !connection.input.isEmpty else { return }
         isMoving = true
         let isCut = random.chance(percent: 20)
         let count = isCut ? 1 + random.below(connection.input.count) : connection.input.count
         var piece = Array(connection.input[..<count])
-        let consumed = piece.withUnsafeMutableBytes { place.worker.receive(connection.slot, $0) }
+        let consumed = piece.withUnsafeMutableBytes {
+            rigWorker.worker.receive(connection.slot, $0)
+        }
         connection.input.removeFirst(min(consumed, connection.input.count))
         if count - consumed > connection.inputLimit { connection.isLost = true }
     }
 
-    private func carry(_ outbox: Outbox, from place: Place, _ sender: Int) {
-        guard outbox.mayHaveMail || !options.mimicsShell else { return }
-        for block in outbox.blocks where !block.bytes.isEmpty {
-            if let receiver = index(of: block.place) {
+    private func carry(_ sendBuffer: SendBuffer, from address: WorkerAddress, _ sender: Int) {
+        guard sendBuffer.mayHaveMail || !options.mimicsShell else { return }
+        for block in sendBuffer.blocks where !block.bytes.isEmpty {
+            if let receiver = index(of: block.address) {
                 let route = UInt64(sender * mail.count + receiver)
                 runningDigest.add(.mail, step: steps, source: route, block.bytes.bytes)
                 let due = arrival(from: node(of: sender), at: node(of: receiver))
-                mail[receiver].append(block.bytes.bytes, by: sender, from: place, due: due)
+                mail[receiver].append(block.bytes.bytes, by: sender, from: address, due: due)
             }
             block.bytes.removeAll()
             isMoving = true
         }
-        outbox.settled()
+        sendBuffer.settled()
     }
 
     private func arrival(from sender: Int, at receiver: Int) -> Instant {
@@ -695,17 +707,17 @@ package final class RigWorker {
     package let worker: Worker<RigPort>
     package let port: RigPort
     /// To the node's state store, if it has a disk.
-    let door: SimulatedStateDoor?
+    let storePort: SimulatedStateStorePort?
     /// The deadline that its last turn has left.
     fileprivate var wakesAt = Instant.zero
     /// The number of the port's admin responses that the digest covers.
     fileprivate var observedResponseCount = 0
 
-    init(worker: Worker<RigPort>, port: RigPort, door: SimulatedStateDoor? = nil) {
+    init(worker: Worker<RigPort>, port: RigPort, storePort: SimulatedStateStorePort? = nil) {
         self.worker = worker
         self.port = port
-        self.door = door
+        self.storePort = storePort
     }
 
-    fileprivate var deadline: Instant { door?.isIdle == false ? .zero : worker.nextDeadline }
+    fileprivate var deadline: Instant { storePort?.isIdle == false ? .zero : worker.nextDeadline }
 }

@@ -40,7 +40,7 @@ package final class RigClient {
     package private(set) var quotaDisconnects = 0
     package private(set) var received: [RigMessage] = []
     /// Packet ids of SUBACK and UNSUBACK with their codes.
-    package private(set) var answers: [UInt16: [ReasonCode]] = [:]
+    package private(set) var responses: [UInt16: [ReasonCode]] = [:]
     /// The code of the last acknowledgement of each packet id, also of packets sent by `sendRaw`.
     package private(set) var codes: [UInt16: ReasonCode] = [:]
     /// PUBLISH packets that were acknowledged (PUBACK, PUBCOMP), by payload.
@@ -242,7 +242,7 @@ package final class RigClient {
         case .publish(let packet): handle(packet, bytes)
         case .acknowledgement(let type, let packet): handle(type, packet)
         case .suback(let packet), .unsuback(let packet):
-            answers[packet.packetID] = packet.reasonCodes
+            responses[packet.packetID] = packet.reasonCodes
         case .disconnect(let packet):
             disconnect = packet
             if packet.reasonCode == .quotaExceeded { quotaDisconnects += 1 }
@@ -262,10 +262,10 @@ package final class RigClient {
         case .atMostOnce: received.append(message)
         case .atLeastOnce:
             received.append(message)
-            answer(.puback, packet.packetID)
+            respond(.puback, packet.packetID)
         case .exactlyOnce:
             if unreleased.insert(packet.packetID).inserted { received.append(message) }
-            answer(.pubrec, packet.packetID)
+            respond(.pubrec, packet.packetID)
         }
     }
 
@@ -297,7 +297,7 @@ package final class RigClient {
         }
     }
 
-    private func answer(_ type: PacketType, _ packetID: UInt16) {
+    private func respond(_ type: PacketType, _ packetID: UInt16) {
         if defersAcknowledgements || !deferred.isEmpty {
             deferred.append((type, packetID))
         } else if acknowledges {

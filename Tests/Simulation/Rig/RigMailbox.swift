@@ -8,7 +8,7 @@ final class RigMailbox {
     /// The blocks of one sender.
     final class Lane {
         private var bytes = ByteWriter(capacity: 256)
-        private var blocks: [(part: Range<Int>, from: Place, due: Instant)] = []
+        private var blocks: [(part: Range<Int>, from: WorkerAddress, due: Instant)] = []
         /// Blocks before it have been delivered.
         private var head = 0
 
@@ -19,12 +19,13 @@ final class RigMailbox {
 
         var waiting: [[UInt8]] { blocks[head...].map { Array(bytes.bytes[$0.part]) } }
 
-        fileprivate func append(_ block: UnsafeRawBufferPointer, from: Place, due: Instant) {
+        fileprivate func append(_ block: UnsafeRawBufferPointer, from: WorkerAddress, due: Instant)
+        {
             blocks.append((bytes.count..<bytes.count + block.count, from, due))
             bytes.append(block)
         }
 
-        func takeFirst(_ body: (UnsafeRawBufferPointer, Place) -> Void) {
+        func takeFirst(_ body: (UnsafeRawBufferPointer, WorkerAddress) -> Void) {
             let first = blocks[head]
             head += 1
             body(UnsafeRawBufferPointer(rebasing: bytes.bytes[first.part]), first.from)
@@ -44,12 +45,14 @@ final class RigMailbox {
 
     init(loops: Int) { lanes = (0..<loops).map { _ in Lane() } }
 
-    func append(_ block: UnsafeRawBufferPointer, by sender: Int, from place: Place, due: Instant) {
+    func append(
+        _ block: UnsafeRawBufferPointer, by sender: Int, from address: WorkerAddress, due: Instant
+    ) {
         let lane = lanes[sender]
         if lane.isEmpty {
             senders.insert(sender, at: senders.firstIndex { $0 > sender } ?? senders.count)
         }
-        lane.append(block, from: place, due: due)
+        lane.append(block, from: address, due: due)
     }
 
     /// Follows the taking of blocks.

@@ -31,7 +31,7 @@ package final class RigPort: WorkerPort {
         init(_ key: ConnectionKey) { self.key = key }
 
         /// A poller would report it.
-        var hasNews: Bool {
+        var isReadyToPoll: Bool {
             isLost || (isClosing || wasFull) && output.isEmpty
                 || !isClosing && !isPaused && !input.isEmpty
         }
@@ -43,15 +43,15 @@ package final class RigPort: WorkerPort {
     private var table: [Connection?] = []
     package var keys: [ConnectionKey] { connections.map(\.key) }
     /// Questions to the authenticator that are answered later.
-    package private(set) var questions: [(token: UInt64, result: AuthenticationResult)] = []
+    package private(set) var queries: [(token: UInt64, result: AuthenticationResult)] = []
     /// Answers of the query door in the order in which they came.
-    package private(set) var doorAnswers: [(ticket: UInt64, answer: [UInt8])] = []
+    package private(set) var adminResponses: [(ticket: UInt64, response: [UInt8])] = []
     /// The cluster has gone on without this node.
-    package private(set) var isLifeOver = false
+    package private(set) var isNodeFenced = false
     /// Bytes that other workers have not taken, as this one is told.
     package var backlog = 0
     private var random: SeededRandom
-    private let lateAnswerPercent: Int
+    private let lateResponsePercent: Int
     private let authenticator: (any Authenticator)?
     private let authoriser: (any Authoriser)?
     /// Answers of the authenticator and of the authoriser that came later.
@@ -63,7 +63,7 @@ package final class RigPort: WorkerPort {
 
     package init(random: SeededRandom, _ options: RigOptions) {
         self.random = random
-        lateAnswerPercent = options.lateAnswerPercent
+        lateResponsePercent = options.lateResponsePercent
         authenticator = options.authenticator
         authoriser = options.authoriser
     }
@@ -93,9 +93,9 @@ package final class RigPort: WorkerPort {
 
     /// Whether something would wake the worker. A test's authenticator or authoriser may at any
     /// time.
-    var hasNews: Bool {
-        !questions.isEmpty || authenticator != nil || authoriser != nil
-            || connections.contains { $0.hasNews }
+    var isReadyToPoll: Bool {
+        !queries.isEmpty || authenticator != nil || authoriser != nil
+            || connections.contains { $0.isReadyToPoll }
     }
 
     /// Everything written so far that the client has not had.
@@ -106,10 +106,10 @@ package final class RigPort: WorkerPort {
         return connection.output
     }
 
-    package func takeQuestions() -> [(token: UInt64, result: AuthenticationResult)] {
-        defer { questions = [] }
-        guard authenticator != nil else { return questions }
-        return questions
+    package func takeQueries() -> [(token: UInt64, result: AuthenticationResult)] {
+        defer { queries = [] }
+        guard authenticator != nil else { return queries }
+        return queries
             + lateResults.withLock { results in
                 defer { results = [] }
                 return results
@@ -182,10 +182,10 @@ package final class RigPort: WorkerPort {
         self[connection]?.inputLimit = byteCount
     }
 
-    package func backlog(to place: Place) -> Int { backlog }
+    package func backlog(to address: WorkerAddress) -> Int { backlog }
 
-    package func lifeIsOver() { isLifeOver = true }
-    package func rosterChanged(_ roster: Roster) {}
+    package func nodeWasFenced() { isNodeFenced = true }
+    package func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {}
     package func nodeMoved(_ moved: MovedNode) {}
 
     package func permissions(for client: ClientIdentity) -> Permissions {
@@ -194,7 +194,7 @@ package final class RigPort: WorkerPort {
 
     package var authoriserEpoch: UInt64 { authoriser?.epoch ?? 0 }
 
-    package func judge(
+    package func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {
         guard let authoriser else { return .allowed(needsDeliveryCheck: false) }
@@ -211,11 +211,11 @@ package final class RigPort: WorkerPort {
 
     package func listenerName(_ listener: UInt16) -> String { "rig" }
 
-    package func answerDoor(_ ticket: UInt64, _ answer: [UInt8]) {
-        doorAnswers.append((ticket, answer))
+    package func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8]) {
+        adminResponses.append((ticket, response))
     }
 
-    package func fill(_ figures: inout WorkerFigures) {}
+    package func fill(_ snapshot: inout MetricsSnapshot) {}
 
     package func authenticate(
         _ request: AuthenticationRequest, token: UInt64
@@ -229,8 +229,8 @@ package final class RigPort: WorkerPort {
         if request.method != nil { return .notMine }
         let result = AuthenticationResult.accepted(
             TenantRule().principal(request.username ?? "", request))
-        guard random.chance(percent: lateAnswerPercent) else { return result }
-        questions.append((token, result))
+        guard random.chance(percent: lateResponsePercent) else { return result }
+        queries.append((token, result))
         return nil
     }
 

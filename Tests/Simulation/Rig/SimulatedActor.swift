@@ -112,7 +112,7 @@ package final class SimulatedActor {
         let serial = serials[topic, default: 0]
         serials[topic] = serial + 1
         let payload = isClearing ? "" : "\(client.clientID) \(topic) \(serial)"
-        journal.noteWrite(topic, payload)
+        journal.recordWrite(topic, payload)
         client.publish(topic, payload, qos: qos, retain: true)
     }
 
@@ -123,7 +123,7 @@ package final class SimulatedActor {
         let serial = serials[lane, default: 0]
         serials[lane] = serial + 1
         let payload = "\(lane) \(serial)"
-        journal.noteSent(
+        journal.recordSent(
             payload, topic: topic, qos: qos, step: step, connection: client.connectionCount)
         client.publish(topic, payload, qos: qos)
     }
@@ -138,7 +138,7 @@ package final class SimulatedActor {
         }
         watchAbandoned(step, &journal)
         if client.isConnected, !wasGreeted { greet(&journal) }
-        if let asked, let codes = client.answers[asked] {
+        if let asked, let codes = client.responses[asked] {
             self.asked = nil
             if codes.allSatisfy({ !$0.isFailure }) {
                 subscribedSince = step

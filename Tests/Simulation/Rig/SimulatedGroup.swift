@@ -31,7 +31,7 @@ package final class SimulatedGroup {
         journal.note(members, steady: steady, step)
     }
 
-    package func judge(
+    package func verify(
         _ owed: [AcknowledgedMessage], _ repeated: Set<String>,
         _ journal: inout Journal
     ) {

@@ -20,14 +20,14 @@ package final class SimulatedOperator {
     private static let patience = 4_000
 
     private let rig: Rig
-    private let door: RigDoor
+    private let admin: RigAdminClient
     private var errand: Errand?
     private var published = 0
-    package private(set) var answers = 0
+    package private(set) var responses = 0
 
-    package init(_ rig: Rig, _ door: RigDoor) {
+    package init(_ rig: Rig, _ admin: RigAdminClient) {
         self.rig = rig
-        self.door = door
+        self.admin = admin
     }
 
     package var isSettled: Bool { errand == nil }
@@ -37,7 +37,7 @@ package final class SimulatedOperator {
         _ journal: inout Journal
     ) {
         if let errand {
-            guard let answer = door.answer(errand.ticket, by: errand.worker) else {
+            guard let response = admin.respond(errand.ticket, by: errand.worker) else {
                 if errand.step + Self.patience < step
                     || errand.life != rig.life(of: errand.worker)
                 {
@@ -45,26 +45,26 @@ package final class SimulatedOperator {
                 }
                 return
             }
-            answers += 1
+            responses += 1
             self.errand = nil
-            if let payload = errand.payload, answer == .published(.delivered) {
-                journal.noteAcknowledged(payload, at: step)
+            if let payload = errand.payload, response == .published(.delivered) {
+                journal.recordAcknowledged(payload, at: step)
             }
-            if case .session(let session) = answer { follow(session, step, &random) }
+            if case .session(let session) = response { follow(session, step, &random) }
         } else if !isQuiet, random.chance(percent: 5) {
             begin(step, actors, &random, &journal)
         }
     }
 
     private func post(
-        _ request: DoorRequest, _ step: Int, at place: Int? = nil, payload: String? = nil,
+        _ request: NodeRequest, _ step: Int, at rigWorker: Int? = nil, payload: String? = nil,
         _ random: inout SeededRandom
     ) {
         // A node's own loops are asked directly.
-        var asked = random.below(rig.places.count)
-        if let place, rig.options.isSameNode(asked, place) { asked = place }
+        var asked = random.below(rig.rigWorkers.count)
+        if let rigWorker, rig.options.isSameNode(asked, rigWorker) { asked = rigWorker }
         guard rig.isServing(asked / rig.options.workers) else { return }
-        let ticket = door.post(request, to: place ?? asked, at: asked)
+        let ticket = admin.post(request, to: rigWorker ?? asked, at: asked)
         errand = Errand(
             ticket: ticket, worker: asked, step: step, life: rig.life(of: asked), payload: payload)
     }
@@ -73,9 +73,9 @@ package final class SimulatedOperator {
         _ step: Int, _ actors: [SimulatedActor], _ random: inout SeededRandom,
         _ journal: inout Journal
     ) {
-        var list = DoorList(tenant: .standard)
+        var list = AdminList(tenant: .standard)
         list.limit = 1 + random.below(20)
-        let somebody = DoorSessionName(
+        let somebody = AdminSessionName(
             tenant: .standard,
             clientID: Array(actors[random.below(actors.count)].client.clientID.utf8))
         switch random.below(8) {
@@ -83,51 +83,53 @@ package final class SimulatedOperator {
             published += 1
             let topic = "t/\(random.below(3))"
             let payload = "operator-\(published) \(topic) 1 0"
-            journal.noteSent(payload, topic: topic, qos: .atLeastOnce, step: step, connection: 1)
-            var message = DoorMessage(topic: Array(topic.utf8))
+            journal.recordSent(payload, topic: topic, qos: .atLeastOnce, step: step, connection: 1)
+            var message = AdminMessage(topic: Array(topic.utf8))
             message.qos = .atLeastOnce
             message.payload = Array(payload.utf8)
             post(
-                .publish(DoorPublish(tenant: .standard, message: message)), step, payload: payload,
+                .publish(AdminPublish(tenant: .standard, message: message)), step, payload: payload,
                 &random)
         case 3: post(.storedSessions(list), step, &random)
-        case 4: post(.connectedSessions(list), step, at: random.below(rig.places.count), &random)
+        case 4:
+            post(.connectedSessions(list), step, at: random.below(rig.rigWorkers.count), &random)
         case 5: post(.subscriptions(somebody, skip: 0), step, &random)
-        case 6: post(.figures, step, &random)
+        case 6: post(.snapshot, step, &random)
         default: post(.session(somebody), step, &random)
         }
     }
 
     /// What only a session's own place knows, or does.
     private func follow(
-        _ session: DoorSession, _ step: Int, _ random: inout SeededRandom
+        _ session: AdminSession, _ step: Int, _ random: inout SeededRandom
     ) {
         guard let owner = session.owner,
-            let place = rig.places.firstIndex(where: { $0.worker.place == owner.place })
+            let rigWorker = rig.rigWorkers.firstIndex(where: { $0.worker.address == owner.address })
         else { return }
-        let name = DoorConnectionName(
-            session: DoorSessionName(tenant: .standard, clientID: session.clientID),
+        let name = AdminConnectionName(
+            session: AdminSessionName(tenant: .standard, clientID: session.clientID),
             token: owner.token)
         let isMember = session.clientID.starts(with: Array("steady".utf8))
         switch random.below(3) {
-        case 0 where !isMember: post(.disconnect(name), step, at: place, &random)
-        case 1: post(.connectionSubscriptions(name, skip: 0), step, at: place, &random)
-        default: post(.connection(name), step, at: place, &random)
+        case 0 where !isMember: post(.disconnect(name), step, at: rigWorker, &random)
+        case 1: post(.connectionSubscriptions(name, skip: 0), step, at: rigWorker, &random)
+        default: post(.connection(name), step, at: rigWorker, &random)
         }
     }
 
     /// Every client is found, where it is, from a worker of each node.
-    package func judge(_ clients: [(client: RigClient, isStored: Bool)], _ journal: inout Journal) {
+    package func verify(_ clients: [(client: RigClient, isStored: Bool)], _ journal: inout Journal)
+    {
         let workers = rig.options.workers
         for node in 0..<rig.options.nodes {
             let stored = pages { list in
-                self.door.ask(.storedSessions(list), worker: node * workers)
+                self.admin.ask(.storedSessions(list), worker: node * workers)
             }
-            var connected: [DoorSession] = []
+            var connected: [AdminSession] = []
             for other in 0..<rig.options.nodes {
                 connected += pages { list in
-                    let worker = DoorWorkerCursor(list.cursor).map { Int($0.worker.rawValue) } ?? 0
-                    return self.door.ask(
+                    let worker = AdminWorkerCursor(list.cursor).map { Int($0.worker.rawValue) } ?? 0
+                    return self.admin.ask(
                         .connectedSessions(list), worker: other * workers + worker,
                         at: other == node ? nil : node * workers)
                 }
@@ -139,10 +141,10 @@ package final class SimulatedOperator {
         }
     }
 
-    private func pages(_ ask: (DoorList) -> DoorAnswer?) -> [DoorSession] {
-        var list = DoorList(tenant: .standard)
+    private func pages(_ ask: (AdminList) -> AdminResponse?) -> [AdminSession] {
+        var list = AdminList(tenant: .standard)
         list.limit = 7
-        var found: [DoorSession] = []
+        var found: [AdminSession] = []
         while case .sessionPage(let page) = ask(list) {
             found += page.sessions
             if page.cursor.isEmpty { break }
@@ -152,15 +154,15 @@ package final class SimulatedOperator {
     }
 
     private func compare(
-        _ found: [DoorSession], _ clients: [RigClient], _ kind: String, _ node: Int,
+        _ found: [AdminSession], _ clients: [RigClient], _ kind: String, _ node: Int,
         _ journal: inout Journal
     ) {
         let names = found.map { String(decoding: $0.clientID, as: UTF8.self) }.sorted()
         let wanted = clients.map(\.clientID).sorted()
         if names != wanted {
             let missing = wanted.filter { !names.contains($0) }
-            let others = names.enumerated().filter { place, name in
-                !wanted.contains(name) || names[..<place].contains(name)
+            let others = names.enumerated().filter { position, name in
+                !wanted.contains(name) || names[..<position].contains(name)
             }.map(\.element)
             journal.fail(
                 "node \(node + 1) lists \(names.count) \(kind) sessions of \(wanted.count), "

@@ -14,11 +14,11 @@ package struct SimulationOptions: Sendable {
     /// Members of each shared group beside its steady one.
     package var members = 2
     /// Clients that come at some time and ask for what is retained.
-    package var probers = 5
+    package var retainedCheckers = 5
     /// Stored sessions whose subscriptions come and go. With them comes an operator.
-    package var wanderers = 2
+    package var resubscribers = 2
     /// Clients with wills.
-    package var testators = 3
+    package var willClients = 3
     /// `SessionInboxSize`. Short queues are paged, fill up, slow publishers and refuse messages.
     package var queueLength = 65_000
     /// Adds subscribers, and makes a member of each group one, that trickle and stall at times.
@@ -28,7 +28,7 @@ package struct SimulationOptions: Sendable {
     /// Trie nodes visited for one page of a match; 0 for what a node has.
     package var matchVisits = 0
     package var lateMailPercent = 10
-    package var lateAnswerPercent = 20
+    package var lateResponsePercent = 20
     /// Receivers that a message reaches in one turn; 0 is as many as on a node.
     package var fanOutSlice = 1
     /// Per mille of steps, for each client.
@@ -53,7 +53,7 @@ package struct SimulationOptions: Sendable {
         options.steps = 12_000
         options.stepsBetweenDeaths = 500
         options.checkpointBytes = 16_384
-        options.wanderers = 4
+        options.resubscribers = 4
         options.cutPerMille = 1
         options.leavePerMille = 1
         options.takeoverPerMille = 1

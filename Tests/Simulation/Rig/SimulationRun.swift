@@ -33,12 +33,12 @@ package final class SimulationRun {
     private var journal = Journal()
     private var retained = RetainedJournal()
     private var groups: [SimulatedGroup] = []
-    private var probers: [Prober] = []
-    private var wanderers: [Wanderer] = []
-    private var testators: [Testator] = []
+    private var retainedCheckers: [RetainedChecker] = []
+    private var resubscribers: [ResubscribingClient] = []
+    private var willClients: [WillClient] = []
     private var slowConsumers: [SlowConsumer] = []
-    private let door: RigDoor
-    private let news: BriefNews
+    private let admin: RigAdminClient
+    private let expiry: ExpiryWorkload
     private var fresh: FreshSubscriber?
     private let manager: SimulatedOperator
     private let tenants: TenantStore
@@ -48,7 +48,7 @@ package final class SimulationRun {
     private var takeovers = 0
     private var deaths = 0
     private var leaderChanges: UInt64 = 0
-    private let disturber: NodeDisturber
+    private let faultInjector: FaultInjector
 
     /// Steps until everything open must have ended.
     private static let quietStepsMax = 40_000
@@ -68,7 +68,7 @@ package final class SimulationRun {
         parts.hostFaultPercent = options.hostFaultPercent
         parts.splitsMax = options.splitsMax
         parts.lateMailPercent = options.lateMailPercent
-        parts.lateAnswerPercent = options.lateAnswerPercent
+        parts.lateResponsePercent = options.lateResponsePercent
         // A node without event sinks builds no events, so both kinds of node are simulated.
         parts.keepsEvents = seed % 4 != 0
         if options.checkpointBytes > 0 { parts.layerBytesMax = options.checkpointBytes }
@@ -80,19 +80,19 @@ package final class SimulationRun {
             parts.fanOut.turnDeliveries = options.fanOutSlice
         }
         rig = Rig(seed: seed, parts)
-        door = RigDoor(rig)
-        manager = SimulatedOperator(rig, door)
-        news = BriefNews(rig, door)
-        for number in 0..<options.wanderers {
-            wanderers.append(Wanderer(rig, door, "wanderer-\(number)"))
+        admin = RigAdminClient(rig)
+        manager = SimulatedOperator(rig, admin)
+        expiry = ExpiryWorkload(rig, admin)
+        for number in 0..<options.resubscribers {
+            resubscribers.append(ResubscribingClient(rig, admin, "wanderer-\(number)"))
         }
         journal.allowsRefusals = options.stepsBetweenDeaths > 0
         journal.allowsFullQueues = options.hasSlowConsumers
         journal.judgesOrderOfMembers =
             options.cutPerMille + options.leavePerMille + options.takeoverPerMille == 0
             && options.stepsBetweenDeaths == 0 && !options.hasSlowConsumers
-        disturber = NodeDisturber(
-            rig, door, restSteps: options.stepsBetweenDeaths, seed: seed ^ 0xFA17)
+        faultInjector = FaultInjector(
+            rig, admin, restSteps: options.stepsBetweenDeaths, seed: seed ^ 0xFA17)
         addActors()
     }
 
@@ -112,7 +112,7 @@ package final class SimulationRun {
     }
 
     private func addActors() {
-        if options.nodes > 1 { fresh = FreshSubscriber(rig, door) }
+        if options.nodes > 1 { fresh = FreshSubscriber(rig, admin) }
         for number in 0..<options.publishers {
             actors.append(SimulatedActor(rig, "publisher-\(number)", .publisher, isStored: true))
         }
@@ -143,17 +143,17 @@ package final class SimulationRun {
             actors.append(actor)
             slowConsumers.append(SlowConsumer(actor))
         }
-        for (number, expiry) in [0, 2, 3_600].enumerated() where number < options.testators {
-            testators.append(
-                Testator(rig, door, "testator-\(number)", expirySeconds: UInt32(expiry)))
+        for (number, expiry) in [0, 2, 3_600].enumerated() where number < options.willClients {
+            willClients.append(
+                WillClient(rig, admin, "testator-\(number)", expirySeconds: UInt32(expiry)))
         }
-        if options.testators > 0 {
+        if options.willClients > 0 {
             actors.append(
-                SimulatedActor(rig, "heir", .subscriber(Testator.topic), isStored: true))
+                SimulatedActor(rig, "heir", .subscriber(WillClient.topic), isStored: true))
         }
-        for number in 0..<options.probers {
+        for number in 0..<options.retainedCheckers {
             let start = random.below(max(options.steps, 1))
-            probers.append(Prober(rig, "prober-\(number)", start: start))
+            retainedCheckers.append(RetainedChecker(rig, "prober-\(number)", start: start))
         }
     }
 
@@ -173,9 +173,9 @@ package final class SimulationRun {
         for _ in 0..<3_000 { advance(isQuiet: true) }
         drainSlowConsumers()
         if left == 0 { journal.fail("not everything ended: \(openEnds)") }
-        judge()
-        if options.testators > 0 { news.judge(&journal) }
-        if options.wanderers > 0 { askAtTheEnd() }
+        verify()
+        if options.willClients > 0 { expiry.verify(&journal) }
+        if options.resubscribers > 0 { askAtTheEnd() }
         lookAtTheEnd()
         lookIntoStores()
         return report()
@@ -195,27 +195,27 @@ package final class SimulationRun {
     /// What is said of sessions, and of their subscriptions, when everything is over.
     private func askAtTheEnd() {
         var connected = 0
-        for worker in rig.places.indices {
-            guard case .figures(let figures) = door.ask(.figures, worker: worker) else {
+        for worker in rig.rigWorkers.indices {
+            guard case .snapshot(let snapshot) = admin.ask(.snapshot, worker: worker) else {
                 return journal.fail("worker \(worker) does not say how it is")
             }
-            connected += Int(figures[.sessionsLive])
+            connected += Int(snapshot[.sessionsLive])
         }
         if connected < actors.count {
             journal.fail("\(connected) clients are counted, \(actors.count) are connected")
         }
-        for wanderer in wanderers { wanderer.judge(&journal) }
-        var reader = options.testators > 0 ? [(news.client, true)] : []
+        for resubscriber in resubscribers { resubscriber.verify(&journal) }
+        var reader = options.willClients > 0 ? [(expiry.client, true)] : []
         if let fresh { reader.append((fresh.client, true)) }
-        manager.judge(
-            actors.map { ($0.client, $0.isStored) } + wanderers.map { ($0.client, true) }
-                + probers.map { ($0.client, false) }
-                + testators.map { ($0.client, $0.isStored) } + reader, &journal)
+        manager.verify(
+            actors.map { ($0.client, $0.isStored) } + resubscribers.map { ($0.client, true) }
+                + retainedCheckers.map { ($0.client, false) }
+                + willClients.map { ($0.client, $0.isStored) } + reader, &journal)
     }
 
     /// Who comes when everything is over finds exactly the last retained message of each topic.
     private func lookAtTheEnd() {
-        let last = Prober(rig, "last", start: step)
+        let last = RetainedChecker(rig, "last", start: step)
         var wait = Self.quietStepsMax
         var left = 1_500
         while left > 0, wait > 0 {
@@ -224,7 +224,7 @@ package final class SimulationRun {
             if last.isSettled { left -= 1 }
             wait -= 1
         }
-        last.judge(&retained)
+        last.verify(&retained)
         for failure in retained.failures { journal.fail(failure) }
     }
 
@@ -244,9 +244,9 @@ package final class SimulationRun {
     }
 
     private func forEachLeader(_ body: (RangeID, any RangeMachine) -> Void) {
-        for place in rig.places {
-            place.worker.host.forEachMachine { range, machine in
-                if range.leader == place.worker.place { body(range.id, machine) }
+        for rigWorker in rig.rigWorkers {
+            rigWorker.worker.host.forEachMachine { range, machine in
+                if range.leader == rigWorker.worker.address { body(range.id, machine) }
             }
         }
     }
@@ -259,12 +259,12 @@ package final class SimulationRun {
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
         if rig.deaths > deaths {
             deaths = rig.deaths
-            journal.noteDeath(step)
-            for testator in testators { testator.noteDeath() }
+            journal.recordDeath(step)
+            for willClient in willClients { willClient.recordDeath() }
         }
         if rig.leaderChanges != leaderChanges {
             leaderChanges = rig.leaderChanges
-            journal.noteMove(step)
+            journal.recordMove(step)
         }
         for actor in actors {
             actor.receive(step, &journal)
@@ -273,18 +273,19 @@ package final class SimulationRun {
         }
         for index in slowConsumers.indices { slowConsumers[index].act(isQuiet: isQuiet, &random) }
         for group in groups { group.note(step) }
-        if options.wanderers > 0 {
+        if options.resubscribers > 0 {
             manager.act(step, actors, isQuiet: isQuiet, &random, &journal)
-            for wanderer in wanderers { wanderer.act(step, isQuiet: isQuiet, &random) }
+            for resubscriber in resubscribers { resubscriber.act(step, isQuiet: isQuiet, &random) }
         }
-        for testator in testators {
-            testator.act(step, isQuiet: isQuiet, &random, &journal)
+        for willClient in willClients {
+            willClient.act(step, isQuiet: isQuiet, &random, &journal)
         }
-        if options.testators > 0 { news.act(isQuiet: isQuiet, &random, &journal) }
+        if options.willClients > 0 { expiry.act(isQuiet: isQuiet, &random, &journal) }
         fresh?.act(step, isQuiet: isQuiet, &random, &journal)
-        for prober in probers {
-            prober.act(
-                step, worker: Int(prober.start) % rig.places.count, settled: settledQoS1)
+        for retainedChecker in retainedCheckers {
+            retainedChecker.act(
+                step, worker: Int(retainedChecker.start) % rig.rigWorkers.count,
+                settled: settledQoS1)
         }
     }
 
@@ -298,7 +299,7 @@ package final class SimulationRun {
 
     private func comeBack(_ actor: SimulatedActor, isQuiet: Bool) {
         guard isQuiet || random.chance(percent: 20) else { return }
-        actor.connect(to: random.below(rig.places.count))
+        actor.connect(to: random.below(rig.rigWorkers.count))
     }
 
     private func act(_ actor: SimulatedActor) {
@@ -306,7 +307,7 @@ package final class SimulationRun {
         let qos = QoS(rawValue: UInt8(random.below(3))) ?? .atMostOnce
         // Fewer than the server takes at once.
         guard actor.client.sending.count < 50 else { return }
-        if options.probers > 0, qos != .atMostOnce, random.chance(percent: 20) {
+        if options.retainedCheckers > 0, qos != .atMostOnce, random.chance(percent: 20) {
             actor.retain(
                 "r/\(actor.client.clientID)/\(qos.rawValue)", qos,
                 isClearing: random.chance(percent: 25), &retained)
@@ -326,53 +327,53 @@ package final class SimulationRun {
             actor.client.leave()
         } else if dice < options.cutPerMille + options.leavePerMille + options.takeoverPerMille {
             takeovers += 1
-            actor.takeOver(random.below(rig.places.count))
+            actor.takeOver(random.below(rig.rigWorkers.count))
         }
     }
 
     private func disturbNodes(isQuiet: Bool) {
-        disturber.act(step, isQuiet: isQuiet) { news in
-            switch news {
+        faultInjector.act(step, isQuiet: isQuiet) { expiry in
+            switch expiry {
             case .separated:
-                journal.noteSeparation(step)
-                for testator in testators { testator.noteDeath() }
-            case .healed: journal.noteHealing(step)
-            case .returned: journal.noteReturn(step)
+                journal.recordSeparation(step)
+                for willClient in willClients { willClient.recordDeath() }
+            case .healed: journal.recordHealing(step)
+            case .returned: journal.recordReturn(step)
             }
         }
     }
 
     private var isSettled: Bool {
-        actors.allSatisfy { $0.isSettled } && probers.allSatisfy { $0.isSettled }
-            && wanderers.allSatisfy { $0.isSettled } && testators.allSatisfy { $0.isSettled }
-            && (options.testators == 0 || news.isSettled) && manager.isSettled
-            && rig.places.allSatisfy {
-                $0.worker.load.trackers == 0 && $0.worker.load.questions == 0
+        actors.allSatisfy { $0.isSettled } && retainedCheckers.allSatisfy { $0.isSettled }
+            && resubscribers.allSatisfy { $0.isSettled } && willClients.allSatisfy { $0.isSettled }
+            && (options.willClients == 0 || expiry.isSettled) && manager.isSettled
+            && rig.rigWorkers.allSatisfy {
+                $0.worker.load.trackers == 0 && $0.worker.load.queries == 0
             }
-            && fresh?.client.isConnected != false && disturber.isSettled && unfinished == 0
+            && fresh?.client.isConnected != false && faultInjector.isSettled && unfinished == 0
     }
 
     private var openEnds: [String] {
         actors.filter { !$0.isSettled }.map {
             "\($0.client.clientID): connected \($0.client.isConnected), "
                 + "sending \($0.client.sending.count)"
-        } + rig.places.map { "\($0.worker.load)" } + ["\(unfinished) left to do by ranges"]
-            + disturber.openEnds
+        } + rig.rigWorkers.map { "\($0.worker.load)" } + ["\(unfinished) left to do by ranges"]
+            + faultInjector.openEnds
     }
 
     // MARK: Judging
 
-    private func judge() {
+    private func verify() {
         journal.repeated = Set(actors.flatMap(\.client.repeated))
         for actor in actors {
             for complaint in actor.client.complaints { journal.fail(complaint) }
             journal.judgeReceived(actor)
-            if actor.kind == .publisher { journal.noteAcknowledged(actor) }
+            if actor.kind == .publisher { journal.recordAcknowledged(actor) }
         }
-        let heir = actors.first { $0.filter == Testator.topic }
+        let heir = actors.first { $0.filter == WillClient.topic }
         let received = Set(heir?.client.received.map(\.payload) ?? [])
-        for testator in testators {
-            willCount += testator.judge(received: received, &journal)
+        for willClient in willClients {
+            willCount += willClient.verify(received: received, &journal)
         }
         for actor in actors where actor.isPlainSubscriber {
             journal.judgeDelivered(actor)
@@ -381,11 +382,11 @@ package final class SimulationRun {
         let repeated = journal.repeated
         for group in groups {
             let owed = journal.acknowledged(group.innerFilter)
-            group.judge(owed, repeated, &journal)
+            group.verify(owed, repeated, &journal)
         }
         retained.repeated = repeated
         retained.areClocksApart = rig.areClocksApart
-        for prober in probers { prober.judge(&retained) }
+        for retainedChecker in retainedCheckers { retainedChecker.verify(&retained) }
         checkThatItHappened()
     }
 
@@ -394,25 +395,28 @@ package final class SimulationRun {
         let wanted = [
             ("cuts", options.cutPerMille, cuts), ("departures", options.leavePerMille, departures),
             ("takeovers", options.takeoverPerMille, takeovers),
-            ("faults of nodes", options.stepsBetweenDeaths, disturber.counts.count),
+            ("faults of nodes", options.stepsBetweenDeaths, faultInjector.counts.count),
             ("checkpoints", options.checkpointBytes, checkpointCount),
-            ("late mail", rig.places.count > 1 ? options.lateMailPercent : 0, rig.lateBlocks),
+            ("late mail", rig.rigWorkers.count > 1 ? options.lateMailPercent : 0, rig.lateBlocks),
             ("acknowledged publishes", 1, journal.acknowledgedCount),
-            ("retained messages", options.probers, retained.writeCount),
+            ("retained messages", options.retainedCheckers, retained.writeCount),
             // The workers of several nodes have too few connections for every seed.
             ("fan-outs in slices", options.nodes > 1 ? 0 : options.fanOutSlice, slicedCount),
             (
                 "connections that waited for a turn", options.nodes > 1 ? 0 : options.fanOutSlice,
                 yieldedCount
             ),
-            ("changed subscriptions", options.wanderers, wandererChanges),
+            ("changed subscriptions", options.resubscribers, subscriptionChanges),
             // A short run has few that must come.
             (
-                "answers to the operator", options.steps < 6_000 ? 0 : options.wanderers,
-                manager.answers
+                "answers to the operator", options.steps < 6_000 ? 0 : options.resubscribers,
+                manager.responses
             ),
-            ("wills", options.steps < 6_000 ? 0 : options.testators, willCount),
-            ("brief messages", options.steps < 6_000 ? 0 : options.testators, news.receivedCount),
+            ("wills", options.steps < 6_000 ? 0 : options.willClients, willCount),
+            (
+                "brief messages", options.steps < 6_000 ? 0 : options.willClients,
+                expiry.receivedCount
+            ),
             ("group messages", options.members, groups.reduce(0) { $0 + $1.journal.receivedCount }),
             // Nodes may die so often that each loss has an excuse.
             (
@@ -427,26 +431,28 @@ package final class SimulationRun {
 
     private var willCount = 0
 
-    private var wandererChanges: Int { wanderers.reduce(0) { $0 + $1.changes } }
+    private var subscriptionChanges: Int { resubscribers.reduce(0) { $0 + $1.changes } }
 
     private var checkpointCount: Int {
-        rig.places.reduce(rig.earlierCheckpoints) { $0 + Int($1.worker.host.metrics.checkpoints) }
+        rig.rigWorkers.reduce(rig.earlierCheckpoints) {
+            $0 + Int($1.worker.host.metrics.checkpoints)
+        }
     }
 
     private var slicedCount: Int {
-        rig.places.reduce(0) { $0 + Int($1.worker.metrics.fanOutsSliced) }
+        rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.fanOutsSliced) }
     }
 
     private var yieldedCount: Int {
-        rig.places.reduce(0) { $0 + Int($1.worker.metrics.inputsYielded) }
+        rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.inputsYielded) }
     }
 
     private func report() -> SimulationReport {
         var report = SimulationReport(seed: seed, digest: rig.digest)
         let received = actors.reduce(0) { $0 + $1.client.received.count }
         let connections = actors.reduce(0) { $0 + $1.client.connectionCount }
-        let ranges = rig.places.first?.worker.client.map.all.count ?? 0
-        let unknown = rig.places.reduce(0) { $0 + Int($1.worker.metrics.outcomesUnknown) }
+        let ranges = rig.rigWorkers.first?.worker.client.map.all.count ?? 0
+        let unknown = rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.outcomesUnknown) }
         report.counts = [
             ("steps", step), ("published", journal.sentCount),
             ("acknowledged", journal.acknowledgedCount), ("received", received),
@@ -458,22 +464,24 @@ package final class SimulationRun {
             ("unknown outcomes", unknown), ("in slices", slicedCount), ("yielded", yieldedCount),
             ("owed deliveries", journal.owedCount),
             ("owed to groups", groups.reduce(0) { $0 + $1.journal.owedCount }),
-            ("subscriptions changed", wandererChanges), ("operator answered", manager.answers),
+            ("subscriptions changed", subscriptionChanges),
+            ("operator answered", manager.responses),
             ("wills", willCount), ("retained", retained.writeCount),
             ("retained looked for", retained.lookedFor),
             ("refused for a full queue", journal.fullQueueCount),
             ("slow consumers disconnected", actors.reduce(0) { $0 + $1.client.quotaDisconnects }),
         ]
         if options.stepsBetweenDeaths > 0 {
-            report.counts += NodeFault.allCases.map { ($0.rawValue, disturber.counts[$0] ?? 0) }
+            report.counts += NodeFault.allCases.map { ($0.rawValue, faultInjector.counts[$0] ?? 0) }
             report.counts += [
-                ("faults of several nodes", disturber.multipleCount), ("voters", options.votersMax),
+                ("faults of several nodes", faultInjector.multipleCount),
+                ("voters", options.votersMax),
                 ("published behind SUBACK", fresh?.publishCount ?? 0),
             ]
         }
         report.failures = journal.failures
-        if !report.failures.isEmpty, !disturber.history.isEmpty {
-            report.failures.append("by step: " + disturber.history.joined(separator: ", "))
+        if !report.failures.isEmpty, !faultInjector.history.isEmpty {
+            report.failures.append("by step: " + faultInjector.history.joined(separator: ", "))
         }
         return report
     }

@@ -31,7 +31,7 @@ final class CleanSessionDelays {
     }
 
     /// `count` messages have left the queue. Calls `release` for each delay that this ends.
-    func noteConsumed(_ count: Int, release: (DelayedAcknowledgement) -> Void) {
+    func recordConsumed(_ count: Int, release: (DelayedAcknowledgement) -> Void) {
         consumed += UInt64(count)
         while let first = delays.first, first.target <= consumed {
             release(delays.removeFirst().acknowledgement)

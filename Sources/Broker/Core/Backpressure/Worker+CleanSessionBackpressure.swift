@@ -31,7 +31,7 @@ extension Worker {
         guard isNearlyFull(session), message.publisherHash != session.pointee.publisherHash else {
             return
         }
-        noteSlow(session)
+        recordSlow(session)
         let ref = ref(session, index)
         let delays = backpressure.cleanSessions[ref] ?? CleanSessionDelays()
         let acknowledgement = backpressure.current ?? DelayedAcknowledgement()
@@ -92,9 +92,9 @@ extension Worker {
     }
 
     /// `count` messages have left the queue of a session that delays publishers.
-    func noteDequeued(_ count: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func recordDequeued(_ count: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let delays = backpressure.cleanSessions[ref(session, index)] else { return }
-        delays.noteConsumed(count) { release($0) }
+        delays.recordConsumed(count) { release($0) }
         if delays.deadline == nil || session.pointee.machine.queue.isEmpty {
             endDelays(session, index)
         }

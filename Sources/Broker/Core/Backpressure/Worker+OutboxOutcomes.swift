@@ -12,14 +12,14 @@ import Policy
 extension Worker {
     /// Under a drop policy no outcome concerns the publisher, so PUBREC follows the put.
     func awaitsOutcomes(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.rare?.stored?.limits.policy == .backpressure
+        session.pointee.cold?.stored?.limits.policy == .backpressure
     }
 
     /// The outbox has a publish under `sequence`, which is 0 if that is not known.
     func awaitOutcome(
         serial: UInt32, sequence: UInt64, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        guard let stored = session.pointee.rare?.stored else { return }
+        guard let stored = session.pointee.cold?.stored else { return }
         stored.outcomes.add(serial: serial, sequence: sequence)
         if sequence == 0 { askOutcome(session, index) }
         scheduleOutcomeTimer(stored, session, index)
@@ -49,7 +49,7 @@ extension Worker {
     }
 
     func outcomeTimerFired(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.rare?.stored else { return }
+        guard let stored = session.pointee.cold?.stored else { return }
         stored.outcomes.hasTimer = false
         if stored.outcomes.oldestSerial == stored.outcomes.oldestAtTimer {
             askOutcome(session, index)
@@ -59,21 +59,21 @@ extension Worker {
 
     /// Asks about the oldest publish that waits. PUBREC keeps the order, so no other could leave.
     func askOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.rare?.stored, !stored.outcomes.isQueryOpen,
+        guard let stored = session.pointee.cold?.stored, !stored.outcomes.isQueryOpen,
             let serial = stored.outcomes.oldestSerial,
             let packetID = session.pointee.machine.inbound.packetID(of: serial)
         else { return }
         let name = sessionName(session)
         stored.outcomes.isQueryOpen = ask(
             .inbox, InboxKeys.routingKey(name), .outboxOutcome(ref(session, index), serial: serial),
-            InboxQuestion.outboxOutcome(name, packetID: packetID).encoded)
+            InboxQuery.outboxOutcome(name, packetID: packetID).encoded)
     }
 
     func outcomeAnswered(
         _ serial: UInt32, _ outcome: OutboxOutcome?, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
-        guard let stored = session.pointee.rare?.stored else { return }
+        guard let stored = session.pointee.cold?.stored else { return }
         stored.outcomes.isQueryOpen = false
         guard let outcome else { return }
         guard outcome.state != .pending else {
@@ -92,7 +92,7 @@ extension Worker {
         // The answer to the put may be in the same mail.
         drainCompletions()
         withSession(sessionRef(ofToken: token)) { session, index in
-            guard let stored = session.pointee.rare?.stored,
+            guard let stored = session.pointee.cold?.stored,
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)
             else { return }
             complete(serial, outcome, session, index)

@@ -19,7 +19,7 @@ extension Worker {
     func setPacing(_ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>) {
         let isPaced =
             session.pointee.agreed.clientReceiveMaximum == .max
-            && session.pointee.rare?.share == nil
+            && session.pointee.cold?.share == nil
         session.pointee.machine.pacer.messagesMin =
             isPaced ? UInt16(clamping: settings.sendWindowMin) : .max
     }
@@ -89,7 +89,7 @@ extension Worker {
     private func mayDelayPublishers(_ session: UnsafeMutablePointer<Session>, waited: Duration)
         -> Bool
     {
-        if session.pointee.flags.contains(.delaysPublishers) || session.pointee.rare?.share != nil {
+        if session.pointee.flags.contains(.delaysPublishers) || session.pointee.cold?.share != nil {
             return true
         }
         let timeout = tenants[session.pointee.tenant].pointee.settings.slowConsumerTimeoutSeconds

@@ -32,11 +32,11 @@ extension Worker {
     private func holdsWhenFull(_ origin: PublishOrigin, _ tenant: TenantSlot) -> Bool {
         guard tenants[tenant].pointee.settings.slowConsumerPolicy == .hold else { return false }
         switch origin {
-        case .session(let ref, _), .burst(let ref, _, _):
+        case .session(let ref, _), .batch(let ref, _, _):
             return find(ref)?.pointee.machine.version != .v5
         // The protocol version of a persistent QoS 2 publisher is not known here.
         case .outbox(let task): return task.ready?.isWill == false
-        case .none, .group, .door: return false
+        case .none, .group, .admin: return false
         }
     }
 
@@ -63,10 +63,10 @@ extension Worker {
 
     private func isPublisher(_ clientID: ArraySlice<UInt8>, of origin: PublishOrigin) -> Bool {
         switch origin {
-        case .session(let ref, _), .burst(let ref, _, _):
+        case .session(let ref, _), .batch(let ref, _, _):
             return find(ref)?.pointee.names.clientID.elementsEqual(clientID) == true
         case .outbox(let task): return task.publisher.clientID.elementsEqual(clientID)
-        case .none, .group, .door: return false
+        case .none, .group, .admin: return false
         }
     }
 
@@ -93,7 +93,7 @@ extension Worker {
             delays.beginQuery()
         }
         scheduleQuery(delays)
-        for tracker in expired { groupDone(tracker) }
+        for tracker in expired { fanOutLegDone(tracker) }
     }
 
     @discardableResult
@@ -103,14 +103,14 @@ extension Worker {
         let query = ProgressQuery(
             session: name, backlogBytesMax: nodeLoad.backlogBytesMax(limits), timeout: timeout)
         return ask(
-            .inbox, InboxKeys.routingKey(name), operation, InboxQuestion.progress(query).encoded)
+            .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
     }
 
     func progressAnswered(_ delays: StoredQueueDelays, _ progress: QueueProgress?) {
         guard backpressure.storedQueues[delays.key] === delays else { return }
         let released = delays.endQuery(progress, deadline: acknowledgementDeadline(delays.tenant))
         scheduleQuery(delays)
-        for tracker in released { groupDone(tracker) }
+        for tracker in released { fanOutLegDone(tracker) }
     }
 
     // MARK: Commands of a leader

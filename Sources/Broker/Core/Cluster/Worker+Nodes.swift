@@ -25,18 +25,18 @@ extension Worker {
     private func forgetDeliveries(of node: NodeID) {
         var lost = awaited.removeAll(from: node)
         // In the order of sending: that of a table differs from run to run.
-        let open = deferred.filter { $0.key.place.node == node }.sorted {
-            ($0.key.place.worker.rawValue, $0.key.number)
-                < ($1.key.place.worker.rawValue, $1.key.number)
+        let open = deferred.filter { $0.key.address.node == node }.sorted {
+            ($0.key.address.worker.rawValue, $0.key.number)
+                < ($1.key.address.worker.rawValue, $1.key.number)
         }
         lost += open.map(\.value)
-        deferred = deferred.filter { $0.key.place.node != node }
+        deferred = deferred.filter { $0.key.address.node != node }
         metrics.deliveriesLost &+= UInt64(lost.count)
-        answerDoors(of: node)
-        groupOrder.busyMembers = groupOrder.busyMembers.filter { $0.place.node != node }
+        sendAdminResponses(of: node)
+        groupOrder.busyMembers = groupOrder.busyMembers.filter { $0.address.node != node }
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }
-            groupDone(one.tracker)
+            fanOutLegDone(one.tracker)
         }
     }
 
@@ -45,12 +45,12 @@ extension Worker {
 
     /// The log says whose life has begun and whose is over. The link to a new one may open later,
     /// and one may still stand to a process that does not know of its end.
-    func noteLives() {
-        if host.isOver { port.lifeIsOver() }
+    func recordLiveness() {
+        if host.isOver { port.nodeWasFenced() }
         // A roster of before this life may name lives that have ended since.
         guard host.isKnown else { return }
-        for (node, life) in host.roster.nodes.sorted(by: { $0.key < $1.key })
-        where node != place.node {
+        for (node, life) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
+        where node != address.node {
             let known = peerEpochs[node]
             if let known, known > life.ended { continue }
             if known != nil || life.isOver, !lostPeers.contains(node) {
@@ -64,21 +64,21 @@ extension Worker {
 
     /// A new leader of an inbox range wants to know who owns a client id of it.
     func announceOwners(_ body: RawSpan) {
-        guard var wanted = try? OwnersWanted(body) else {
+        guard var wanted = try? OwnerResyncRequest(body) else {
             metrics.damagedFrames &+= 1
             return
         }
         // Another has led since: whoever asks so late leads no more.
-        if let known = ownersWantedBy[wanted.range], known.term > wanted.term { return }
-        noteCaller(wanted)
+        if let known = ownerResyncRequesters[wanted.range], known.term > wanted.term { return }
+        recordCaller(wanted)
         // An answer of the last leader may have come with the same mail: whom it made an owner is
         // announced too.
         drainCompletions()
         if !wanted.isRelayed {
             wanted.isRelayed = true
-            for worker in 0..<host.workers where WorkerIndex(UInt16(worker)) != place.worker {
-                let other = Place(node: place.node, worker: WorkerIndex(UInt16(worker)))
-                outbox.send(.ownersWanted, to: other) { wanted.encode(into: &$0) }
+            for worker in 0..<host.workers where WorkerIndex(UInt16(worker)) != address.worker {
+                let other = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+                sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
             }
         }
         for (index, generation) in liveGenerations.enumerated() where generation != 0 {
@@ -95,9 +95,9 @@ extension Worker {
         for owner in departing.values.sorted(by: { $0.connectionToken < $1.connectionToken }) {
             announce(owner, wanted)
         }
-        client.repeatQuestions(to: .inbox, in: wanted.bounds)
-        outbox.send(.ownersTold, to: wanted.leader) { writer in
-            OwnersTold(range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
+        client.repeatQueries(to: .inbox, in: wanted.bounds)
+        sendBuffer.send(.ownerResyncDone, to: wanted.leader) { writer in
+            OwnerResyncDone(range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
                 .encode(into: &writer)
         }
     }
@@ -112,22 +112,24 @@ extension Worker {
         return InboxKeys.withRoutingKey(bucket) { bounds.contains($0) }
     }
 
-    private func noteCaller(_ wanted: OwnersWanted) {
-        if ownersWantedBy[wanted.range] == nil {
+    private func recordCaller(_ wanted: OwnerResyncRequest) {
+        if ownerResyncRequesters[wanted.range] == nil {
             // Ranges that are no more.
-            ownersWantedBy = ownersWantedBy.filter { client.map.descriptor($0.key) != nil }
+            ownerResyncRequesters = ownerResyncRequesters.filter {
+                client.map.descriptor($0.key) != nil
+            }
         }
-        ownersWantedBy[wanted.range] = (wanted.term, wanted.leader)
+        ownerResyncRequesters[wanted.range] = (wanted.term, wanted.leader)
     }
 
     private func announce(
         _ owner: OwnerAnnounceMessage, of session: UnsafeMutablePointer<Session>? = nil,
-        _ wanted: OwnersWanted
+        _ wanted: OwnerResyncRequest
     ) {
         let key = InboxKeys.routingKey(owner.session)
         guard wanted.bounds.contains(key) else { return }
         func tell(_ kind: KV.MessageKind, _ write: (inout ByteWriter) -> Void) {
-            outbox.send(kind, to: wanted.leader) { writer in
+            sendBuffer.send(kind, to: wanted.leader) { writer in
                 MachineMessage.encodeHead(
                     range: wanted.range, boundaryVersion: 0, key: key.span.bytes, into: &writer)
                 write(&writer)
@@ -136,7 +138,7 @@ extension Worker {
         tell(.ownerAnnounce) { owner.encode(into: &$0) }
         // What was pushed, and how much more may be, the last leader took with it.
         if let session, let credit = credit(session, restarts: true) {
-            session.pointee.rare?.stored?.leader = wanted.leader
+            session.pointee.cold?.stored?.leader = wanted.leader
             tell(.inboxCredit) { credit.encode(into: &$0) }
         }
     }

@@ -6,22 +6,22 @@ import Policy
 /// cluster loop (`ConsensusMachine+Recovery`), and tells the operator what happens.
 extension Worker {
     func recover(_ request: RecoveryRequest, _ ticket: UInt64) {
-        guard host.isClustered else { return answerDoor(ticket, .refused(.nodeLast)) }
-        outbox.send(.recovery, to: Place(node: place.node, worker: .consensus)) {
+        guard host.isClustered else { return sendAdminResponse(ticket, .refused(.nodeLast)) }
+        sendBuffer.send(.recovery, to: WorkerAddress(node: address.node, worker: .consensus)) {
             RecoveryMessage.request(ticket, request).encode(into: &$0)
         }
     }
 
-    func receiveRecovery(_ body: RawSpan, from sender: Place) {
-        switch sender.node == place.node ? try? RecoveryMessage(body) : nil {
-        case .answer(let ticket, let answer): answerDoor(ticket, .recovery(answer))
+    func receiveRecovery(_ body: RawSpan, from sender: WorkerAddress) {
+        switch sender.node == address.node ? try? RecoveryMessage(body) : nil {
+        case .response(let ticket, let response): sendAdminResponse(ticket, .recovery(response))
         case .expel, .inquiry, .create: host.receive(.recovery, body, from: sender, now: now)
         case .begun: isRecovering = true
         case .recovered(let range, let lastIndex):
             report(.rangeRecovered(range: range.name, lastIndex: Int(clamping: lastIndex)))
         case .ended:
             // Lanes, cursors of sessions and routes may be ahead of what their ranges remember.
-            port.lifeIsOver()
+            port.nodeWasFenced()
         case .request, .poll, .report, .coverage, nil: metrics.damagedFrames &+= 1
         }
     }

@@ -21,15 +21,15 @@ extension Worker {
         let ranges = remoteRanges.receive(report, map: host.map, now: now)
         guard !ranges.isEmpty else { return }
         for worker in 0..<host.workers {
-            let loop = Place(node: place.node, worker: WorkerIndex(UInt16(worker)))
-            outbox.send(.remoteRanges, to: loop) { RangeMapMessage.encode(ranges, into: &$0) }
+            let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+            sendBuffer.send(.remoteRanges, to: loop) { RangeMapMessage.encode(ranges, into: &$0) }
         }
     }
 
-    func receiveRemoteRanges(_ body: RawSpan, from sender: Place) {
+    func receiveRemoteRanges(_ body: RawSpan, from sender: WorkerAddress) {
         guard let ranges = try? RangeMapMessage.decode(body) else { return }
         host.receive(.remoteRanges, body, from: sender, now: now)
-        if client.learn(ranges) { hasRangeNews = true }
+        if client.learn(ranges) { hasRangeUpdates = true }
         if ranges.first?.id.store == .dist || !unleased.knowsInboxes { reviewRouteLeases() }
     }
 

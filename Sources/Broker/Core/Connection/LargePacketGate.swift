@@ -133,7 +133,7 @@ struct LargePacketGate {
     }
 
     /// A large message is being sent to its receivers.
-    mutating func noteRouted(size: Int, now: Instant) {
+    mutating func recordRouted(size: Int, now: Instant) {
         guard size >= routed.size || now >= routed.until else { return }
         routed = (size, now + Self.inProgressTimeMax)
     }

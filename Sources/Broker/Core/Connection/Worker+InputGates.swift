@@ -35,8 +35,8 @@ extension Worker {
     private func hasUnroutedPublishes(_ session: UnsafeMutablePointer<Session>) -> Bool {
         let publisher = session.pointee.publisherHash
         return packetOrder.hasParked(publisher)
-            || !retainLanes.isEmpty
-                && retainLanes[RetainLaneKey(publisherHash: publisher, isOutbox: false)] != nil
+            || !retainQueues.isEmpty
+                && retainQueues[RetainQueueKey(publisherHash: publisher, isOutbox: false)] != nil
     }
 
     private func resumeOrderedInput() {

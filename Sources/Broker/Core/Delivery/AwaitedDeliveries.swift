@@ -6,7 +6,7 @@ import Base
 /// needs. Owned by a worker; bounded by the publishes that may be tracked.
 package struct AwaitedDeliveries {
     private struct Direction {
-        let place: Place
+        let address: WorkerAddress
         /// Sent and not acknowledged, oldest first, from `head` on.
         var sent: [TrackerRef] = []
         var head = 0
@@ -20,87 +20,90 @@ package struct AwaitedDeliveries {
         var waitingCount: Int { sent.count - head }
     }
 
-    private var places: [Direction] = []
+    private var directions: [Direction] = []
 
     package init() {}
 
-    private mutating func position(of place: Place) -> Int {
-        if let known = places.firstIndex(where: { $0.place == place }) { return known }
-        places.append(Direction(place: place))
-        return places.count - 1
+    private mutating func position(of address: WorkerAddress) -> Int {
+        if let known = directions.firstIndex(where: { $0.address == address }) { return known }
+        directions.append(Direction(address: address))
+        return directions.count - 1
     }
 
     /// The tracker of `count` deliveries, each of which is acknowledged.
-    package mutating func append(_ tracker: TrackerRef, to place: Place, _ count: Int = 1) {
-        let position = position(of: place)
-        for _ in 0..<count { places[position].sent.append(tracker) }
+    package mutating func append(_ tracker: TrackerRef, to address: WorkerAddress, _ count: Int = 1)
+    {
+        let position = position(of: address)
+        for _ in 0..<count { directions[position].sent.append(tracker) }
     }
 
     /// One delivery to a member of a shared group.
-    mutating func append(_ tracker: TrackerRef, to place: Place, returning message: GroupReturn) {
-        let position = position(of: place)
-        let number = places[position].first + UInt64(places[position].waitingCount)
-        places[position].returns[number] = message
-        places[position].sent.append(tracker)
+    mutating func append(
+        _ tracker: TrackerRef, to address: WorkerAddress, returning message: GroupReturn
+    ) {
+        let position = position(of: address)
+        let number = directions[position].first + UInt64(directions[position].waitingCount)
+        directions[position].returns[number] = message
+        directions[position].sent.append(tracker)
     }
 
     /// What goes back to its group if the oldest delivery is never acknowledged.
-    mutating func firstReturn(from place: Place) -> GroupReturn? {
-        let position = position(of: place)
-        return places[position].returns[places[position].first]
+    mutating func firstReturn(from address: WorkerAddress) -> GroupReturn? {
+        let position = position(of: address)
+        return directions[position].returns[directions[position].first]
     }
 
-    package mutating func removeFirst(from place: Place) -> TrackerRef? {
-        let position = position(of: place)
-        guard places[position].waitingCount > 0 else { return nil }
+    package mutating func removeFirst(from address: WorkerAddress) -> TrackerRef? {
+        let position = position(of: address)
+        guard directions[position].waitingCount > 0 else { return nil }
         defer {
-            if !places[position].returns.isEmpty {
-                places[position].returns[places[position].first] = nil
+            if !directions[position].returns.isEmpty {
+                directions[position].returns[directions[position].first] = nil
             }
-            places[position].first += 1
-            places[position].head += 1
-            if places[position].head == places[position].sent.count {
-                places[position].sent.removeAll(keepingCapacity: true)
-                places[position].head = 0
-            } else if places[position].head > 4096 {
-                places[position].sent.removeFirst(places[position].head)
-                places[position].head = 0
+            directions[position].first += 1
+            directions[position].head += 1
+            if directions[position].head == directions[position].sent.count {
+                directions[position].sent.removeAll(keepingCapacity: true)
+                directions[position].head = 0
+            } else if directions[position].head > 4096 {
+                directions[position].sent.removeFirst(directions[position].head)
+                directions[position].head = 0
             }
         }
-        return places[position].sent[places[position].head]
+        return directions[position].sent[directions[position].head]
     }
 
     /// Everything that the workers of a node have not acknowledged; they are owed nothing either.
     package mutating func removeAll(from node: NodeID) -> [LostDelivery] {
         var all: [LostDelivery] = []
-        for position in places.indices where places[position].place.node == node {
-            var number = places[position].first
-            for tracker in places[position].sent[places[position].head...] {
+        for position in directions.indices where directions[position].address.node == node {
+            var number = directions[position].first
+            for tracker in directions[position].sent[directions[position].head...] {
                 all.append(
-                    LostDelivery(tracker: tracker, message: places[position].returns[number]))
+                    LostDelivery(tracker: tracker, message: directions[position].returns[number]))
                 number += 1
             }
-            places[position] = Direction(place: places[position].place)
+            directions[position] = Direction(address: directions[position].address)
         }
         return all
     }
 
-    package mutating func countReceived(from place: Place, _ count: Int = 1) {
-        places[position(of: place)].received += UInt32(count)
+    package mutating func countReceived(from address: WorkerAddress, _ count: Int = 1) {
+        directions[position(of: address)].received += UInt32(count)
     }
 
     /// What a place is owed, once; nil for nothing.
-    package mutating func takeReceived(from place: Place) -> UInt32? {
-        let position = position(of: place)
-        defer { places[position].received = 0 }
-        return places[position].received == 0 ? nil : places[position].received
+    package mutating func takeReceived(from address: WorkerAddress) -> UInt32? {
+        let position = position(of: address)
+        defer { directions[position].received = 0 }
+        return directions[position].received == 0 ? nil : directions[position].received
     }
 
     /// Calls `body` for each place that is owed an acknowledgement.
-    package mutating func forEachReceived(_ body: (Place, UInt32) -> Void) {
-        for position in places.indices where places[position].received > 0 {
-            body(places[position].place, places[position].received)
-            places[position].received = 0
+    package mutating func forEachReceived(_ body: (WorkerAddress, UInt32) -> Void) {
+        for position in directions.indices where directions[position].received > 0 {
+            body(directions[position].address, directions[position].received)
+            directions[position].received = 0
         }
     }
 }

@@ -69,7 +69,7 @@ struct PlacedFrame {
     var variant = -1
 
     @inline(__always)
-    func copy(to place: UnsafeMutableRawPointer) {
-        place.copyMemory(from: bytes.unsafelyUnwrapped, byteCount: count)
+    func copy(to destination: UnsafeMutableRawPointer) {
+        destination.copyMemory(from: bytes.unsafelyUnwrapped, byteCount: count)
     }
 }

@@ -87,8 +87,8 @@ package final class NodeLoad: Sendable {
     /// What was measured here, and what the others are told: they must not hear their own news.
     package var isOwnDiskFull: Bool { cells.load(Cell.diskFull.rawValue) != 0 }
 
-    /// Whether so many other disks are full that it matters here: `Neighbours.haveFullDisks`.
-    package func noteOthers(areFull: Bool) {
+    /// Whether so many other disks are full that it matters here: `PeerDirectory.haveFullDisks`.
+    package func recordOthers(areFull: Bool) {
         cells.publish(Cell.othersFull.rawValue, areFull ? 1 : 0)
     }
 
@@ -108,7 +108,7 @@ package final class NodeLoad: Sendable {
     private static let backlogFactor = 4
 
     /// Takes a measurement of the data disk.
-    package func noteDiskSpace(_ space: Directory.Space) {
+    package func recordDiskSpace(_ space: Directory.Space) {
         cells.publish(Cell.diskFree.rawValue, space.available)
         cells.publish(Cell.diskTotal.rawValue, space.total)
     }

@@ -14,51 +14,51 @@ package enum Preflight {
 
     /// One sentence for each thing that should be changed.
     package static func findings(
-        _ facts: HostFacts, _ configuration: Configuration
+        _ resources: HostResources, _ configuration: Configuration
     ) -> [String] {
         [
-            descriptors(facts, configuration), listenQueue(facts, configuration),
-            memory(facts), disk(facts, configuration), clock(facts),
+            descriptors(resources, configuration), listenQueue(resources, configuration),
+            memory(resources), disk(resources, configuration), clock(resources),
         ].flatMap { $0 }
     }
 
     private static func descriptors(
-        _ facts: HostFacts, _ configuration: Configuration
+        _ resources: HostResources, _ configuration: Configuration
     ) -> [String] {
         let connections = configuration.limits.connections
-        let room = NodeLimits.descriptors(of: facts.descriptorLimit)
+        let room = NodeLimits.descriptors(of: resources.descriptorLimit)
         let isEnough =
             connections > 0
-            ? room >= connections : facts.descriptorLimit >= UInt64(descriptorsUsual)
+            ? room >= connections : resources.descriptorLimit >= UInt64(descriptorsUsual)
         if isEnough { return [] }
         let wanted =
             connections > 0 ? connections + NodeLimits.descriptorReserve : descriptorsUsual
         return [
-            "at most \(facts.descriptorLimit) files may be open, so \(room) clients are let in; "
+            "at most \(resources.descriptorLimit) files may be open, so \(room) clients are let in; "
                 + "raise it to \(wanted) or more: LimitNOFILE= of the systemd unit, "
                 + "--ulimit nofile= of the container, or ulimit -Hn of the shell"
         ]
     }
 
     private static func listenQueue(
-        _ facts: HostFacts, _ configuration: Configuration
+        _ resources: HostResources, _ configuration: Configuration
     ) -> [String] {
         let wanted = configuration.listeners.map(\.backlog).max() ?? 0
-        guard let most = facts.listenQueueMax, most < wanted else { return [] }
+        guard let most = resources.listenQueueMax, most < wanted else { return [] }
         return [
             "the kernel keeps \(most) connections waiting for a listener, \(wanted) are wanted: "
                 + "sysctl -w net.core.somaxconn=\(wanted)"
         ]
     }
 
-    private static func memory(_ facts: HostFacts) -> [String] {
+    private static func memory(_ resources: HostResources) -> [String] {
         var findings: [String] = []
-        if let memory = facts.memory, memory < memoryMin {
+        if let memory = resources.memory, memory < memoryMin {
             findings.append(
                 "there are \(memory >> 20) MiB of memory; give the machine or the control group "
                     + "\(memoryMin >> 20) MiB or more")
         }
-        if let memory = facts.socketMemory, memory < socketMemoryMin {
+        if let memory = resources.socketMemory, memory < socketMemoryMin {
             findings.append(
                 "the kernel gives all TCP sockets together \(memory >> 20) MiB: "
                     + "raise the last number of sysctl net.ipv4.tcp_mem (in pages)")
@@ -66,23 +66,24 @@ package enum Preflight {
         return findings
     }
 
-    private static func disk(_ facts: HostFacts, _ configuration: Configuration) -> [String] {
-        guard let free = facts.diskFree, free < diskFreeMin else { return [] }
+    private static func disk(_ resources: HostResources, _ configuration: Configuration) -> [String]
+    {
+        guard let free = resources.diskFree, free < diskFreeMin else { return [] }
         return [
             "\(free >> 20) MiB are free at \(configuration.dataDirectory): free some, or choose "
                 + "another dataDirectory"
         ]
     }
 
-    private static func clock(_ facts: HostFacts) -> [String] {
+    private static func clock(_ resources: HostResources) -> [String] {
         var findings: [String] = []
-        if facts.wallTime < wallTimeMin {
+        if resources.wallTime < wallTimeMin {
             findings.append(
                 "the clock stands before 2026: certificates will not hold; set it, and start "
                     + "chrony or systemd-timesyncd")
         }
         let slow = ["hpet", "acpi_pm", "jiffies", "refined-jiffies", "pit"]
-        if let source = facts.clockSource, slow.contains(source) {
+        if let source = resources.clockSource, slow.contains(source) {
             findings.append(
                 "the kernel reads the time from '\(source)', which is slow: prefer tsc or the "
                     + "hypervisor's clock (/sys/devices/system/clocksource/clocksource0)")

@@ -4,9 +4,9 @@ import Base
 package enum AliasConstants {
     /// The length of an empty topic: two zero bytes that live as long as the process.
     package nonisolated(unsafe) static let emptyTopic: UnsafeRawPointer = {
-        let place = UnsafeMutableRawPointer.allocate(byteCount: 2, alignment: 2)
-        place.storeBytes(of: 0, as: UInt16.self)
-        return UnsafeRawPointer(place)
+        let position = UnsafeMutableRawPointer.allocate(byteCount: 2, alignment: 2)
+        position.storeBytes(of: 0, as: UInt16.self)
+        return UnsafeRawPointer(position)
     }()
 }
 

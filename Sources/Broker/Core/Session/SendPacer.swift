@@ -34,13 +34,13 @@ package struct SendPacer {
     package func hasRoom(open: Int) -> Bool { open < messagesMin || openBytes < windowBytes }
 
     @inline(__always)
-    package mutating func noteSent(bytes: Int, now: Instant) {
+    package mutating func recordSent(bytes: Int, now: Instant) {
         advance(to: now)
         openBytes = UInt32(clamping: Int(openBytes) &+ bytes)
     }
 
     /// `count` messages were acknowledged, and `open` are left.
-    package mutating func noteAcknowledged(_ count: Int, open: Int, now: Instant) {
+    package mutating func recordAcknowledged(_ count: Int, open: Int, now: Instant) {
         advance(to: now)
         let bytes = open == 0 ? Int(openBytes) : Int(openBytes) * count / (count + open)
         openBytes -= UInt32(bytes)

@@ -32,7 +32,7 @@ final class SubscribeTask {
     var replaying = 0
     var incarnation: UInt64 = 0
     /// The request of the query door that it is carried out for: no packet answers it.
-    var door: UInt64?
+    var admin: UInt64?
     /// Of what the tenant has no more, if that is why filters could only be replaced.
     var exhausted: ResourceType?
     /// The quota or rate of the tenant for which filters were refused, for the log.

@@ -7,7 +7,8 @@ extension Worker {
     func transientRoute(
         _ tenant: [UInt8], _ filter: [UInt8], _ token: FilterToken
     ) -> Route {
-        let receiver = RouteReceiver.transient(place: place, epoch: epoch, token: token.rawValue)
+        let receiver = RouteReceiver.transient(
+            address: address, epoch: epoch, token: token.rawValue)
         if let shared = SharedName(filter) {
             return Route(
                 tenant: tenant, filter: shared.filter, group: shared.group, receiver: receiver)

@@ -9,11 +9,11 @@ extension Worker {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
         leaveRefused(task)
-        if let ticket = task.door {
+        if let ticket = task.admin {
             if task.isSubscribe {
                 withSession(task.session) { session, _ in grantJoined(task, session) }
             }
-            return answerDoor(ticket, task)
+            return sendAdminResponse(ticket, task)
         }
         let refused = task.refusedByGroup
         // Nobody will hear of the refusal: the session becomes a member all the same.
@@ -21,7 +21,7 @@ extension Worker {
         completeIntents(task)
         withSession(task.session) { session, index in
             if refused.isEmpty {
-                answer(task.origin ?? task, session, index)
+                respond(task.origin ?? task, session, index)
             } else {
                 takeBack(refused, of: task, session)
             }
@@ -49,7 +49,7 @@ extension Worker {
         complete(IntentTask(message, isOwn: true))
     }
 
-    func answer(
+    func respond(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         let version = session.pointee.machine.version
@@ -72,7 +72,7 @@ extension Worker {
                 .disconnect(.protocolViolation(statement: "no answer fits the packet size")))
             return
         }
-        reportAnswer(task, session)
+        reportResponse(task, session)
         reportRefusedFilters(task, session)
         if task.isSubscribe { grantJoined(task, session) }
         // The retained messages follow their SUBACK before anything else is read, as far as the
@@ -129,7 +129,7 @@ extension Worker {
         return causes[code] ?? EventCause("storage or the permission check did not answer")
     }
 
-    private func reportAnswer(
+    private func reportResponse(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
     ) {
         let filters = { task.entries.map { String(decoding: $0.filter, as: UTF8.self) } }

@@ -34,7 +34,7 @@ extension Worker {
             subscriptionID: packet.subscriptionID)
         var position = 0
         while let entry = packet.next(bytes, &position) {
-            let code = judge(entry, packet, bytes, settings, session, index)
+            let code = authorize(entry, packet, bytes, settings, session, index)
             if code.isFailure, endsForMalformed(entry.filter, bytes, session, index) { return }
             if contradictsConnack(code, session) {
                 refuseContradiction(code, bytes.array(entry.filter), session, index)
@@ -89,7 +89,7 @@ extension Worker {
     }
 
     /// The SUBACK code of one filter, as far as it can be said before anything is done.
-    private func judge(
+    private func authorize(
         _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
         _ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> ReasonCode {
@@ -128,7 +128,7 @@ extension Worker {
     ) -> Bool {
         session.pointee.machine.version == .v5
             && session.pointee.machine.inbound.isOpen(packetID)
-            && session.pointee.rare?.stored?.resumedIDs.contains(packetID) != true
+            && session.pointee.cold?.stored?.resumedIDs.contains(packetID) != true
     }
 
     /// Whether the client asks for something of which CONNACK said that it is not there.

@@ -68,7 +68,7 @@ extension Worker {
         let command = SubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, filtersMax: filtersMax,
             subscriptions: positions.map { task.subscription(task.entries[$0]) },
-            carrier: IntentCarrier(node: place.node, epoch: epoch))
+            carrier: IntentCarrier(node: address.node, epoch: epoch))
         task.name = name
         task.waiting += 1
         let tenant = session.pointee.tenant

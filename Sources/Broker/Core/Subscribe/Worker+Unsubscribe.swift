@@ -126,7 +126,7 @@ extension Worker {
     ) {
         let valid = task.entries.indices.filter { !task.entries[$0].code.isFailure }
         guard !valid.isEmpty else {
-            answer(task, session, index)
+            respond(task, session, index)
             return
         }
         removeSubscriptions(task, valid, session)
@@ -139,7 +139,7 @@ extension Worker {
         let command = UnsubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             filters: valid.map { task.entries[$0].filter },
-            carrier: IntentCarrier(node: place.node, epoch: epoch))
+            carrier: IntentCarrier(node: address.node, epoch: epoch))
         task.name = name
         task.waiting += 1
         let accepted = propose(

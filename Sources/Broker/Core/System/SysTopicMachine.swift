@@ -45,8 +45,8 @@ package struct SysTopicMachine {
     }
 
     /// What to publish now.
-    package mutating func receive(_ figures: [WorkerFigures], now: Instant) -> [Value] {
-        let totals = Totals(figures)
+    package mutating func receive(_ snapshot: [MetricsSnapshot], now: Instant) -> [Value] {
+        let totals = Totals(snapshot)
         connectedMax = max(connectedMax, totals[.sessionsLive])
         var values = clientValues(totals) + messageValues(totals)
         values.append(("version", "apus version \(version)"))
@@ -117,8 +117,8 @@ package struct SysTopicMachine {
     private mutating func loadValues(_ totals: Totals, _ now: Instant) -> [(String, String)] {
         var values: [(String, String)] = []
         for (index, load) in Self.loads.enumerated() {
-            for (place, minutes) in Self.minutes.enumerated() {
-                let cell = index * Self.minutes.count + place
+            for (position, minutes) in Self.minutes.enumerated() {
+                let cell = index * Self.minutes.count + position
                 if let previous {
                     let before = load.total(previous.totals)
                     let total = load.total(totals)
@@ -132,13 +132,13 @@ package struct SysTopicMachine {
 
     /// The figures of all loops together.
     private struct Totals {
-        private var values = [UInt64](repeating: 0, count: Figure.allCases.count)
+        private var values = [UInt64](repeating: 0, count: MetricID.allCases.count)
         var dropped: UInt64 = 0
         var connects: UInt64 = 0
 
-        init(_ figures: [WorkerFigures]) {
-            for told in figures {
-                for figure in Figure.allCases { values[Int(figure.rawValue)] &+= told[figure] }
+        init(_ snapshot: [MetricsSnapshot]) {
+            for told in snapshot {
+                for metric in MetricID.allCases { values[Int(metric.rawValue)] &+= told[metric] }
                 for tenant in told.tenants {
                     for count in tenant.drops.values { dropped &+= count }
                     connects &+= tenant.events[EventKind.clientConnected.rawValue] ?? 0
@@ -146,7 +146,7 @@ package struct SysTopicMachine {
             }
         }
 
-        subscript(figure: Figure) -> UInt64 { values[Int(figure.rawValue)] }
+        subscript(metric: MetricID) -> UInt64 { values[Int(metric.rawValue)] }
 
         var messagesSent: UInt64 { self[.packetsOut] &+ self[.publishesOut] }
     }

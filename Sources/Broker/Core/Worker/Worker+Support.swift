@@ -78,7 +78,7 @@ extension Worker {
 
     func clearBusy(_ session: UnsafeMutablePointer<Session>) {
         guard session.pointee.flags.contains(.busy),
-            session.pointee.flags.isDisjoint(with: [.slowed, .deaf])
+            session.pointee.flags.isDisjoint(with: [.slowed, .outputBacklogged])
         else { return }
         session.pointee.flags.remove(.busy)
         forgetLive(session)
@@ -97,8 +97,8 @@ extension Worker {
     // MARK: Mail
 
     /// Whether so much is on its way to a place that QoS 0 towards it is dropped.
-    func isCrowded(_ other: Place) -> Bool {
-        port.backlog(to: other) &+ outbox.block(to: other).bytes.count
+    func isCrowded(_ other: WorkerAddress) -> Bool {
+        port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count
             > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)
     }
 
@@ -114,7 +114,7 @@ extension Worker {
         while tenantNames.count <= Int(slot.index) { tenantNames.append([]) }
         if tenantNames[Int(slot.index)].isEmpty {
             tenantNames[Int(slot.index)] = Array(name.text.utf8)
-            noteDebugging()
+            recordDebugging()
         }
         return slot
     }

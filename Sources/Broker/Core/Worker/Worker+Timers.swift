@@ -85,7 +85,7 @@ extension Worker {
     private func carryOutTimer(_ due: DueTimer) -> Bool {
         switch TimerKind(rawValue: due.kind) {
         case .outbox: retryOutboxes()
-        case .access: judgementTimedOut(due.token)
+        case .access: authorizationTimedOut(due.token)
         case .overload: lookAtMemory()
         case .retry: retryAll()
         case .groupCredit:
@@ -133,8 +133,10 @@ extension Worker {
 
     private func checkKeepAlive(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         // Keep alive does not run against a client that we do not read.
-        let isDeaf = session.pointee.flags.contains(.deaf)
-        if session.pointee.isHeld && !isDeaf || session.pointee.flags.contains(.inputPaused) {
+        let isOutputBacklogged = session.pointee.flags.contains(.outputBacklogged)
+        if session.pointee.isHeld && !isOutputBacklogged
+            || session.pointee.flags.contains(.inputPaused)
+        {
             session.pointee.lastReceived = now
         }
         if now - session.pointee.lastReceived < keepAliveSpan(session) {

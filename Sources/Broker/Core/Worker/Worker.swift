@@ -26,7 +26,7 @@ package final class Worker<Port: WorkerPort> {
     /// by `withPort`, which counts no references.
     private let shell: Unmanaged<Port>
     var port: Port { shell.takeUnretainedValue() }
-    package let place: Place
+    package let address: WorkerAddress
     let epoch: LivenessEpoch
     let options: WorkerOptions
 
@@ -34,7 +34,7 @@ package final class Worker<Port: WorkerPort> {
     private var isInTurn = false
     /// Ranges may have changed in this turn: at its end members of shared groups say again what
     /// they may hold.
-    var hasRangeNews = false
+    var hasRangeUpdates = false
     package private(set) var now: Instant
     package private(set) var wallTime: WallTime
     /// When a message that arrives now is published, and by what time others expire.
@@ -48,7 +48,7 @@ package final class Worker<Port: WorkerPort> {
     private var nextGeneration: UInt32
     /// Bytes of client ids and principals, and sessions with rare state: see Worker+Memory.
     var nameBytes = 0
-    var rareCount = 0
+    var coldStateCount = 0
     var timers: TimerWheel
     var largePackets: LargePacketGate
     var packetOrder = PacketOrder()
@@ -104,8 +104,8 @@ package final class Worker<Port: WorkerPort> {
     var departing: [UInt64: OwnerAnnounceMessage] = [:]
     var scratch = ByteWriter(capacity: 4096)
     var publisherNames = PublisherNames()
-    var run = PublishRun()
-    let packetIDPlaces = PacketIDPlaces()
+    var run = RepeatedPublishCache()
+    let packetIDOffsets = PacketIDOffsets()
     /// Forwarded properties that did not stand together in their packet.
     var gathered = ByteWriter(capacity: 256)
     /// The topic that an alias stands for.
@@ -121,7 +121,7 @@ package final class Worker<Port: WorkerPort> {
     var receiverList: [StoredReceiver] = []
     var awaited = AwaitedDeliveries()
     /// Messages with many receivers, in slices; see Worker+FanOutSlices.
-    var fanOuts = FanOutLanes()
+    var fanOuts = FanOutQueues()
     let fanOutLimits: FanOutLimits
     /// A message with more receivers is looked at: `receiversAtOnce`, or 0 while there are lanes.
     var sliceAbove: Int
@@ -151,12 +151,12 @@ package final class Worker<Port: WorkerPort> {
     var tenantNames: [[UInt8]] = []
     /// Epoch of the rules that sessions are, or are being, judged by.
     var accessEpoch: UInt64
-    /// Sessions from `rejudgeNext` on have not been judged by the present rules yet.
-    var isRejudging = false
-    var rejudgeNext: Int32 = 0
+    /// Sessions from `nextToReauthorize` on have not been judged by the present rules yet.
+    var isReauthorizing = false
+    var nextToReauthorize: Int32 = 0
     /// Open questions to the authoriser by their number, which begins with 1.
-    var judgements: [UInt64: AccessJudgement] = [:]
-    var nextJudgement: UInt64 = 0
+    var authorizations: [UInt64: PendingAuthorization] = [:]
+    var nextAuthorization: UInt64 = 0
     let tenantStore: TenantStore
     let accounts: TenantAccountTable
     /// Asked before a tenant uses something.
@@ -172,7 +172,7 @@ package final class Worker<Port: WorkerPort> {
     package var events: EventQueue
 
     // Ranges.
-    package let outbox: Outbox
+    package let sendBuffer: SendBuffer
     package let client: RangeClient
     package let host: RangeHost
     var remoteRanges: RemoteRanges
@@ -187,7 +187,7 @@ package final class Worker<Port: WorkerPort> {
     var hasGroupCreditTimer = false
     /// By range of sessions: who last asked for the owners of its client ids. Empty on a node that
     /// belongs to no cluster; ranges that are no more go when a new one comes.
-    var ownersWantedBy: [RangeID: (term: UInt64, leader: Place)] = [:]
+    var ownerResyncRequesters: [RangeID: (term: UInt64, leader: WorkerAddress)] = [:]
     /// When the timer of that kind fires; at most `retriesMax`, and beyond it what
     /// `isPromised`: one for each of `groupReturns` and each member session, and `nodeLeft`.
     var retries: [RetriedWork] = []
@@ -201,12 +201,12 @@ package final class Worker<Port: WorkerPort> {
     // Routes.
     var routes: RouteCache
     /// The ranges of routes if all are homed here, as they were at `homeChanges` of the host.
-    var nearRanges: NearRanges?
+    var localRouteRanges: LocalRouteRanges?
     var homeChanges = UInt64.max
     var filters: FilterTable
     /// Of the sources whose outboxes are fanned out here.
-    var outboxLanes = OutboxLanes(keptMax: WorkerLimits.outboxLanesMax)
-    var doorAskers = DoorAskers()
+    var outboxQueues = OutboxDispatchQueues(keptMax: WorkerLimits.outboxQueuesMax)
+    var remoteRequests = RemoteRequestTable()
     /// By ticket.
     var passedOn: [UInt64: PassedRequest] = [:]
     var seenSources = SeenSources(generationMax: WorkerLimits.seenSourcesMax)
@@ -214,18 +214,18 @@ package final class Worker<Port: WorkerPort> {
     /// Sources whose lanes are resumed when the timer of that kind fires.
     var outboxRetries: [UInt64] = []
     /// Publishers with a retained message under commitment, and what waits behind it.
-    var retainLanes: [RetainLaneKey: RetainLane] = [:]
+    var retainQueues: [RetainQueueKey: RetainQueue] = [:]
     /// Retained messages on their way to new subscriptions, by the session's generation. Not in
-    /// `RareState`: every SUBSCRIBE comes by here, for a moment.
+    /// `SessionColdState`: every SUBSCRIBE comes by here, for a moment.
     var replays: [UInt32: SessionReplays] = [:]
     /// Replays whose next page is sent at the end of the turn; see Worker+Replay.
-    var nearReplays: [ReplayTask] = []
+    var localReplays: [ReplayTask] = []
     /// Open questions about topics, and who waits behind them.
     var matches = MatchTable()
     /// Those to be asked for at the end of the turn.
-    var newTopics: [QuestionID] = []
+    var newTopics: [QueryID] = []
     /// Into how many parts the questions of this turn's last tenant fall.
-    var lastParts: (tenant: Int32, parts: QuestionParts)?
+    var lastParts: (tenant: Int32, parts: QueryParts)?
     var parkedBytes = 0
     /// By the publisher's hash; no more than there are parked publishes.
     var waitingPublishers: [UInt64: WaitingPublisher] = [:]
@@ -247,7 +247,7 @@ package final class Worker<Port: WorkerPort> {
     package init(port: Port, options: WorkerOptions, parts: WorkerParts) {
         shell = .passUnretained(port)
         self.options = options
-        place = options.place
+        address = options.address
         epoch = options.epoch
         now = parts.now
         readTime = parts.now
@@ -274,15 +274,15 @@ package final class Worker<Port: WorkerPort> {
         turnLengthMax = limits.loopLag.nanoseconds.magnitude
         usage = parts.usage
         events = EventQueue(wanted: options.wantedEvents)
-        outbox = parts.outbox
+        sendBuffer = parts.sendBuffer
         client = parts.client
         host = parts.host
-        remoteRanges = RemoteRanges(node: options.place.node, usage: parts.usage)
-        routes = RouteCache(own: options.place, seed: options.seed)
+        remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
+        routes = RouteCache(own: options.address, seed: options.seed)
         filters = FilterTable(seed: options.seed)
         // Slot 0 counts what happens before a tenant is known.
         _ = tenantSlot(.standard)
-        client.cutter = self
+        client.splitter = self
     }
 
     @inline(__always)
@@ -304,14 +304,14 @@ package final class Worker<Port: WorkerPort> {
         self.wallTime = wallTime
         let time = messageClock.time(at: wallTime)
         messageTime = isInTurn ? max(messageTime, time) : time
-        noteRead(at: now)
+        recordRead(at: now)
         guard !isInTurn else { return }
         isInTurn = true
         noticeChangedRules()
     }
 
     /// Bytes of a client that follow were read by `time`, which may be long after the turn began.
-    package func noteRead(at time: Instant) { readTime = max(readTime, time) }
+    package func recordRead(at time: Instant) { readTime = max(readTime, time) }
 
     /// Carries out what the turn has collected; the outbox is complete afterwards. True if there
     /// is more to do at once. `hasRead`: connections were read since the last call.
@@ -320,11 +320,11 @@ package final class Worker<Port: WorkerPort> {
         if hasRead { carryOutEvictions() }
         refreshTenants()
         refreshLimits()
-        let isJudging = refreshPermissions()
+        let isAuthorizing = refreshPermissions()
         let isSweeping = sweepSettings()
         fireTimers()
-        if hasRangeNews {
-            hasRangeNews = false
+        if hasRangeUpdates {
+            hasRangeUpdates = false
             regrantGroups(isTimer: false)
             remoteRanges.forgetLocal(in: client.map)
         }
@@ -332,12 +332,12 @@ package final class Worker<Port: WorkerPort> {
         let isFanningOut = advanceFanOuts()
         refreshInputQuantum()
         let hasMore =
-            host.turn(now: now, wallTime: wallTime) || isJudging || isSweeping || isFanningOut
+            host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
         client.tick(now: now, completions: completions)
         drainCompletions()
         failRefusedInserts()
         reviewInputGates()
-        let isReplaying = advanceNearReplays()
+        let isReplaying = advanceLocalReplays()
         flushAcknowledgements()
         flushGroupAcknowledgements()
         sendDeliveryDone()
@@ -345,9 +345,9 @@ package final class Worker<Port: WorkerPort> {
         endSlowConsumers()
         advanceFreedOutboxes()
         sendDueAcknowledgements()
-        routes.tellProgress(outbox)
+        routes.tellProgress(sendBuffer)
         askNewTopics()
-        client.flush(outbox, now: now)
+        client.flush(sendBuffer, now: now)
         if !retryAcknowledging.isEmpty {
             acknowledging += retryAcknowledging
             retryAcknowledging.removeAll()
@@ -384,7 +384,7 @@ package final class Worker<Port: WorkerPort> {
         while liveGenerations.count <= Int(index) { liveGenerations.append(0) }
         liveGenerations[Int(index)] = generation
         let session = sessions[pointer: index]
-        rareState(session).peer = peer
+        coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
         metrics.connectionsAccepted &+= 1
@@ -411,12 +411,12 @@ package final class Worker<Port: WorkerPort> {
     }
 
     /// Where a connection comes from; known at least until its CONNECT has been answered.
-    package func peer(of index: Int32) -> PeerName? { sessions[pointer: index].pointee.rare?.peer }
+    package func peer(of index: Int32) -> PeerName? { sessions[pointer: index].pointee.cold?.peer }
 
     /// A WebSocket upgrade has shown where the connection really comes from.
     package func upgraded(_ index: Int32, from peer: PeerName, isTooFast: Bool) {
         let session = sessions[pointer: index]
-        rareState(session).peer = peer
+        coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
         if isTooFast { session.pointee.flags.insert(.tooFast) }
@@ -427,10 +427,10 @@ package final class Worker<Port: WorkerPort> {
         let session = sessions[pointer: index]
         guard session.pointee.flags.contains(.outputFull) else { return }
         session.pointee.flags.remove(.outputFull)
-        session.pointee.rare?.outputAllowance = 0
+        session.pointee.cold?.outputAllowance = 0
         guard session.pointee.phase == .live else { return }
-        if session.pointee.flags.contains(.deaf) {
-            session.pointee.flags.remove(.deaf)
+        if session.pointee.flags.contains(.outputBacklogged) {
+            session.pointee.flags.remove(.outputBacklogged)
             clearBusy(session)
         }
         resumeOutput(session, index)
@@ -439,39 +439,42 @@ package final class Worker<Port: WorkerPort> {
     // MARK: Mail
 
     /// One block of frames from another place, or from this one a turn ago.
-    package func mail(_ bytes: UnsafeRawBufferPointer, from sender: Place) {
-        let isWhole = Outbox.forEachFrame(in: bytes) { kind, body in
+    package func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
+        let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             handle(kind, body, from: sender)
         }
         if !isWhole { metrics.damagedFrames &+= 1 }
         drainCompletions()
     }
 
-    private func handle(_ kind: MessageKind, _ body: RawSpan, from sender: Place) {
+    private func handle(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         switch kind {
         case .proposal, .query, .routePatchApplied, .inboxCredit, .ownerReleased, .inboxUnlogged,
             .ownerAnnounce, .groupCredit, .leaseRequest, .entryCommitted,
-            .entryRefused, .leadership, .readPermit, .leaseGrant, .ownersTold, .checkpointWish,
+            .entryRefused, .leadership, .readPermit, .leaseGrant, .ownerResyncDone,
+            .checkpointRequest,
             .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
             host.receive(kind, body, from: sender, now: now)
-        case .proposalAnswer, .queryAnswer:
+        case .proposalResponse, .queryResponse:
             client.receive(kind, body, from: sender, now: now, completions: completions)
         case .rangeMap:
             host.receive(kind, body, from: sender, now: now)
             client.receive(kind, body, from: sender, now: now, completions: completions)
-            hasRangeNews = true
+            hasRangeUpdates = true
         case .rangeReport: receiveRangeReport(body)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
         case .routePatch: routes.applyPatch(body, from: sender)
         case .routeLease:
             host.receive(kind, body, from: sender, now: now)
             receiveRouteLease(body)
-        case .roster: receiveRoster(body, from: sender)
+        case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .nodeMoved: receiveMove(body)
         case .recovery: receiveRecovery(body, from: sender)
-        case .ownersWanted: announceOwners(body)
-        case .founding:
-            outbox.send(.founding, to: sender) { FoundingNews.encode(.founded, into: &$0) }
+        case .ownerResyncRequest: announceOwners(body)
+        case .bootstrap:
+            sendBuffer.send(.bootstrap, to: sender) {
+                BootstrapStatus.encode(.bootstrapped, into: &$0)
+            }
         case .inboxPush: receivePush(body, from: sender)
         case .inboxPushShared: receiveSharedPush(body, from: sender)
         case .outboxReady: receiveOutboxReady(body)
@@ -487,11 +490,11 @@ package final class Worker<Port: WorkerPort> {
         case .deliveryReturned: receiveDeliveryReturned(body, from: sender)
         case .deliveryDeferred: receiveDeliveryDeferred(body, from: sender)
         case .deliveryFinished: receiveDeliveryFinished(body, from: sender)
-        case .doorRequest: receiveDoorRequest(body, from: sender)
-        case .doorAnswer: receiveDoorAnswer(body)
+        case .adminRequest: receiveAdminRequest(body, from: sender)
+        case .adminResponse: receiveAdminResponse(body)
         case .linked, .entryProposal, .entriesCovered, .replicaOpened, .raft, .nodeAlive,
-            .readRequest, .snapshotPart, .snapshotNews, .replicaQuestion, .replicaGone,
-            .membersWish, .snapshotUnused, .replicaStopped, .gossipAddress:
+            .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
+            .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress:
             break
         }
     }
@@ -501,18 +504,19 @@ package final class Worker<Port: WorkerPort> {
 package struct WorkerParts {
     package var now: Instant
     package var wallTime: WallTime
-    package var outbox: Outbox
+    package var sendBuffer: SendBuffer
     package var client: RangeClient
     package var host: RangeHost
     package var usage: UsageLedger
 
     package init(
-        now: Instant, wallTime: WallTime, outbox: Outbox, client: RangeClient, host: RangeHost,
+        now: Instant, wallTime: WallTime, sendBuffer: SendBuffer, client: RangeClient,
+        host: RangeHost,
         usage: UsageLedger
     ) {
         self.now = now
         self.wallTime = wallTime
-        self.outbox = outbox
+        self.sendBuffer = sendBuffer
         self.client = client
         self.host = host
         self.usage = usage
@@ -521,7 +525,7 @@ package struct WorkerParts {
 
 /// What is the same for a worker's whole life.
 package struct WorkerOptions: Sendable {
-    package var place: Place
+    package var address: WorkerAddress
     package var epoch: LivenessEpoch
     /// Keys the tables in memory and feeds what needs chance.
     package var seed: UInt64
@@ -536,19 +540,19 @@ package struct WorkerOptions: Sendable {
     package var isClustered = false
     /// Where the nodes are that begin a cluster together, or this one alone; empty where nobody
     /// asks.
-    package var founders: [NodeID: ListenAddress] = [:]
+    package var initialMembers: [NodeID: ListenAddress] = [:]
     /// Nodes that vote in each range of a new cluster.
     package var votersMax = 3
     /// Nodes that have its routes and retained messages.
-    package var copiesMax = Roster.usualCopies
-    package var neighbours = Neighbours()
+    package var copiesMax = NodeRegistry.usualCopies
+    package var peerDirectory = PeerDirectory()
 
     package init(
-        place: Place, epoch: LivenessEpoch, seed: UInt64, tenants: TenantStore,
+        address: WorkerAddress, epoch: LivenessEpoch, seed: UInt64, tenants: TenantStore,
         accounts: TenantAccountTable, wantedEvents: EventMask, limits: NodeLimitStore,
         load: NodeLoad
     ) {
-        self.place = place
+        self.address = address
         self.epoch = epoch
         self.seed = seed
         self.tenants = tenants

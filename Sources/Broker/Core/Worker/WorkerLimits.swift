@@ -41,7 +41,7 @@ package enum WorkerLimits {
     package static let retainedPageMessages = 256
     package static let retainedPageBytes = 1 << 20
     /// Sources of outboxes remembered, and how long a refused message of one waits.
-    package static let outboxLanesMax = 65_536
+    package static let outboxQueuesMax = 65_536
     /// Sources in each of two generations whose repeats online sessions do not get.
     package static let seenSourcesMax = 16_384
     /// Fresh retained messages in each of two generations that a session does not get twice.
@@ -85,16 +85,16 @@ package enum WorkerLimits {
     package static let pushWaitingMessages = 4_096
     package static let pushWaitingBytes = 4 << 20
     /// Sessions, and filters of theirs, that are judged in one turn after the rules have changed.
-    package static let rejudgedPerTurn = 512
+    package static let reauthorizedPerTurn = 512
     /// Filters of one session that are judged one by one; with more, its deliveries are.
-    package static let rejudgedFiltersMax = 64
+    package static let reauthorizedFiltersMax = 64
     /// Packets that wait for the authoriser, and actions of one of them.
-    package static let accessJudgementsMax = 65_536
-    package static let accessQuestionsMax = 65_536
+    package static let pendingAuthorizationsMax = 65_536
+    package static let accessChecksMax = 65_536
     /// Filters of a receiver that are searched for the one to name in an event.
     package static let namedFiltersMax = 64
     /// What the authoriser has not answered by then has failed.
-    package static let accessAnswerWithin = Duration.seconds(5)
+    package static let accessResponseWithin = Duration.seconds(5)
     /// Deliveries that a connection's input may cause in a turn, however busy the loop is.
     package static let inputDeliveriesMin = 256
     /// How long a connection is not read after the throttler has refused.
@@ -114,7 +114,7 @@ package enum WorkerLimits {
     package static let crowdedBytes = 8 << 20
     /// Bytes of like packets that are copied to a receiver at once: what its output may be above
     /// its bound.
-    package static let burstBytesMax = 16 << 10
+    package static let publishBatchBytesMax = 16 << 10
     /// Sessions looked at in one turn after settings have changed.
     package static let sweptPerTurn = 512
     /// Turns between the word that a connection is to go for another and its end, so that what has

@@ -10,7 +10,7 @@ package struct WorkerLoad: Equatable, Sendable {
     /// Commands and questions without an answer.
     package var operations = 0
     /// Topics whose routes are asked for.
-    package var questions = 0
+    package var queries = 0
     /// Bytes of publishes that wait behind such a question.
     package var parkedBytes = 0
     /// Filters that sessions of this worker subscribe to.
@@ -26,7 +26,7 @@ extension Worker {
         load.trackers = trackers.count
         load.fanOuts = fanOuts.count
         load.operations = operations.count
-        load.questions = matches.count
+        load.queries = matches.count
         load.parkedBytes = parkedBytes
         load.subscriptions = Int(metrics.subscriptions)
         return load

@@ -59,7 +59,7 @@ package struct WorkerMetrics: Sendable {
     package var clientsShed: UInt64 = 0
     /// Turns that took longer than the limit for a loop's lag.
     package var lateTurns: UInt64 = 0
-    package var doorRequests: UInt64 = 0
+    package var adminRequests: UInt64 = 0
 
     package init() {}
 

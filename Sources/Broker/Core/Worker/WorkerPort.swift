@@ -37,12 +37,12 @@ package protocol WorkerPort: AnyObject {
     /// The largest packet that may have to wait for its end.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// Bytes of earlier turns' mail that the place has not taken yet.
-    func backlog(to place: Place) -> Int
+    func backlog(to address: WorkerAddress) -> Int
 
     /// The cluster has ended this life of the node: another one must begin before it serves on.
-    func lifeIsOver()
+    func nodeWasFenced()
     /// Who belongs to the cluster, and where they are.
-    func rosterChanged(_ roster: Roster)
+    func nodeRegistryChanged(_ nodeRegistry: NodeRegistry)
     /// A node has greeted from there: the roster may not say so yet.
     func nodeMoved(_ moved: MovedNode)
     /// What a client may do.
@@ -50,17 +50,17 @@ package protocol WorkerPort: AnyObject {
     /// Rises when the rules change.
     var authoriserEpoch: UInt64 { get }
     /// Asks whether a client may do something: answers at once, or returns nil and the worker's
-    /// `completeJudgement(token)` follows in a later turn.
-    func judge(
+    /// `completeAuthorization(token)` follows in a later turn.
+    func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict?
     /// What is known of a connection outside of Core.
     func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView
     func listenerName(_ listener: UInt16) -> String
     /// The answer to a request of the query door.
-    func answerDoor(_ ticket: UInt64, _ answer: [UInt8])
+    func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
     /// Adds what the loop counts to a worker's figures.
-    func fill(_ figures: inout WorkerFigures)
+    func fill(_ snapshot: inout MetricsSnapshot)
     /// Asks who a client is: answers at once, or returns nil and the worker's
     /// `completeAuthentication(token)` follows in a later turn.
     func authenticate(_ request: AuthenticationRequest, token: UInt64) -> AuthenticationResult?

@@ -7,23 +7,23 @@ package struct DigestRow: Equatable, Sendable {
     package var node: NodeID
     package var rank: MemberRank
     /// Up to which of the member's changes its facts are known.
-    package var facts: HybridStamp
+    package var metadata: HybridStamp
 
-    package init(node: NodeID, rank: MemberRank, facts: HybridStamp) {
+    package init(node: NodeID, rank: MemberRank, metadata: HybridStamp) {
         self.node = node
         self.rank = rank
-        self.facts = facts
+        self.metadata = metadata
     }
 }
 
 /// A member with what the other side does not know of it.
 package struct MemberRow: Equatable, Sendable {
-    package var statement: MemberStatement
-    package var facts: FactPage
+    package var memberUpdate: MemberUpdate
+    package var metadata: MetadataDelta
 
-    package init(statement: MemberStatement, facts: FactPage) {
-        self.statement = statement
-        self.facts = facts
+    package init(memberUpdate: MemberUpdate, metadata: MetadataDelta) {
+        self.memberUpdate = memberUpdate
+        self.metadata = metadata
     }
 }
 
@@ -49,7 +49,7 @@ package struct ExchangeContent: Equatable, Sendable {
 
     /// Bytes of the largest member row, with room to spare.
     private static let rowBytesMax =
-        128 + 2 * (MembershipLimits.factBytesMax + MembershipLimits.factsMax * 11)
+        128 + 2 * (MembershipLimits.metadataBytesMax + MembershipLimits.metadataEntriesMax * 11)
 
     package func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: UInt16(digest.count))
@@ -58,26 +58,28 @@ package struct ExchangeContent: Equatable, Sendable {
             writer.append(bigEndian: row.rank.epoch.rawValue)
             writer.append(bigEndian: row.rank.incarnation)
             writer.append(row.rank.state.rawValue)
-            writer.append(bigEndian: row.facts.rawValue)
+            writer.append(bigEndian: row.metadata.rawValue)
         }
-        let place = writer.count
+        let position = writer.count
         var count: UInt16 = 0
         writer.append(bigEndian: count)
         for row in members {
             if writer.count + Self.rowBytesMax > MembershipLimits.exchangeBytesMax { break }
-            NewsFormat.encode(row.statement, into: &writer)
-            Self.encode(row.facts, into: &writer)
+            GossipUpdateFormat.encode(row.memberUpdate, into: &writer)
+            Self.encode(row.metadata, into: &writer)
             count += 1
         }
-        writer.patch(bigEndian: count, at: place)
+        writer.patch(bigEndian: count, at: position)
     }
 
-    private static func encode(_ page: FactPage, into writer: inout ByteWriter) {
+    private static func encode(_ page: MetadataDelta, into writer: inout ByteWriter) {
         writer.append(page.isWhole ? 1 : 0 as UInt8)
         writer.append(bigEndian: page.complete.rawValue)
         writer.append(bigEndian: page.cut.rawValue)
-        writer.append(UInt8(page.facts.count))
-        for fact in page.facts { NewsFormat.encode(fact, into: &writer) }
+        writer.append(UInt8(page.metadata.count))
+        for metadataEntry in page.metadata {
+            GossipUpdateFormat.encode(metadataEntry, into: &writer)
+        }
     }
 
     /// Reads content that fills the rest of the bytes.
@@ -104,24 +106,25 @@ package struct ExchangeContent: Equatable, Sendable {
         }
         return DigestRow(
             node: node, rank: MemberRank(epoch: epoch, incarnation: incarnation, state: state),
-            facts: HybridStamp(try reader.readUInt64(bytes)))
+            metadata: HybridStamp(try reader.readUInt64(bytes)))
     }
 
     private static func readMember(
         _ bytes: RawSpan, reader: inout ByteReader
     ) throws(ByteShortage) -> MemberRow {
-        guard case .member(let statement) = try NewsFormat.decode(bytes, reader: &reader) else {
+        guard case .member(let memberUpdate) = try GossipUpdateFormat.decode(bytes, reader: &reader)
+        else {
             throw ByteShortage()
         }
-        var page = FactPage()
+        var page = MetadataDelta()
         let whole = try reader.readUInt8(bytes)
         guard whole < 2 else { throw ByteShortage() }
         page.isWhole = whole == 1
         page.complete = HybridStamp(try reader.readUInt64(bytes))
         page.cut = HybridStamp(try reader.readUInt64(bytes))
         for _ in 0..<(try reader.readUInt8(bytes)) {
-            page.facts.append(try NewsFormat.readFact(bytes, reader: &reader))
+            page.metadata.append(try GossipUpdateFormat.readMetadataEntry(bytes, reader: &reader))
         }
-        return MemberRow(statement: statement, facts: page)
+        return MemberRow(memberUpdate: memberUpdate, metadata: page)
     }
 }

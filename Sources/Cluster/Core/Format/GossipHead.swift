@@ -10,12 +10,12 @@ package enum GossipKind: UInt8, Sendable {
     /// "I asked, and have heard nothing yet."
     case nack = 4
     /// News alone.
-    case news = 5
+    case update = 5
     /// "I do not talk to you", with the reason.
     case refusal = 6
     /// The three messages of a state exchange: on a stream, never in a datagram.
     case exchangeOpen = 16
-    case exchangeAnswer = 17
+    case exchangeResponse = 17
     case exchangeRest = 18
 
     package var isForStream: Bool { rawValue >= 16 }

@@ -7,7 +7,7 @@ import Base
 /// the blocks arrive. Owned by one peer's record; bounded by `LinkOptions.loopsMax`.
 package struct LinkArrivals {
     /// The connection that a block came through: of which loop of this node, and its key there.
-    package struct Door: Equatable, Sendable {
+    package struct Ingress: Equatable, Sendable {
         package var worker: WorkerIndex
         package var key: LinkKey
 
@@ -18,13 +18,13 @@ package struct LinkArrivals {
     }
 
     /// What one loop of the node has sent to this one.
-    struct Lane {
+    struct SenderStream {
         let sender: WorkerIndex
         var stream: UInt64
         /// Blocks up to this number have arrived.
         var received: UInt64 = 0
         /// The connection that the last one came through, which carries the confirmation.
-        var door: Door
+        var ingress: Ingress
         var owesConfirmation = false
     }
 
@@ -37,44 +37,46 @@ package struct LinkArrivals {
         case gap
     }
 
-    private(set) var lanes: [Lane] = []
+    private(set) var streams: [SenderStream] = []
 
     package init() {}
 
     /// Judges a block and notes it.
     package mutating func note(
-        from sender: WorkerIndex, stream: UInt64, number: UInt64, through door: Door
-    ) -> (verdict: Verdict, lane: Int) {
-        guard let index = lanes.firstIndex(where: { $0.sender == sender }) else {
+        from sender: WorkerIndex, stream: UInt64, number: UInt64, through ingress: Ingress
+    ) -> (verdict: Verdict, streamIndex: Int) {
+        guard let index = streams.firstIndex(where: { $0.sender == sender }) else {
             guard number == 1 else { return (.gap, -1) }
-            lanes.append(Lane(sender: sender, stream: stream, received: 1, door: door))
-            return (.new, lanes.count - 1)
+            streams.append(
+                SenderStream(sender: sender, stream: stream, received: 1, ingress: ingress))
+            return (.new, streams.count - 1)
         }
-        if stream < lanes[index].stream { return (.repeated, -1) }
-        if stream > lanes[index].stream {
+        if stream < streams[index].stream { return (.repeated, -1) }
+        if stream > streams[index].stream {
             guard number == 1 else { return (.gap, -1) }
-            lanes[index].stream = stream
-            lanes[index].received = 0
+            streams[index].stream = stream
+            streams[index].received = 0
         }
-        guard number <= lanes[index].received + 1 else { return (.gap, -1) }
-        lanes[index].door = door
-        guard number > lanes[index].received else { return (.repeated, index) }
-        lanes[index].received = number
+        guard number <= streams[index].received + 1 else { return (.gap, -1) }
+        streams[index].ingress = ingress
+        guard number > streams[index].received else { return (.repeated, index) }
+        streams[index].received = number
         return (.new, index)
     }
 
     /// The sender's lane if it owes a confirmation through another door than this one.
-    func owing(to sender: WorkerIndex, stream: UInt64, besides door: Door) -> Lane? {
-        lanes.first {
-            $0.owesConfirmation && $0.sender == sender && $0.stream == stream && $0.door != door
+    func owing(to sender: WorkerIndex, stream: UInt64, besides ingress: Ingress) -> SenderStream? {
+        streams.first {
+            $0.owesConfirmation && $0.sender == sender && $0.stream == stream
+                && $0.ingress != ingress
         }
     }
 
     /// Whether the lane's confirmation was not owed before.
-    mutating func owe(_ lane: Int) -> Bool {
-        defer { lanes[lane].owesConfirmation = true }
-        return !lanes[lane].owesConfirmation
+    mutating func owe(_ streamIndex: Int) -> Bool {
+        defer { streams[streamIndex].owesConfirmation = true }
+        return !streams[streamIndex].owesConfirmation
     }
 
-    mutating func settle(_ lane: Int) { lanes[lane].owesConfirmation = false }
+    mutating func settle(_ streamIndex: Int) { streams[streamIndex].owesConfirmation = false }
 }

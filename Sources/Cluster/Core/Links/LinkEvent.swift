@@ -14,11 +14,11 @@ package enum LinkEvent: Equatable, Sendable {
     /// The node turned us away, and who it is that did. Told once for each reason in a row.
     case refusedBy(NodeID, LinkVerdict, LinkIdentity)
     /// A peer has opened a link to us and says where it listens.
-    case greeted(NodeID, ListenAddress)
+    case isHandshakeDone(NodeID, ListenAddress)
     /// We turned somebody away; at most one in a second is told, `LinkCounters` has them all.
     case turnedAway(LinkHello?, LinkVerdict)
     /// Blocks for a loop that this node does not have; they are lost. Told once for a connection.
-    case misaddressed(from: Place, to: WorkerIndex)
+    case misaddressed(from: WorkerAddress, to: WorkerIndex)
 }
 
 /// Why a link ended or could not be opened.

@@ -19,7 +19,7 @@ package enum LinkVerdict: UInt8, Sendable, CaseIterable {
     /// The greeting node was removed from the cluster, or has left it.
     case removed = 8
     /// What came is no greeting. Never sent.
-    case noGreeting = 255
+    case noHandshake = 255
 }
 
 /// How a link begins: who opens it says who it is and whom it wants, and hears a `LinkWelcome`.
@@ -92,7 +92,7 @@ package enum LinkFormat {
     /// Bytes behind the opening that any version may send.
     private static let bodyMax = 242
     /// What a connection may send before it has greeted.
-    package static let greetingMax = openingSize + bodyMax
+    package static let handshakeMax = openingSize + bodyMax
 
     package static func encode(_ hello: LinkHello, into bytes: inout ByteWriter) {
         let address = Array((hello.address?.description ?? "").utf8)
@@ -124,13 +124,13 @@ package enum LinkFormat {
     private static func append(_ identity: LinkIdentity, _ bytes: inout ByteWriter) {
         bytes.append(bigEndian: identity.cluster.high)
         bytes.append(bigEndian: identity.cluster.low)
-        bytes.append(bigEndian: identity.place.node.rawValue)
+        bytes.append(bigEndian: identity.address.node.rawValue)
         bytes.append(bigEndian: identity.incarnation.rawValue)
-        bytes.append(bigEndian: identity.place.worker.rawValue)
+        bytes.append(bigEndian: identity.address.worker.rawValue)
     }
 
     package static func hello(_ bytes: UnsafeRawBufferPointer) -> LinkParse<LinkHello> {
-        greeting(bytes) { span, reader, versions throws(ByteShortage) in
+        handshake(bytes) { span, reader, versions throws(ByteShortage) in
             let identity = try readIdentity(span, &reader)
             var hello = LinkHello(identity, to: NodeID(try reader.readUInt64(span)))
             let address = span.array(try reader.takeLengthPrefixed16(span))
@@ -141,7 +141,7 @@ package enum LinkFormat {
     }
 
     package static func welcome(_ bytes: UnsafeRawBufferPointer) -> LinkParse<LinkWelcome> {
-        greeting(bytes) { span, reader, versions throws(ByteShortage) in
+        handshake(bytes) { span, reader, versions throws(ByteShortage) in
             let identity = try readIdentity(span, &reader)
             guard let verdict = LinkVerdict(rawValue: try reader.readUInt8(span)) else {
                 throw ByteShortage()
@@ -156,7 +156,7 @@ package enum LinkFormat {
     }
 
     /// Damage shows with the first byte that cannot belong to a greeting.
-    private static func greeting<Value>(
+    private static func handshake<Value>(
         _ bytes: UnsafeRawBufferPointer,
         _ read: (RawSpan, inout ByteReader, (UInt16, UInt16)) throws(ByteShortage) -> Value
     ) -> LinkParse<Value> {
@@ -189,7 +189,8 @@ package enum LinkFormat {
         let incarnation = LivenessEpoch(try reader.readUInt64(span))
         let worker = WorkerIndex(try reader.readUInt16(span))
         return LinkIdentity(
-            place: Place(node: node, worker: worker), incarnation: incarnation, cluster: cluster)
+            address: WorkerAddress(node: node, worker: worker), incarnation: incarnation,
+            cluster: cluster)
     }
 
     /// Whether two versions have one in common.

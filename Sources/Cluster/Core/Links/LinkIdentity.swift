@@ -3,13 +3,13 @@ import Base
 /// Who speaks on a loop's links: fixed for the life of the process.
 package struct LinkIdentity: Equatable, Sendable {
     /// The loop's own place; a cluster loop is `WorkerIndex.consensus`.
-    package var place: Place
+    package var address: WorkerAddress
     /// This life of the node: higher than that of every life before.
     package var incarnation: LivenessEpoch
     package var cluster: ClusterID
 
-    package init(place: Place, incarnation: LivenessEpoch, cluster: ClusterID) {
-        self.place = place
+    package init(address: WorkerAddress, incarnation: LivenessEpoch, cluster: ClusterID) {
+        self.address = address
         self.incarnation = incarnation
         self.cluster = cluster
     }
@@ -20,7 +20,7 @@ package struct LinkOptions: Sendable {
     /// Where other nodes reach this one; nil if they need not.
     package var address: ListenAddress?
     /// The nodes have yet to found their cluster.
-    package var isFounding = false
+    package var isBootstrapping = false
     /// Bytes of one frame of mail with its head: a peer may have so much memory from us for what is
     /// under way. The largest MQTT packet, 256 MiB, fits, also in an entry of a log.
     package var blockBytesMax = 264 * 1024 * 1024
@@ -42,7 +42,7 @@ package struct LinkOptions: Sendable {
     /// Connecting, and the TLS handshake.
     package var connectTime = Duration.seconds(5)
     /// From there to the end of the greeting.
-    package var greetingTime = Duration.seconds(5)
+    package var handshakeTime = Duration.seconds(5)
     /// Each side says something at least this often.
     package var beatTime = Duration.seconds(1)
     /// A link on which nothing is heard for so long is closed and opened again.
@@ -58,7 +58,7 @@ package struct LinkOptions: Sendable {
     /// Nodes that a loop knows.
     package var peersMax = 4096
     /// Connections to a loop that have not greeted yet, and those that have.
-    package var greetingsMax = 256
+    package var pendingHandshakesMax = 256
     package var incomingMax = 8192
     /// Loops of one node.
     package var loopsMax = 1024

@@ -22,7 +22,7 @@ extension LinkMachine {
             case .opening, .ending:
                 tell()
                 return bytes.count
-            case .greeting:
+            case .handshake:
                 size =
                     connection.pointee.isOutgoing ? readWelcome(slot, rest) : readHello(slot, rest)
             case .open: size = readFrame(slot, rest)
@@ -97,9 +97,9 @@ extension LinkMachine {
         let arrival = Arrival(
             sender: connection.pointee.sender, incarnation: connection.pointee.incarnation,
             stream: connection.pointee.stream, number: frame.number,
-            door: LinkArrivals.Door(
-                worker: identity.place.worker, key: connection.pointee.key))
-        if frame.worker == identity.place.worker {
+            ingress: LinkArrivals.Ingress(
+                worker: identity.address.worker, key: connection.pointee.key))
+        if frame.worker == identity.address.worker {
             take(arrival, body)
             return true
         }
@@ -152,7 +152,7 @@ extension LinkMachine {
     private func take(_ arrival: Arrival, _ body: UnsafeRawBufferPointer) {
         let node = arrival.sender.node
         guard let index = find(node) ?? addUnset(arrival) else {
-            if arrival.number > 0 { forgotten(arrival.door) }
+            if arrival.number > 0 { forgotten(arrival.ingress) }
             return
         }
         guard meet(index, arrival.incarnation) else { return }
@@ -161,20 +161,20 @@ extension LinkMachine {
             // Late repeats of a dead connection would take the confirmation along that the living
             // one waits for: each door hears of what it brought.
             if let owing = peer.pointee.arrivals.owing(
-                to: arrival.sender.worker, stream: arrival.stream, besides: arrival.door)
+                to: arrival.sender.worker, stream: arrival.stream, besides: arrival.ingress)
             {
                 confirm(owing)
             }
-            let (verdict, lane) = peer.pointee.arrivals.note(
+            let (verdict, senderStream) = peer.pointee.arrivals.note(
                 from: arrival.sender.worker, stream: arrival.stream, number: arrival.number,
-                through: arrival.door)
-            if lane >= 0 { owe(index, lane, body.count) }
+                through: arrival.ingress)
+            if senderStream >= 0 { owe(index, senderStream, body.count) }
             switch verdict {
             case .new: break
             case .repeated:
                 counters.repeats += 1
                 return
-            case .gap: return forgotten(arrival.door)
+            case .gap: return forgotten(arrival.ingress)
             }
         }
         counters.blocksIn += 1
@@ -196,11 +196,11 @@ extension LinkMachine {
 
     // MARK: Confirming
 
-    private func owe(_ index: Int32, _ lane: Int, _ count: Int) {
+    private func owe(_ index: Int32, _ senderStream: Int, _ count: Int) {
         let peer = peers[pointer: index]
         owedBytes += count
-        if peer.pointee.arrivals.owe(lane) {
-            owed.append((peer.pointee.node, peer.pointee.arrivals.lanes[lane].sender))
+        if peer.pointee.arrivals.owe(senderStream) {
+            owed.append((peer.pointee.node, peer.pointee.arrivals.streams[senderStream].sender))
         }
         if confirmDeadline == .distantFuture { confirmDeadline = now + options.confirmTime }
         if owedBytes >= options.confirmBytes { confirmDeadline = now }
@@ -213,26 +213,30 @@ extension LinkMachine {
         for (node, sender) in owed {
             guard let index = find(node) else { continue }
             let peer = peers[pointer: index]
-            guard let lane = peer.pointee.arrivals.lanes.firstIndex(where: { $0.sender == sender })
+            guard
+                let senderStream = peer.pointee.arrivals.streams.firstIndex(where: {
+                    $0.sender == sender
+                })
             else { continue }
-            peer.pointee.arrivals.settle(lane)
-            confirm(peer.pointee.arrivals.lanes[lane])
+            peer.pointee.arrivals.settle(senderStream)
+            confirm(peer.pointee.arrivals.streams[senderStream])
         }
         owed.removeAll(keepingCapacity: true)
     }
 
     /// Confirms through the lane's door what has arrived.
-    private func confirm(_ lane: LinkArrivals.Lane) {
-        guard lane.door.worker != identity.place.worker else {
-            return confirm(lane.door.key, identity.place.worker, lane.received)
+    private func confirm(_ senderStream: LinkArrivals.SenderStream) {
+        guard senderStream.ingress.worker != identity.address.worker else {
+            return confirm(senderStream.ingress.key, identity.address.worker, senderStream.received)
         }
         control.removeAll()
         control.append(LinkMail.confirm.rawValue)
-        control.append(bigEndian: lane.door.key.rawValue)
-        control.append(bigEndian: identity.place.worker.rawValue)
-        control.append(bigEndian: lane.received)
+        control.append(bigEndian: senderStream.ingress.key.rawValue)
+        control.append(bigEndian: identity.address.worker.rawValue)
+        control.append(bigEndian: senderStream.received)
         port.mail(
-            control.bytes, UnsafeRawBufferPointer(start: nil, count: 0), to: lane.door.worker)
+            control.bytes, UnsafeRawBufferPointer(start: nil, count: 0),
+            to: senderStream.ingress.worker)
     }
 
     private func confirm(_ key: LinkKey, _ worker: WorkerIndex, _ number: UInt64) {
@@ -250,12 +254,12 @@ extension LinkMachine {
         return slot >= 0 && connections[pointer: slot].pointee.phase == .open ? slot : nil
     }
 
-    private func forgotten(_ door: LinkArrivals.Door) {
-        guard door.worker != identity.place.worker else { return sayForgotten(door.key) }
+    private func forgotten(_ ingress: LinkArrivals.Ingress) {
+        guard ingress.worker != identity.address.worker else { return sayForgotten(ingress.key) }
         control.removeAll()
         control.append(LinkMail.forgotten.rawValue)
-        control.append(bigEndian: door.key.rawValue)
-        port.mail(control.bytes, UnsafeRawBufferPointer(start: nil, count: 0), to: door.worker)
+        control.append(bigEndian: ingress.key.rawValue)
+        port.mail(control.bytes, UnsafeRawBufferPointer(start: nil, count: 0), to: ingress.worker)
     }
 
     private func sayForgotten(_ key: LinkKey) {
@@ -300,23 +304,23 @@ private enum LinkMail: UInt8 {
 
 /// A block on its way to its loop, with everything that this loop judges it by.
 private struct Arrival {
-    var sender: Place
+    var sender: WorkerAddress
     var incarnation: LivenessEpoch
     var stream: UInt64
     /// Zero for passing blocks.
     var number: UInt64
-    var door: LinkArrivals.Door
+    var ingress: LinkArrivals.Ingress
 }
 
 extension Arrival {
     init(_ span: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         let node = NodeID(try reader.readUInt64(span))
-        sender = Place(node: node, worker: WorkerIndex(try reader.readUInt16(span)))
+        sender = WorkerAddress(node: node, worker: WorkerIndex(try reader.readUInt16(span)))
         incarnation = LivenessEpoch(try reader.readUInt64(span))
         stream = try reader.readUInt64(span)
         number = try reader.readUInt64(span)
         let worker = WorkerIndex(try reader.readUInt16(span))
-        door = LinkArrivals.Door(worker: worker, key: LinkKey(try reader.readUInt64(span)))
+        ingress = LinkArrivals.Ingress(worker: worker, key: LinkKey(try reader.readUInt64(span)))
     }
 
     func encode(into bytes: inout ByteWriter) {
@@ -326,7 +330,7 @@ extension Arrival {
         bytes.append(bigEndian: incarnation.rawValue)
         bytes.append(bigEndian: stream)
         bytes.append(bigEndian: number)
-        bytes.append(bigEndian: door.worker.rawValue)
-        bytes.append(bigEndian: door.key.rawValue)
+        bytes.append(bigEndian: ingress.worker.rawValue)
+        bytes.append(bigEndian: ingress.key.rawValue)
     }
 }

@@ -28,8 +28,8 @@ extension LinkMachine {
         let connection = connections[pointer: slot]
         switch connection.pointee.phase {
         case .opening, .ending: return
-        case .greeting:
-            if isLate { connection.pointee.deadline = now + options.greetingTime }
+        case .handshake:
+            if isLate { connection.pointee.deadline = now + options.handshakeTime }
             if now >= connection.pointee.deadline { return hangUp(slot, .silent) }
             due(connection.pointee.deadline)
         case .open:
@@ -87,15 +87,16 @@ extension LinkMachine {
 
     /// A connection came to the links' listener.
     package func accepted(_ key: LinkKey) {
-        let greeting = connectionList.count {
-            connections[pointer: $0].pointee.phase == .greeting
+        let handshake = connectionList.count {
+            connections[pointer: $0].pointee.phase == .handshake
         }
-        var connection = LinkConnection(key: key, peer: -1, phase: .greeting)
-        connection.deadline = now + options.greetingTime
+        var connection = LinkConnection(key: key, peer: -1, phase: .handshake)
+        connection.deadline = now + options.handshakeTime
         let slot = add(connection)
-        port.setInputLimit(key, LinkFormat.greetingMax)
+        port.setInputLimit(key, LinkFormat.handshakeMax)
         due(connection.deadline)
-        guard greeting < options.greetingsMax, connectionList.count <= options.incomingMax else {
+        guard handshake < options.pendingHandshakesMax, connectionList.count <= options.incomingMax
+        else {
             turnAway(slot, nil, .limit)
             return tell()
         }
@@ -105,10 +106,10 @@ extension LinkMachine {
     package func connected(_ slot: Int32) {
         let connection = connections[pointer: slot]
         guard connection.pointee.phase == .opening else { return }
-        connection.pointee.phase = .greeting
-        connection.pointee.deadline = now + options.greetingTime
+        connection.pointee.phase = .handshake
+        connection.pointee.deadline = now + options.handshakeTime
         due(connection.pointee.deadline)
-        port.setInputLimit(connection.pointee.key, LinkFormat.greetingMax)
+        port.setInputLimit(connection.pointee.key, LinkFormat.handshakeMax)
         control.removeAll()
         let node = peers[pointer: connection.pointee.peer].pointee.node
         LinkFormat.encode(LinkHello(identity, to: node, from: options.address), into: &control)
@@ -174,29 +175,29 @@ extension LinkMachine {
         switch LinkFormat.hello(bytes) {
         case .incomplete: return 0
         case .damaged:
-            turnAway(slot, nil, .noGreeting)
+            turnAway(slot, nil, .noHandshake)
             return bytes.count
         case .whole(let hello, let size):
-            let verdict = judge(hello)
-            answer(slot, verdict)
+            let verdict = validate(hello)
+            respond(slot, verdict)
             guard verdict == .welcome else {
                 turnAway(slot, hello, verdict)
                 return bytes.count
             }
             welcome(slot, hello.identity)
             if let address = hello.address {
-                events.append(.greeted(hello.identity.place.node, address))
+                events.append(.isHandshakeDone(hello.identity.address.node, address))
             }
             return size
         }
     }
 
-    private func judge(_ hello: LinkHello) -> LinkVerdict {
-        let sender = hello.identity.place
+    private func validate(_ hello: LinkHello) -> LinkVerdict {
+        let sender = hello.identity.address
         guard LinkFormat.isCompatible(hello.version, hello.compatibleFrom) else { return .version }
         guard hello.identity.cluster == identity.cluster else { return .foreignCluster }
-        guard hello.target == identity.place.node else { return .wrongNode }
-        guard sender.node != identity.place.node else { return .duplicateID }
+        guard hello.target == identity.address.node else { return .wrongNode }
+        guard sender.node != identity.address.node else { return .duplicateID }
         guard !removed.contains(sender.node) else { return .removed }
         guard sender.worker == .consensus || Int(sender.worker.rawValue) < options.loopsMax
         else { return .limit }
@@ -216,7 +217,7 @@ extension LinkMachine {
             && peer.pointee.address != hello.address
     }
 
-    private func answer(_ slot: Int32, _ verdict: LinkVerdict) {
+    private func respond(_ slot: Int32, _ verdict: LinkVerdict) {
         control.removeAll()
         LinkFormat.encode(LinkWelcome(identity, verdict, at: options.address), into: &control)
         say(slot)
@@ -235,13 +236,13 @@ extension LinkMachine {
         for other in connectionList where other != slot {
             let connection = connections[pointer: other].pointee
             if !connection.isOutgoing, connection.phase == .open,
-                connection.sender == sender.place
+                connection.sender == sender.address
             {
                 hangUp(other, .replaced)
             }
         }
         enterOpen(slot, sender)
-        guard let index = find(sender.place.node) else { return }
+        guard let index = find(sender.address.node) else { return }
         _ = meet(index, sender.incarnation)
         // Whoever speaks to us can be reached, it seems: do not wait for the end of a long pause.
         let soon = now + options.retryMin
@@ -256,7 +257,7 @@ extension LinkMachine {
     private func enterOpen(_ slot: Int32, _ sender: LinkIdentity) {
         let connection = connections[pointer: slot]
         connection.pointee.phase = .open
-        connection.pointee.sender = sender.place
+        connection.pointee.sender = sender.address
         connection.pointee.incarnation = sender.incarnation
         connection.pointee.openedAt = now
         connection.pointee.heardAt = now
@@ -272,7 +273,7 @@ extension LinkMachine {
         case .damaged: hangUp(slot, .damaged)
         case .whole(let welcome, let size):
             let index = connections[pointer: slot].pointee.peer
-            let verdict = judge(welcome, of: index)
+            let verdict = validate(welcome, of: index)
             if verdict == .welcome {
                 peers[pointer: index].pointee.address = welcome.address
                 begin(slot, index, welcome.identity)
@@ -280,23 +281,23 @@ extension LinkMachine {
             }
             let node = peers[pointer: index].pointee.node
             // What we hold against the node is no refusal of its own.
-            let isNews =
+            let isNew =
                 verdict == welcome.verdict && peers[pointer: index].pointee.refusal != verdict
-            if isNews { peers[pointer: index].pointee.refusal = verdict }
+            if isNew { peers[pointer: index].pointee.refusal = verdict }
             hangUp(slot, .refused(verdict))
-            if isNews { events.append(.refusedBy(node, verdict, welcome.identity)) }
+            if isNew { events.append(.refusedBy(node, verdict, welcome.identity)) }
         }
         return bytes.count
     }
 
-    private func judge(_ welcome: LinkWelcome, of index: Int32) -> LinkVerdict {
+    private func validate(_ welcome: LinkWelcome, of index: Int32) -> LinkVerdict {
         let peer = peers[pointer: index]
         guard welcome.verdict == .welcome else { return welcome.verdict }
         guard LinkFormat.isCompatible(welcome.version, welcome.compatibleFrom) else {
             return .version
         }
         guard welcome.identity.cluster == identity.cluster else { return .foreignCluster }
-        guard welcome.identity.place.node == peer.pointee.node else { return .wrongNode }
+        guard welcome.identity.address.node == peer.pointee.node else { return .wrongNode }
         return isOver(peer, welcome.identity.incarnation) ? .outdated : .welcome
     }
 
@@ -312,7 +313,7 @@ extension LinkMachine {
         peer.pointee.isReachable = true
         peer.pointee.hasReportedWrongKey = false
         markDirty(index)
-        events.append(.reachable(sender.place.node, sender.incarnation))
+        events.append(.reachable(sender.address.node, sender.incarnation))
     }
 
     // MARK: Lives
@@ -320,7 +321,7 @@ extension LinkMachine {
     /// Whether a life of a node ended before one that we have met. Before there is a cluster a node
     /// may begin anew, and counts its lives from 1 again.
     private func isOver(_ peer: UnsafeMutablePointer<LinkPeer>, _ life: LivenessEpoch) -> Bool {
-        guard !options.isFounding, let known = peer.pointee.incarnation else { return false }
+        guard !options.isBootstrapping, let known = peer.pointee.incarnation else { return false }
         return life < known
     }
 

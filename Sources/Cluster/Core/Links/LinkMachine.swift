@@ -35,7 +35,7 @@ package final class LinkMachine<Port: LinkPort> {
     var connectionList: [Int32] = []
     /// Peers with something to send; lanes that owe a confirmation; connections that wait.
     private var dirty: [Int32] = []
-    var owed: [(node: NodeID, lane: WorkerIndex)] = []
+    var owed: [(node: NodeID, stream: WorkerIndex)] = []
     /// Bytes that arrived since the last confirmation.
     var owedBytes = 0
     var waiting: [Int32] = []
@@ -80,7 +80,7 @@ package final class LinkMachine<Port: LinkPort> {
 
     /// The node is to be reached, at an address that the port knows. Again: at another address.
     package func setPeer(_ node: NodeID) {
-        guard node != identity.place.node else { return }
+        guard node != identity.address.node else { return }
         guard let index = find(node) ?? addPeer(node) else {
             events.append(.unreachable(node, .refused(.limit)))
             return tell()
@@ -193,15 +193,15 @@ package final class LinkMachine<Port: LinkPort> {
     /// Sends a block to a loop of another node; the bytes are copied. Lasting ones leave in
     /// `endTurn`.
     package func send(
-        _ block: UnsafeRawBufferPointer, to place: Place, _ delivery: LinkDelivery
+        _ block: UnsafeRawBufferPointer, to address: WorkerAddress, _ delivery: LinkDelivery
     ) -> LinkResult {
-        guard let index = find(place.node) else { return .unknownPeer }
+        guard let index = find(address.node) else { return .unknownPeer }
         let parts = LinkParts(block, bytesMax: options.partBytes)
         guard parts.isWithin(options.blockBytesMax) else { return .tooLarge }
         let result =
             switch delivery {
-            case .lasting: enqueue(parts, to: place.worker, index)
-            case .passing: pass(parts, to: place.worker, index)
+            case .lasting: enqueue(parts, to: address.worker, index)
+            case .passing: pass(parts, to: address.worker, index)
             }
         if result == .taken {
             counters.blocksOut += 1

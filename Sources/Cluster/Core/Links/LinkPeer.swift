@@ -40,7 +40,7 @@ struct LinkConnection {
         /// Ours, not connected yet.
         case opening
         /// Nothing is believed yet.
-        case greeting
+        case handshake
         case open
         /// Closed by us: nothing of it counts any more.
         case ending
@@ -51,7 +51,7 @@ struct LinkConnection {
     let peer: Int32
     var phase: Phase
     /// Who speaks, and in which life. Of an accepted one the loop that opened it.
-    var sender = Place(node: NodeID(0), worker: WorkerIndex(0))
+    var sender = WorkerAddress(node: NodeID(0), worker: WorkerIndex(0))
     var incarnation = LivenessEpoch(0)
     /// Of accepted ones: what `begin` said; 0 before it.
     var stream: UInt64 = 0

@@ -38,6 +38,6 @@ package protocol LinkPort: AnyObject {
     func mailBacklog(to worker: WorkerIndex) -> Int
 
     /// A block for this loop.
-    func deliver(_ block: UnsafeRawBufferPointer, from place: Place)
+    func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress)
     func report(_ event: LinkEvent)
 }

@@ -23,7 +23,7 @@ package struct LinkQueue: ~Copyable {
     }
 
     /// The numbers towards one worker of the peer.
-    private struct Lane {
+    private struct SenderStream {
         let worker: WorkerIndex
         /// The last number that was given, and the last one confirmed.
         var last: UInt64 = 0
@@ -44,7 +44,7 @@ package struct LinkQueue: ~Copyable {
     private var chunks = RingQueue<Chunk>()
     /// Next to send: the chunk, counted from the first, and the offset in it.
     private var cursor = (chunk: 0, offset: 0)
-    private var lanes: [Lane] = []
+    private var streams: [SenderStream] = []
     /// Bytes unconfirmed.
     package private(set) var byteCount = 0
     package private(set) var stream: UInt64
@@ -68,9 +68,9 @@ package struct LinkQueue: ~Copyable {
             (frame.baseAddress.unsafelyUnwrapped + LinkFrame.blockHeadSize)
                 .copyMemory(from: start, byteCount: bytes.count)
         }
-        let lane = laneIndex(worker)
-        lanes[lane].last += 1
-        LinkFrame.seal(frame, to: worker, number: lanes[lane].last)
+        let stream = laneIndex(worker)
+        streams[stream].last += 1
+        LinkFrame.seal(frame, to: worker, number: streams[stream].last)
         chunk.end += size
         chunks[position] = chunk
         byteCount += size
@@ -89,9 +89,9 @@ package struct LinkQueue: ~Copyable {
     }
 
     private mutating func laneIndex(_ worker: WorkerIndex) -> Int {
-        if let index = lanes.firstIndex(where: { $0.worker == worker }) { return index }
-        lanes.append(Lane(worker: worker))
-        return lanes.count - 1
+        if let index = streams.firstIndex(where: { $0.worker == worker }) { return index }
+        streams.append(SenderStream(worker: worker))
+        return streams.count - 1
     }
 
     // MARK: Sending
@@ -128,11 +128,11 @@ package struct LinkQueue: ~Copyable {
 
     /// The peer's worker has everything up to `number`. False if that was never sent.
     package mutating func confirm(_ worker: WorkerIndex, _ number: UInt64) -> Bool {
-        guard let lane = lanes.firstIndex(where: { $0.worker == worker }),
-            number <= lanes[lane].last
+        guard let stream = streams.firstIndex(where: { $0.worker == worker }),
+            number <= streams[stream].last
         else { return false }
-        guard number > lanes[lane].confirmed else { return true }
-        lanes[lane].confirmed = number
+        guard number > streams[stream].confirmed else { return true }
+        streams[stream].confirmed = number
         trim()
         return true
     }
@@ -158,7 +158,7 @@ package struct LinkQueue: ~Copyable {
         let bytes = chunk.block.bytes
         let worker = WorkerIndex(LinkFrame.load(bytes, chunk.start + 9, UInt16.self))
         let number = LinkFrame.load(bytes, chunk.start + 11, UInt64.self)
-        guard let lane = lanes.first(where: { $0.worker == worker }), number <= lane.confirmed
+        guard let stream = streams.first(where: { $0.worker == worker }), number <= stream.confirmed
         else { return nil }
         return 4 + Int(LinkFrame.load(bytes, chunk.start, UInt32.self))
     }
@@ -183,7 +183,7 @@ package struct LinkQueue: ~Copyable {
     package mutating func drop(beginning stream: UInt64) {
         while !chunks.isEmpty { chunks.removeFirst().block.release() }
         cursor = (0, 0)
-        lanes = []
+        streams = []
         byteCount = 0
         self.stream = stream
     }

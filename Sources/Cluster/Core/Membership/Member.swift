@@ -61,7 +61,7 @@ package struct ProtocolVersions: Hashable, Sendable {
 
 /// What is said about a member. Of two statements the later in the order (epoch, incarnation,
 /// state) holds, on every node and in whatever order they arrive.
-package struct MemberStatement: Equatable, Sendable {
+package struct MemberUpdate: Equatable, Sendable {
     package var node: NodeID
     /// Which life of the node: rises with every start.
     package var epoch: LivenessEpoch
@@ -79,7 +79,7 @@ package struct MemberStatement: Equatable, Sendable {
         self.address = address
     }
 
-    package func isLater(than other: MemberStatement) -> Bool { rank > other.rank }
+    package func isLater(than other: MemberUpdate) -> Bool { rank > other.rank }
 
     package var rank: MemberRank {
         MemberRank(epoch: epoch, incarnation: incarnation, state: state)
@@ -112,7 +112,9 @@ package struct Member: Equatable, Sendable {
     package var address: MemberAddress
     package var versions: ProtocolVersions
     /// What it tells about itself, by name.
-    package var facts: [Fact]
+    package var metadata: [MetadataEntry]
 
-    package func fact(_ name: String) -> [UInt8]? { facts.first { $0.name == name }?.value }
+    package func metadataEntry(_ name: String) -> [UInt8]? {
+        metadata.first { $0.name == name }?.value
+    }
 }

@@ -2,20 +2,20 @@ import Base
 
 /// What a node knows of one member.
 struct MemberRecord {
-    var statement: MemberStatement
+    var memberUpdate: MemberUpdate
     /// When it came to its state, by this node's clock.
     var since: Instant
     /// While it is suspect.
     var suspicion: Suspicion?
-    var facts: FactMap
+    var metadata: NodeMetadata
 
-    var node: NodeID { statement.node }
-    var state: MemberState { statement.state }
+    var node: NodeID { memberUpdate.node }
+    var state: MemberState { memberUpdate.state }
 
     var member: Member {
         Member(
-            node: node, epoch: statement.epoch, state: state, address: statement.address,
-            versions: statement.versions, facts: facts.present)
+            node: node, epoch: memberUpdate.epoch, state: state, address: memberUpdate.address,
+            versions: memberUpdate.versions, metadata: metadata.present)
     }
 }
 
@@ -34,19 +34,19 @@ struct MemberTable {
     subscript(index: Int) -> MemberRecord { records[index] }
 
     /// Where the node's record is, or would be.
-    private func place(of node: NodeID) -> Int {
+    private func sortedIndex(of node: NodeID) -> Int {
         var low = 0
         var high = records.count
         while low < high {
             let middle = (low + high) / 2
-            if records[middle].statement.node < node { low = middle + 1 } else { high = middle }
+            if records[middle].memberUpdate.node < node { low = middle + 1 } else { high = middle }
         }
         return low
     }
 
     func index(of node: NodeID) -> Int? {
-        let place = place(of: node)
-        return place < records.count && records[place].node == node ? place : nil
+        let position = sortedIndex(of: node)
+        return position < records.count && records[position].node == node ? position : nil
     }
 
     func find(_ node: NodeID) -> MemberRecord? { index(of: node).map { records[$0] } }
@@ -54,10 +54,10 @@ struct MemberTable {
     /// Nil if the table is full.
     mutating func insert(_ record: MemberRecord) -> Int? {
         guard records.count < MembershipLimits.membersMax else { return nil }
-        let place = place(of: record.node)
-        records.insert(record, at: place)
+        let position = sortedIndex(of: record.node)
+        records.insert(record, at: position)
         note(record.state, 1)
-        return place
+        return position
     }
 
     /// Changes a record in place; its node stays the same.
@@ -112,15 +112,15 @@ struct ProbeRing {
 
     /// A new member comes somewhere into the present round.
     mutating func insert(_ node: NodeID, _ random: inout SeededRandom) {
-        let place = random.below(nodes.count + 1)
-        nodes.insert(node, at: place)
-        if place < position { position += 1 }
+        let slot = random.below(nodes.count + 1)
+        nodes.insert(node, at: slot)
+        if slot < position { position += 1 }
     }
 
     mutating func remove(_ node: NodeID) {
-        guard let place = nodes.firstIndex(of: node) else { return }
-        nodes.remove(at: place)
-        if place < position { position -= 1 }
+        guard let slot = nodes.firstIndex(of: node) else { return }
+        nodes.remove(at: slot)
+        if slot < position { position -= 1 }
     }
 
     mutating func next(_ random: inout SeededRandom) -> NodeID? {

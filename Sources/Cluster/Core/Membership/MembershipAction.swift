@@ -14,7 +14,7 @@ package enum MembershipEvent: Equatable, Sendable {
     /// A member came, went, came back, or moved: its new state, and the one before if it was known.
     case member(Member, before: MemberState?)
     /// A member tells something else about itself.
-    case facts(Member)
+    case metadata(Member)
     /// A member that had failed or left long ago is not remembered any more.
     case forgotten(NodeID)
     /// This node belonged to no cluster and now belongs to this one. For the owner to keep.
@@ -36,7 +36,7 @@ package enum MembershipWarning: Hashable, Sendable, CustomStringConvertible {
     /// The other side does not talk to this node.
     case refused(RefusalReason, by: MemberAddress)
     /// What comes from there is not sealed as this node wants it.
-    case unsealed(SealFault, at: MemberAddress)
+    case unsealed(CipherFault, at: MemberAddress)
     /// A member is not taken: `membersMax` are known.
     case tableFull(NodeID)
 
@@ -65,7 +65,7 @@ package enum MembershipWarning: Hashable, Sendable, CustomStringConvertible {
 }
 
 /// Why a message was not opened.
-package enum SealFault: Hashable, Sendable {
+package enum CipherFault: Hashable, Sendable {
     case plain
     case unknownKey
     case forged

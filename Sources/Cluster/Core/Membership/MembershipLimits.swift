@@ -8,12 +8,12 @@ package enum MembershipLimits {
     /// is cut into fragments.
     package static let datagramBytesMax = 1_232
     /// What is left of it for the plain message when it is sealed.
-    package static let messageBytesMax = datagramBytesMax - SealFormat.overhead
+    package static let messageBytesMax = datagramBytesMax - CipherFormat.overhead
     /// One message of a state exchange. A table that does not fit is sent in several exchanges.
     package static let exchangeBytesMax = 4 << 20
 
     /// News that wait to be passed on. The most often told go first.
-    package static let newsMax = 8_192
+    package static let updatesMax = 8_192
     /// Pings on behalf of others that are not answered yet.
     package static let relaysMax = 256
     /// Warnings that are remembered, so as not to be repeated within `warningPause`.
@@ -23,10 +23,10 @@ package enum MembershipLimits {
     package static let seedsMax = 256
 
     /// Facts of one node, withdrawn ones included; bytes of a name, of a value, and of all.
-    package static let factsMax = 32
-    package static let factNameBytesMax = 32
-    package static let factValueBytesMax = 512
-    package static let factBytesMax = 2_048
+    package static let metadataEntriesMax = 32
+    package static let metadataNameBytesMax = 32
+    package static let metadataValueBytesMax = 512
+    package static let metadataBytesMax = 2_048
     /// Withdrawn facts of one node that are remembered.
-    package static let withdrawnFactsMax = 8
+    package static let withdrawnEntriesMax = 8
 }

@@ -7,7 +7,7 @@ extension MembershipMachine {
     /// What to do with a stream after a message.
     package enum ExchangeStep: Equatable, Sendable {
         /// Send this, and wait for the answer, if it asks for one.
-        case answer([UInt8], isLast: Bool)
+        case response([UInt8], isLast: Bool)
         /// Everything is said.
         case end
     }
@@ -22,7 +22,7 @@ extension MembershipMachine {
         nextExchange = now + interval * (75 + random.below(50)) / 100
         let own = own.node
         let partner = table.pick(1, &random) { $0.node != own && $0.state == .alive }
-        for record in partner { actions.append(.exchange(with: record.statement.address)) }
+        for record in partner { actions.append(.exchange(with: record.memberUpdate.address)) }
     }
 
     /// While nobody else is known, a seed is tried, at growing intervals. Later only those that are
@@ -37,7 +37,7 @@ extension MembershipMachine {
             lonelyTries = 0
         }
         nextSeed = now + pause * (75 + random.below(50)) / 100
-        let known = table.records.filter(\.state.isPresent).map(\.statement.address)
+        let known = table.records.filter(\.state.isPresent).map(\.memberUpdate.address)
         let missing = seeds.filter { !known.contains($0) }
         guard !missing.isEmpty else { return }
         actions.append(.exchange(with: missing[random.below(missing.count)]))
@@ -60,7 +60,7 @@ extension MembershipMachine {
         table.removeAll { $0.node != own && isOver($0) }
         for record in table.pick(1, &random, where: { $0.state == .dead }) {
             number &+= 1
-            ping(record.statement, number)
+            ping(record.memberUpdate, number)
         }
     }
 
@@ -99,13 +99,13 @@ extension MembershipMachine {
         switch (head.kind, isOpener) {
         case (.exchangeOpen, false):
             guard greet(content.members, of: head, now, wallTime) else {
-                return .answer(refusal(head, .duplicateNode), isLast: true)
+                return .response(refusal(head, .duplicateNode), isLast: true)
             }
-            return .answer(answer(content, to: head), isLast: false)
-        case (.exchangeAnswer, true):
+            return .response(respond(content, to: head), isLast: false)
+        case (.exchangeResponse, true):
             merge(content.members, from: head.node, now, wallTime)
             guard !content.digest.isEmpty else { return .end }
-            return .answer(rest(content.digest, to: head), isLast: true)
+            return .response(rest(content.digest, to: head), isLast: true)
         case (.exchangeRest, false):
             merge(content.members, from: head.node, now, wallTime)
             return .end
@@ -119,13 +119,13 @@ extension MembershipMachine {
     private func refusalStep(_ bytes: RawSpan, isOpener: Bool) -> ExchangeStep {
         guard !isOpener, let versions = GossipHead.versions(of: bytes) else { return .end }
         guard options.versions.common(with: versions) != nil else {
-            return .answer(refusal(head(.refusal, 0, for: nil), .incompatible), isLast: true)
+            return .response(refusal(head(.refusal, 0, for: nil), .incompatible), isLast: true)
         }
         var reader = ByteReader(bytes)
         guard let head = try? GossipHead(bytes, reader: &reader), head.cluster != cluster else {
             return .end
         }
-        return .answer(refusal(head, .otherCluster), isLast: true)
+        return .response(refusal(head, .otherCluster), isLast: true)
     }
 
     /// The other side has this node's id: it is this very process (its own address is among the
@@ -138,7 +138,7 @@ extension MembershipMachine {
         if isSuperseded { phase = .superseded }
         warn(.ownNodeTaken(by: address, isSuperseded: isSuperseded), now)
         return isOpener || isSuperseded
-            ? .end : .answer(refusal(head, .duplicateNode), isLast: true)
+            ? .end : .response(refusal(head, .duplicateNode), isLast: true)
     }
 
     /// Takes what the opener says of itself. False if another process that lives has said the same
@@ -146,15 +146,15 @@ extension MembershipMachine {
     private mutating func greet(
         _ rows: [MemberRow], of head: GossipHead, _ now: Instant, _ wallTime: WallTime
     ) -> Bool {
-        guard let row = rows.first, row.statement.node == head.node else { return true }
+        guard let row = rows.first, row.memberUpdate.node == head.node else { return true }
         merge([row], from: head.node, now, wallTime)
-        guard let known = table.find(head.node)?.statement else { return true }
-        return known.epoch != row.statement.epoch || !known.state.isPresent
-            || known.address == row.statement.address
+        guard let known = table.find(head.node)?.memberUpdate else { return true }
+        return known.epoch != row.memberUpdate.epoch || !known.state.isPresent
+            || known.address == row.memberUpdate.address
     }
 
     private func message(
-        _ kind: GossipKind, _ content: ExchangeContent, for other: MemberStatement?
+        _ kind: GossipKind, _ content: ExchangeContent, for other: MemberUpdate?
     ) -> [UInt8] {
         var writer = ByteWriter(capacity: 4_096)
         head(kind, token, for: other).encode(into: &writer)
@@ -164,31 +164,31 @@ extension MembershipMachine {
 
     private static func digest(_ record: MemberRecord) -> DigestRow {
         DigestRow(
-            node: record.node, rank: record.statement.rank, facts: record.facts.complete)
+            node: record.node, rank: record.memberUpdate.rank, metadata: record.metadata.complete)
     }
 
     /// What the opener does not know, and a line for each member that it knows better.
-    private func answer(_ content: ExchangeContent, to head: GossipHead) -> [UInt8] {
+    private func respond(_ content: ExchangeContent, to head: GossipHead) -> [UInt8] {
         var theirs: [NodeID: DigestRow] = [:]
         for row in content.digest { theirs[row.node] = row }
-        var answer = ExchangeContent()
+        var response = ExchangeContent()
         for record in table.records {
             let ours = Self.digest(record)
             guard let row = theirs[record.node] else {
-                if record.state.isPresent { answer.members.append(Self.row(record, since: nil)) }
+                if record.state.isPresent { response.members.append(Self.row(record, since: nil)) }
                 continue
             }
             if Self.knowsMore(ours, than: row) {
-                answer.members.append(Self.row(record, since: row))
+                response.members.append(Self.row(record, since: row))
             }
-            if Self.knowsMore(row, than: ours) { answer.digest.append(ours) }
+            if Self.knowsMore(row, than: ours) { response.digest.append(ours) }
         }
         for row in content.digest where row.rank.state.isPresent && table.index(of: row.node) == nil
         {
             let unknown = MemberRank(epoch: LivenessEpoch(0), incarnation: 0, state: .alive)
-            answer.digest.append(DigestRow(node: row.node, rank: unknown, facts: .none))
+            response.digest.append(DigestRow(node: row.node, rank: unknown, metadata: .none))
         }
-        return message(.exchangeAnswer, answer, for: table.find(head.node)?.statement)
+        return message(.exchangeResponse, response, for: table.find(head.node)?.memberUpdate)
     }
 
     private func rest(_ wanted: [DigestRow], to head: GossipHead) -> [UInt8] {
@@ -197,18 +197,18 @@ extension MembershipMachine {
             guard let record = table.find(row.node) else { continue }
             rest.members.append(Self.row(record, since: row))
         }
-        return message(.exchangeRest, rest, for: table.find(head.node)?.statement)
+        return message(.exchangeRest, rest, for: table.find(head.node)?.memberUpdate)
     }
 
     private static func knowsMore(_ one: DigestRow, than other: DigestRow) -> Bool {
-        one.rank > other.rank || one.rank.epoch == other.rank.epoch && one.facts > other.facts
+        one.rank > other.rank || one.rank.epoch == other.rank.epoch && one.metadata > other.metadata
     }
 
     private static func row(_ record: MemberRecord, since row: DigestRow?) -> MemberRow {
         MemberRow(
-            statement: record.statement,
-            facts: record.facts.page(
-                since: row?.facts ?? .none, epoch: row?.rank.epoch ?? LivenessEpoch(0)))
+            memberUpdate: record.memberUpdate,
+            metadata: record.metadata.page(
+                since: row?.metadata ?? .none, epoch: row?.rank.epoch ?? LivenessEpoch(0)))
     }
 
     /// What the other side knows better holds here too, and is passed on to this side; but a node
@@ -217,19 +217,22 @@ extension MembershipMachine {
         _ rows: [MemberRow], from teller: NodeID, _ now: Instant, _ wallTime: WallTime
     ) {
         let wasAlone = table.presentCount <= 1
-        let before = news
+        let before = update
         for row in rows {
-            hear(row.statement, exchangedBy: teller, now)
-            guard row.statement.node != own.node, let index = table.index(of: row.statement.node),
-                table[index].statement.epoch == row.statement.epoch
+            hear(row.memberUpdate, exchangedBy: teller, now)
+            guard row.memberUpdate.node != own.node,
+                let index = table.index(of: row.memberUpdate.node),
+                table[index].memberUpdate.epoch == row.memberUpdate.epoch
             else { continue }
-            if !clock.hear(row.facts.complete, wallTime) { counters.stampsAhead += 1 }
-            let epoch = row.statement.epoch
-            guard table.change(index, { $0.facts.merge(row.facts, epoch: epoch) }) else { continue }
-            actions.append(.tell(.facts(table[index].member)))
+            if !clock.hear(row.metadata.complete, wallTime) { counters.stampsAhead += 1 }
+            let epoch = row.memberUpdate.epoch
+            guard table.change(index, { $0.metadata.merge(row.metadata, epoch: epoch) }) else {
+                continue
+            }
+            actions.append(.tell(.metadata(table[index].member)))
         }
         guard wasAlone, table.presentCount > 1 else { return }
-        news = before
+        update = before
         sayOwn()
         // Who joined at the same moment may not have been in the table, and knows as little of us.
         nextExchange = min(nextExchange, now + options.seedInterval * 2)

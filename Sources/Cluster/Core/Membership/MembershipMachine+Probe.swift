@@ -32,23 +32,23 @@ extension MembershipMachine {
             number: number, node: node, askAt: now + health.stretched(options.probeTimeout),
             endAt: end)
         nextProbe = end
-        ping(record.statement, number)
+        ping(record.memberUpdate, number)
     }
 
-    mutating func ping(_ target: MemberStatement, _ number: UInt32) {
+    mutating func ping(_ target: MemberUpdate, _ number: UInt32) {
         send(.ping, number, to: target.address, target.node) {
             $0.append(bigEndian: target.node.rawValue)
         }
     }
 
     private mutating func askOthers(_ current: Probe) {
-        guard let target = table.find(current.node)?.statement else { return }
+        guard let target = table.find(current.node)?.memberUpdate else { return }
         let own = own.node
         let helpers = table.pick(options.indirectProbes, &random) {
             $0.node != own && $0.node != target.node && $0.state == .alive
         }
         for helper in helpers {
-            send(.pingRequest, current.number, to: helper.statement.address, helper.node) {
+            send(.pingRequest, current.number, to: helper.memberUpdate.address, helper.node) {
                 $0.append(bigEndian: target.node.rawValue)
                 $0.append(address: target.address)
             }
@@ -65,10 +65,10 @@ extension MembershipMachine {
         counters.probesFailed += 1
         health.worsen(by: failed.helpers > 0 ? failed.silentHelpers : 1)
         guard let index = table.index(of: failed.node), table[index].state.isPresent else { return }
-        var statement = table[index].statement
-        statement.state = .suspect
-        statement.accuser = own.node
-        accuse(statement, index, now)
+        var memberUpdate = table[index].memberUpdate
+        memberUpdate.state = .suspect
+        memberUpdate.accuser = own.node
+        accuse(memberUpdate, index, now)
     }
 
     // MARK: What others send
@@ -78,10 +78,10 @@ extension MembershipMachine {
         if let current = probe, current.number == head.number, current.node == node {
             probe = nil
             health.improve()
-        } else if let place = relays.firstIndex(where: {
+        } else if let position = relays.firstIndex(where: {
             $0.number == head.number && $0.target == node && node == head.node
         }) {
-            let relay = relays.remove(at: place)
+            let relay = relays.remove(at: position)
             forward(.ack, relay)
         }
     }
@@ -111,7 +111,7 @@ extension MembershipMachine {
                 number: number, target: target, origin: origin, originNode: head.node,
                 originNumber: head.number, nackAt: now + options.probeTimeout * 4 / 5,
                 endAt: now + options.probeInterval))
-        let known = table.find(target)?.statement
+        let known = table.find(target)?.memberUpdate
         send(.ping, number, to: address, known?.node) { $0.append(bigEndian: target.rawValue) }
     }
 

@@ -16,7 +16,7 @@ extension MembershipMachine {
         var node = NodeID(0)
         var address = MemberAddress.unknown
         var reason: RefusalReason?
-        var news: [News] = []
+        var update: [GossipUpdate] = []
     }
 
     package mutating func receive(
@@ -29,11 +29,11 @@ extension MembershipMachine {
         if let reason = body.reason { return warn(.refused(reason, by: address), now) }
         let wasDead = table.find(head.node)?.state == .dead
         // First what is said, then what is asked: an answer then holds this node's objection.
-        for piece in body.news {
+        for piece in body.update {
             switch piece {
-            case .member(let statement): hear(statement, now)
-            case .fact(let fact, let node, let epoch):
-                hear(fact, of: node, epoch: epoch, now, wallTime)
+            case .member(let memberUpdate): hear(memberUpdate, now)
+            case .metadataEntry(let metadataEntry, let node, let epoch):
+                hear(metadataEntry, of: node, epoch: epoch, now, wallTime)
             }
         }
         // It may have learned just now that it is not the one.
@@ -52,23 +52,23 @@ extension MembershipMachine {
                 return
             }
             // Who asks and thinks ill of this node gets the objection at once, heard before or not.
-            let isDoubted = body.news.contains { news in
-                if case .member(let said) = news {
+            let isDoubted = body.update.contains { update in
+                if case .member(let said) = update {
                     said.node == own.node && said.state != .alive
                 } else {
                     false
                 }
             }
-            let statement = own
+            let memberUpdate = own
             send(.ack, head.number, to: address, head.node) {
-                $0.append(bigEndian: statement.node.rawValue)
-                if isDoubted { NewsFormat.encode(statement, into: &$0) }
+                $0.append(bigEndian: memberUpdate.node.rawValue)
+                if isDoubted { GossipUpdateFormat.encode(memberUpdate, into: &$0) }
             }
         case .pingRequest:
             relay(head, from: address, target: body.node, at: body.address, now)
         case .ack: acked(head, about: body.node)
         case .nack: nacked(head)
-        case .news, .refusal, .exchangeOpen, .exchangeAnswer, .exchangeRest: break
+        case .update, .refusal, .exchangeOpen, .exchangeResponse, .exchangeRest: break
         }
     }
 
@@ -104,10 +104,12 @@ extension MembershipMachine {
         case .refusal:
             body.reason = RefusalReason(rawValue: try reader.readUInt8(bytes))
             guard body.reason != nil, reader.isAtEnd else { throw ByteShortage() }
-        case .news: break
-        case .exchangeOpen, .exchangeAnswer, .exchangeRest: throw ByteShortage()
+        case .update: break
+        case .exchangeOpen, .exchangeResponse, .exchangeRest: throw ByteShortage()
         }
-        while !reader.isAtEnd { body.news.append(try NewsFormat.decode(bytes, reader: &reader)) }
+        while !reader.isAtEnd {
+            body.update.append(try GossipUpdateFormat.decode(bytes, reader: &reader))
+        }
         return body
     }
 

@@ -46,10 +46,10 @@ package struct MembershipMachine: Sendable {
     package internal(set) var health = LocalHealth()
     var phase = Phase.member
     /// What this node says of itself; the table has the same.
-    var own: MemberStatement
+    var own: MemberUpdate
     var table = MemberTable()
     var ring = ProbeRing()
-    var news = NewsQueue()
+    var update = BroadcastQueue()
     var clock = HybridClock()
     var random: SeededRandom
     /// Tells this process from another with the same id.
@@ -80,7 +80,7 @@ package struct MembershipMachine: Sendable {
         random = SeededRandom(seed: seed)
         token = UInt32(truncatingIfNeeded: random.next())
         number = UInt32(truncatingIfNeeded: random.next())
-        own = MemberStatement(node: options.node, epoch: options.epoch, address: options.address)
+        own = MemberUpdate(node: options.node, epoch: options.epoch, address: options.address)
         own.versions = options.versions
         lastTick = now
         nextProbe = now
@@ -90,7 +90,7 @@ package struct MembershipMachine: Sendable {
         nextHeal = now + options.healInterval
         nextReunion = now
         _ = table.insert(
-            MemberRecord(statement: own, since: now, facts: FactMap(epoch: own.epoch)))
+            MemberRecord(memberUpdate: own, since: now, metadata: NodeMetadata(epoch: own.epoch)))
     }
 
     // MARK: What the owner sees and says
@@ -122,7 +122,8 @@ package struct MembershipMachine: Sendable {
     }
 
     /// Bytes that were no message of this cluster's keys.
-    package mutating func reject(_ fault: SealFault, from address: MemberAddress, at now: Instant) {
+    package mutating func reject(_ fault: CipherFault, from address: MemberAddress, at now: Instant)
+    {
         counters.refused += 1
         warn(.unsealed(fault, at: address), now)
     }
@@ -132,13 +133,15 @@ package struct MembershipMachine: Sendable {
 
     /// Tells something about this node, or withdraws it (nil). Every change goes to every member:
     /// what changes all the time is rounded first. False if it exceeds a limit.
-    package mutating func setFact(_ name: String, _ value: [UInt8]?, _ wallTime: WallTime) -> Bool {
+    package mutating func setMetadataEntry(_ name: String, _ value: [UInt8]?, _ wallTime: WallTime)
+        -> Bool
+    {
         guard let index = table.index(of: own.node) else { return false }
-        let fact = table.change(index) { record in
-            record.facts.set(name, value) { clock.next(wallTime) }
+        let metadataEntry = table.change(index) { record in
+            record.metadata.set(name, value) { clock.next(wallTime) }
         }
-        if let fact { news.insert(fact, of: own.node, epoch: own.epoch) }
-        return table[index].facts.present.first { $0.name == name }?.value == value
+        if let metadataEntry { update.insert(metadataEntry, of: own.node, epoch: own.epoch) }
+        return table[index].metadata.present.first { $0.name == name }?.value == value
     }
 
     /// Says goodbye; `hasLeft` follows when it has been told for `leaveTime`. The node does not
@@ -150,7 +153,7 @@ package struct MembershipMachine: Sendable {
         sayOwn()
         probe = nil
         nextGossip = now
-        spreadNews(now)
+        spreadUpdate(now)
     }
 
     // MARK: Time
@@ -162,7 +165,7 @@ package struct MembershipMachine: Sendable {
         switch phase {
         case .superseded, .ended: return
         case .leaving(let end):
-            spreadNews(now)
+            spreadUpdate(now)
             guard now >= end else { return }
             phase = .ended
             actions.append(.tell(.hasLeft))
@@ -170,7 +173,7 @@ package struct MembershipMachine: Sendable {
             advanceProbe(now)
             advanceRelays(now)
             advanceSuspicions(now)
-            spreadNews(now)
+            spreadUpdate(now)
             exchangeNow(now)
             tryFailed(now)
             trySeeds(now)
@@ -200,27 +203,27 @@ package struct MembershipMachine: Sendable {
         guard table.suspectCount > 0 else { return }
         for index in 0..<table.count {
             guard let suspicion = table[index].suspicion else { continue }
-            var statement = table[index].statement
+            var memberUpdate = table[index].memberUpdate
             if !suspicion.hasAsked, now >= suspicion.askAt {
                 table.change(index) { $0.suspicion?.hasAsked = true }
                 number &+= 1
-                ping(statement, number)
+                ping(memberUpdate, number)
             }
             guard now >= suspicion.deadline else { continue }
-            statement.state = .dead
-            statement.accuser = NodeID(0)
-            apply(statement, to: index, now)
+            memberUpdate.state = .dead
+            memberUpdate.accuser = NodeID(0)
+            apply(memberUpdate, to: index, now)
         }
     }
 
     // MARK: Sending
 
     /// The format for a node: the newest that both read, and for strangers the oldest.
-    func format(for other: MemberStatement?) -> UInt8 {
+    func format(for other: MemberUpdate?) -> UInt8 {
         other.flatMap { options.versions.common(with: $0.versions) } ?? options.versions.oldest
     }
 
-    func head(_ kind: GossipKind, _ number: UInt32, for other: MemberStatement?) -> GossipHead {
+    func head(_ kind: GossipKind, _ number: UInt32, for other: MemberUpdate?) -> GossipHead {
         GossipHead(
             format: format(for: other), versions: options.versions, kind: kind, cluster: cluster,
             node: own.node, epoch: own.epoch, number: number)
@@ -232,12 +235,14 @@ package struct MembershipMachine: Sendable {
         _ kind: GossipKind, _ number: UInt32, to address: MemberAddress, _ node: NodeID?,
         body: (inout ByteWriter) -> Void = { _ in }
     ) {
-        let receiver = node.flatMap { table.find($0)?.statement }
+        let receiver = node.flatMap { table.find($0)?.memberUpdate }
         var writer = ByteWriter(capacity: MembershipLimits.messageBytesMax)
         head(kind, number, for: receiver).encode(into: &writer)
         body(&writer)
-        if let receiver, receiver.state != .alive { NewsFormat.encode(receiver, into: &writer) }
-        news.take(
+        if let receiver, receiver.state != .alive {
+            GossipUpdateFormat.encode(receiver, into: &writer)
+        }
+        update.take(
             into: &writer, limit: MembershipLimits.messageBytesMax,
             repetitions: MemberScale.repetitions(
                 members: table.presentCount, factor: options.repeatFactor))
@@ -248,16 +253,16 @@ package struct MembershipMachine: Sendable {
 
     /// Waiting news go to a few members by chance: the living, and those who may not be as dead as
     /// they seem.
-    mutating func spreadNews(_ now: Instant) {
-        guard now >= nextGossip, !news.isEmpty else { return }
+    mutating func spreadUpdate(_ now: Instant) {
+        guard now >= nextGossip, !update.isEmpty else { return }
         nextGossip = now + options.gossipInterval
         let (own, deadTime) = (own.node, options.deadGossipTime)
         let receivers = table.pick(options.gossipFanout, &random) {
             $0.node != own
                 && ($0.state.isPresent || $0.state == .dead && now - $0.since < deadTime)
         }
-        for record in receivers where !news.isEmpty {
-            send(.news, 0, to: record.statement.address, record.node)
+        for record in receivers where !update.isEmpty {
+            send(.update, 0, to: record.memberUpdate.address, record.node)
         }
     }
 

@@ -22,10 +22,10 @@ package final class Gossip {
     private let listener: Int
     private let lookup: SeedLookup
     private var machine: MembershipMachine
-    private var seal: GossipSeal?
+    private var seal: GossipCipher?
     private var streams: [ConnectionID: GossipStream] = [:]
     private var nextLookup: Instant
-    private var nextFacts = Instant.zero
+    private var nextMetadata = Instant.zero
     /// Where the gossip of other nodes is, as they said by other means.
     private var heardOf: [MemberAddress] = []
     private var isClosed = false
@@ -43,7 +43,7 @@ package final class Gossip {
         guard !options.keys.isEmpty || options.isInsecure || options.listen.isLoopback else {
             throw .unsecured(options.listen)
         }
-        guard options.keys.count <= GossipSeal.keysMax else {
+        guard options.keys.count <= GossipCipher.keysMax else {
             throw .tooManyKeys(options.keys.count)
         }
         var seeds: [GossipSeed] = []
@@ -67,8 +67,8 @@ package final class Gossip {
             options: membership, now: loop.now, seed: SecureRandom.uint64())
         machine.setSeeds(lookup.addresses)
         if !options.keys.isEmpty {
-            let session = SealSession(high: SecureRandom.uint64(), low: SecureRandom.uint64())
-            seal = GossipSeal(keys: options.keys, session: session)
+            let session = CipherSession(high: SecureRandom.uint64(), low: SecureRandom.uint64())
+            seal = GossipCipher(keys: options.keys, session: session)
         }
         nextLookup = loop.now
         scheduleTick()
@@ -87,8 +87,8 @@ package final class Gossip {
                 listener.backlog = 128
                 var bound = try BoundListener(listener, copies: 1)
                 do throws(LoopError) {
-                    let place = PeerAddress(wanted.address, port: bound.port)
-                    let (socket, address) = try loop.openDatagrams(place)
+                    let endpoint = PeerAddress(wanted.address, port: bound.port)
+                    let (socket, address) = try loop.openDatagrams(endpoint)
                     try bound.open()
                     return (socket, loop.open(bound), address)
                 } catch {
@@ -115,9 +115,10 @@ package final class Gossip {
 
     /// Tells the cluster something about this node; nil withdraws it. False if a limit is exceeded.
     @discardableResult
-    package func setFacts(_ facts: [(name: String, value: [UInt8]?)]) -> Bool {
-        facts.reduce(true) { isFine, fact in
-            machine.setFact(fact.name, fact.value, loop.wallTime) && isFine
+    package func setMetadata(_ metadata: [(name: String, value: [UInt8]?)]) -> Bool {
+        metadata.reduce(true) { isFine, metadataEntry in
+            machine.setMetadataEntry(metadataEntry.name, metadataEntry.value, loop.wallTime)
+                && isFine
         }
     }
 
@@ -155,9 +156,9 @@ package final class Gossip {
             lookup.begin()
             nextLookup = loop.now + options.lookupInterval
         }
-        if loop.now >= nextFacts {
-            setFacts(options.facts())
-            nextFacts = loop.now + options.factsInterval
+        if loop.now >= nextMetadata {
+            setMetadata(options.metadata())
+            nextMetadata = loop.now + options.metadataInterval
         }
         for (connection, stream) in streams where loop.now >= stream.endAt {
             end(connection, afterFlush: false)
@@ -181,7 +182,7 @@ package final class Gossip {
         let address = MemberAddress(peer.address, port: peer.port)
         let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
         let (now, wallTime) = (loop.now, loop.wallTime)
-        if seal == nil, bytes.first != SealFormat.version {
+        if seal == nil, bytes.first != CipherFormat.version {
             machine.receive(span, from: address, now, wallTime)
         } else if let message = open(span, .datagram, from: address) {
             message.withRawSpan { machine.receive($0, from: address, now, wallTime) }
@@ -199,7 +200,7 @@ package final class Gossip {
         makeRoom()
         begin(
             connection, isOpener: false, MemberAddress(peer.address, port: peer.port),
-            limit: GossipStream.greetingBytesMax)
+            limit: GossipStream.handshakeBytesMax)
         return true
     }
 
@@ -268,8 +269,8 @@ package final class Gossip {
         guard opened < options.streamsMax else { return }
         var connecting = ConnectOptions()
         connecting.timeout = options.streamTime
-        let place = ListenerAddress.ip(PeerAddress(address.ip, port: address.port))
-        guard case .started(let connection) = loop.connect(to: place, connecting) else { return }
+        let endpoint = ListenerAddress.ip(PeerAddress(address.ip, port: address.port))
+        guard case .started(let connection) = loop.connect(to: endpoint, connecting) else { return }
         begin(connection, isOpener: true, address, limit: GossipStream.messageBytesMax)
     }
 
@@ -288,8 +289,8 @@ package final class Gossip {
             return end(connection, afterFlush: false)
         }
         switch step {
-        case .answer(let answer, let isLast):
-            write(answer, to: connection)
+        case .response(let response, let isLast):
+            write(response, to: connection)
             // It has shown that it belongs here.
             streams[connection]?.limit = GossipStream.messageBytesMax
             loop.setInputLimit(

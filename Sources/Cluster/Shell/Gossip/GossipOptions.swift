@@ -20,9 +20,9 @@ package struct GossipOptions: Sendable {
     /// Whether gossip may go beyond loopback without a key.
     package var isInsecure = false
 
-    /// What the node says of itself: asked on the loop, at the start and every `factsInterval`.
-    package var facts: @Sendable () -> [(name: String, value: [UInt8]?)] = { [] }
-    package var factsInterval = Duration.seconds(5)
+    /// What the node says of itself: asked on the loop, at the start and every `metadataInterval`.
+    package var metadata: @Sendable () -> [(name: String, value: [UInt8]?)] = { [] }
+    package var metadataInterval = Duration.seconds(5)
 
     /// Streams that others have open here, those that this node has open, and how long one may
     /// take.
@@ -70,7 +70,7 @@ package enum GossipError: Error, Equatable, CustomStringConvertible {
             "gossip on \(address) would trust everybody who reaches it: set cluster.key, or "
                 + "cluster.insecure: true"
         case .badSeed(let text): "\"\(text)\" is no host with a port, such as node-1:7946"
-        case .tooManyKeys(let count): "\(count) cluster keys: at most \(GossipSeal.keysMax)"
+        case .tooManyKeys(let count): "\(count) cluster keys: at most \(GossipCipher.keysMax)"
         case .cannotListen(let error): error.description
         }
     }

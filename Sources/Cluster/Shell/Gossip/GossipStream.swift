@@ -11,10 +11,10 @@ struct GossipStream {
 
     /// Messages of a stream: `length u32 | message`. The first message of a stranger is held to
     /// what an honest one needs, so that nobody fills memory before a key has shown who it is.
-    static let greetingBytesMax =
+    static let handshakeBytesMax =
         4_096 + MembershipLimits.membersMax * DigestRow.byteCount + 4
-        * MembershipLimits.factBytesMax
-    static let messageBytesMax = MembershipLimits.exchangeBytesMax + SealFormat.overhead
+        * MembershipLimits.metadataBytesMax
+    static let messageBytesMax = MembershipLimits.exchangeBytesMax + CipherFormat.overhead
     static let lengthByteCount = 4
 
     /// Bytes that the next message may have.

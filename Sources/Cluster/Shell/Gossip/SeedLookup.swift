@@ -10,7 +10,7 @@ import EventLoops
 final class SeedLookup {
     private let seeds: [GossipSeed]
     private let worker: WorkerIndex
-    private let answers: LateAnswers<[IPAddress]>
+    private let responses: CompletionQueue<[IPAddress]>
     /// The last addresses found for each seed: a name server that fails takes nothing away.
     private var found: [[IPAddress]]
     /// Whether a seed's answer is awaited.
@@ -20,8 +20,8 @@ final class SeedLookup {
     init(_ seeds: [GossipSeed], loop: LoopHandle) {
         self.seeds = seeds
         worker = loop.worker
-        answers = LateAnswers(loops: Int(worker.rawValue) + 1)
-        answers.connect([loop])
+        responses = CompletionQueue(loops: Int(worker.rawValue) + 1)
+        responses.connect([loop])
         found = seeds.map { seed in IPAddress(seed.host).map { [$0] } ?? [] }
         isOpen = seeds.map { _ in false }
     }
@@ -42,10 +42,10 @@ final class SeedLookup {
         self.pool = pool
         for (index, seed) in seeds.enumerated() where !isOpen[index] && IPAddress(seed.host) == nil
         {
-            let (answers, worker) = (answers, worker)
+            let (responses, worker) = (responses, worker)
             isOpen[index] = pool.submit {
                 let result = HostLookup.addresses(of: seed.host)
-                answers.put((try? result.get()) ?? [], worker: worker, token: UInt64(index))
+                responses.put((try? result.get()) ?? [], worker: worker, token: UInt64(index))
             }
         }
     }
@@ -53,7 +53,7 @@ final class SeedLookup {
     /// Takes what has been found; true if something is new.
     func take() -> Bool {
         var isNew = false
-        for (token, addresses) in answers.take(worker) {
+        for (token, addresses) in responses.take(worker) {
             let index = Int(token)
             isOpen[index] = false
             if addresses.isEmpty || addresses == found[index] { continue }

@@ -33,13 +33,13 @@ package struct ClusterLinks: Sendable {
     /// The links of one loop, on its thread; they are opened at once.
     package func open(
         on loop: EventLoop, owner: any LinkOwner, framing: LinkMailFraming
-    ) -> LinkDesk {
-        let desk = LinkDesk(
+    ) -> LinkEndpoint {
+        let endpoint = LinkEndpoint(
             loop: loop, owner: owner, node: node, incarnation: epoch, cluster: cluster,
             framing: framing, options: options, tls: tls)
         for (node, address) in peers.sorted(by: { $0.key < $1.key }) {
-            desk.setPeer(node, at: address)
+            endpoint.setPeer(node, at: address)
         }
-        return desk
+        return endpoint
     }
 }

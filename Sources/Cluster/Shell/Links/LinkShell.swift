@@ -1,7 +1,7 @@
 import Base
 import EventLoops
 
-/// An event loop as `LinkMachine` sees it. Decides nothing; owned by a `LinkDesk`.
+/// An event loop as `LinkMachine` sees it. Decides nothing; owned by a `LinkEndpoint`.
 final class LinkShell: LinkPort {
     /// The loop's slot of the machine's slot 0; the next ones lie below it.
     static let firstSlot: Int32 = -2
@@ -42,7 +42,7 @@ final class LinkShell: LinkPort {
         }
         guard deadline < .distantFuture else { return }
         armedFor = deadline
-        timer = loop.schedule(at: deadline, token: LinkDesk.timerToken)
+        timer = loop.schedule(at: deadline, token: LinkEndpoint.timerToken)
     }
 
     static func failure(_ reason: CloseReason) -> LinkFailure {
@@ -118,10 +118,10 @@ final class LinkShell: LinkPort {
     func mail(_ head: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer, to: WorkerIndex) {
         let target = index(to)
         let count = 5 + head.count + body.count
-        let place = loop.reserveMail(count, to: target)
-        place.storeBytes(of: UInt32(count - 4).bigEndian, as: UInt32.self)
-        place.storeBytes(of: framing.kind, toByteOffset: 4, as: UInt8.self)
-        let bytes = UnsafeMutableRawBufferPointer(start: place + 5, count: count - 5)
+        let position = loop.reserveMail(count, to: target)
+        position.storeBytes(of: UInt32(count - 4).bigEndian, as: UInt32.self)
+        position.storeBytes(of: framing.kind, toByteOffset: 4, as: UInt8.self)
+        let bytes = UnsafeMutableRawBufferPointer(start: position + 5, count: count - 5)
         bytes.copyMemory(from: head)
         UnsafeMutableRawBufferPointer(rebasing: bytes[head.count...]).copyMemory(from: body)
         loop.commitMail(count, to: target)
@@ -129,8 +129,8 @@ final class LinkShell: LinkPort {
 
     func mailBacklog(to worker: WorkerIndex) -> Int { loop.mailBacklog(to: index(worker)) }
 
-    func deliver(_ block: UnsafeRawBufferPointer, from place: Place) {
-        owner.linkReceived(block, from: place)
+    func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
+        owner.linkReceived(block, from: address)
     }
 
     func report(_ event: LinkEvent) { owner.linkEvent(event) }

@@ -7,7 +7,7 @@ import KV
 package struct PlanDraft {
     /// A filter of one worker's table.
     package struct Transient: Hashable {
-        package var place: Place
+        package var address: WorkerAddress
         package var token: UInt64
     }
 
@@ -46,23 +46,23 @@ package struct PlanDraft {
         do throws(ByteShortage) {
             while !reader.isAtEnd {
                 switch try reader.readUInt8(bytes) {
-                case DistQuestion.transientTag:
+                case DistQuery.transientTag:
                     transients.append(try transient(bytes, &reader))
-                case DistQuestion.storedTag:
+                case DistQuery.storedTag:
                     stored.append(try stored(bytes, &reader, filterID))
-                case DistQuestion.filterTag: filterID = try reader.readUInt64(bytes)
-                case DistQuestion.groupTag:
+                case DistQuery.filterTag: filterID = try reader.readUInt64(bytes)
+                case DistQuery.groupTag:
                     guard let kind = GroupKind(rawValue: try reader.readUInt8(bytes)) else {
                         return false
                     }
                     let name = bytes.array(try reader.takeLengthPrefixed16(bytes))
                     let filter = bytes.array(try reader.takeLengthPrefixed16(bytes))
                     group = groupIndex(RouteGroup(kind: kind, name: name), filter)
-                case DistQuestion.memberTransientTag:
+                case DistQuery.memberTransientTag:
                     let member = try transient(bytes, &reader)
                     guard group < groups.count else { return false }
                     groups[group].transients.append(member)
-                case DistQuestion.memberStoredTag:
+                case DistQuery.memberStoredTag:
                     let member = try stored(bytes, &reader, 0)
                     guard group < groups.count else { return false }
                     groups[group].stored.append(member)
@@ -78,7 +78,7 @@ package struct PlanDraft {
     private func transient(
         _ bytes: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> Transient {
-        Transient(place: try reader.readPlace(bytes), token: try reader.readUInt64(bytes))
+        Transient(address: try reader.readWorkerAddress(bytes), token: try reader.readUInt64(bytes))
     }
 
     private func stored(
@@ -115,7 +115,7 @@ package struct PlanDraft {
             let clientID: [UInt8]
             let filterID: UInt64
         }
-        var places: [Key: Int] = [:]
+        var addresses: [Key: Int] = [:]
         var changed: [Stored?] = []
         for patch in patches {
             patch.withItem { item in
@@ -124,20 +124,20 @@ package struct PlanDraft {
                 let new = Stored(item, BucketHash.hash(item.filter))
                 let key = Key(clientID: new.clientID, filterID: new.filterID)
                 // As if it were behind all others.
-                if let known = places.updateValue(changed.count, forKey: key) {
+                if let known = addresses.updateValue(changed.count, forKey: key) {
                     changed[known] = nil
                 }
                 changed.append(item.action == .add ? new : nil)
             }
         }
-        guard !places.isEmpty else { return }
-        stored.removeAll { places[Key(clientID: $0.clientID, filterID: $0.filterID)] != nil }
+        guard !addresses.isEmpty else { return }
+        stored.removeAll { addresses[Key(clientID: $0.clientID, filterID: $0.filterID)] != nil }
         stored += changed.compactMap(\.self)
     }
 
     /// Applies one addition or removal whose filter matches the topic.
     mutating func apply(_ item: RouteItem) {
-        let transient = Transient(place: item.place, token: item.token)
+        let transient = Transient(address: item.address, token: item.token)
         guard let kind = item.groupKind else {
             if item.isStored {
                 Self.apply(item, BucketHash.hash(item.filter), &stored)
@@ -189,12 +189,12 @@ package struct PlanDraft {
 
 extension PlanDraft {
     /// The draft of a plan, to be patched.
-    package init(_ plan: RoutePlan, own: Place) {
-        transients = plan.ownTokens.map { Transient(place: own, token: $0) }
-        for place in plan.places {
-            for index in place.tokenRange {
+    package init(_ plan: RoutePlan, own: WorkerAddress) {
+        transients = plan.ownTokens.map { Transient(address: own, token: $0) }
+        for address in plan.addresses {
+            for index in address.tokenRange {
                 transients.append(
-                    Transient(place: place.place, token: plan.otherTokens[index]))
+                    Transient(address: address.address, token: plan.otherTokens[index]))
             }
         }
         stored = plan.stored.map {
@@ -213,11 +213,11 @@ extension PlanDraft {
     }
 
     /// The plan as one block, with one reference that is the caller's.
-    func plan(own: Place) -> RoutePlan {
+    func plan(own: WorkerAddress) -> RoutePlan {
         var strings = ByteWriter(capacity: 256)
-        let ownTokens = transients.filter { $0.place == own }.map(\.token)
-        let others = transients.filter { $0.place != own }.sorted { Self.precedes($0, $1) }
-        let places = Self.places(others)
+        let ownTokens = transients.filter { $0.address == own }.map(\.token)
+        let others = transients.filter { $0.address != own }.sorted { Self.precedes($0, $1) }
+        let addresses = Self.addresses(others)
         let stored = storedTogether.map { $0.planStored(&strings) }
         var members: [PlanMember] = []
         let groups = groups.map { $0.planGroup(own, &members, &strings) }
@@ -229,8 +229,8 @@ extension PlanDraft {
             return UInt32(end)
         }
         header.ownCount = UInt32(ownTokens.count)
-        header.placesOffset = take(places)
-        header.placeCount = UInt32(places.count)
+        header.addressesOffset = take(addresses)
+        header.addressCount = UInt32(addresses.count)
         header.othersOffset = take(others.map(\.token))
         header.otherCount = UInt32(others.count)
         header.storedOffset = take(stored)
@@ -249,7 +249,7 @@ extension PlanDraft {
             list.withUnsafeBytes { copy($0, to: base + Int(offset)) }
         }
         lay(ownTokens, UInt32(RoutePlan.headerBytes))
-        lay(places, header.placesOffset)
+        lay(addresses, header.addressesOffset)
         lay(others.map(\.token), header.othersOffset)
         lay(stored, header.storedOffset)
         lay(groups, header.groupsOffset)
@@ -268,22 +268,22 @@ extension PlanDraft {
     }
 
     private static func precedes(_ left: Transient, _ right: Transient) -> Bool {
-        left.place.node == right.place.node
-            ? left.place.worker < right.place.worker : left.place.node < right.place.node
+        left.address.node == right.address.node
+            ? left.address.worker < right.address.worker : left.address.node < right.address.node
     }
 
-    private static func places(_ sorted: [Transient]) -> [PlanPlace] {
-        var places: [PlanPlace] = []
+    private static func addresses(_ sorted: [Transient]) -> [PlanDestination] {
+        var addresses: [PlanDestination] = []
         for (index, transient) in sorted.enumerated() {
-            if let last = places.last, last.place == transient.place {
-                places[places.count - 1].tokenCount += 1
+            if let last = addresses.last, last.address == transient.address {
+                addresses[addresses.count - 1].tokenCount += 1
             } else {
-                places.append(
-                    PlanPlace(
-                        place: transient.place, firstToken: UInt32(index), tokenCount: 1))
+                addresses.append(
+                    PlanDestination(
+                        address: transient.address, firstToken: UInt32(index), tokenCount: 1))
             }
         }
-        return places
+        return addresses
     }
 }
 
@@ -305,7 +305,7 @@ extension PlanDraft.Stored {
     fileprivate func planMember(_ strings: inout ByteWriter) -> PlanMember {
         let plan = planStored(&strings)
         return PlanMember(
-            place: Place(node: NodeID(0), worker: WorkerIndex(0)), token: 0,
+            address: WorkerAddress(node: NodeID(0), worker: WorkerIndex(0)), token: 0,
             incarnation: incarnation, clientID: plan.clientID, subscriptionID: subscriptionID,
             options: options, isStored: true)
     }
@@ -314,7 +314,7 @@ extension PlanDraft.Stored {
 extension PlanDraft.Group {
     fileprivate mutating func append(_ member: PlanMember, _ plan: RoutePlan) {
         if !member.isStored {
-            transients.append(PlanDraft.Transient(place: member.place, token: member.token))
+            transients.append(PlanDraft.Transient(address: member.address, token: member.token))
             return
         }
         stored.append(
@@ -325,16 +325,16 @@ extension PlanDraft.Group {
     }
 
     fileprivate func planGroup(
-        _ own: Place, _ members: inout [PlanMember], _ strings: inout ByteWriter
+        _ own: WorkerAddress, _ members: inout [PlanMember], _ strings: inout ByteWriter
     ) -> PlanGroup {
-        let here = transients.filter { $0.place == own }
-        let near = transients.filter { $0.place != own && $0.place.node == own.node }
-        let far = transients.filter { $0.place.node != own.node }
+        let here = transients.filter { $0.address == own }
+        let near = transients.filter { $0.address != own && $0.address.node == own.node }
+        let far = transients.filter { $0.address.node != own.node }
         let first = members.count
         for transient in here + near + far {
             members.append(
                 PlanMember(
-                    place: transient.place, token: transient.token, incarnation: 0,
+                    address: transient.address, token: transient.token, incarnation: 0,
                     clientID: .empty, subscriptionID: 0, options: 0, isStored: false))
         }
         for session in stored { members.append(session.planMember(&strings)) }

@@ -9,21 +9,21 @@ package struct RouteCacheLimits: Sendable {
     package var bytesMax = 64 << 20
     /// Bytes of plans that are kept for topics which match the same filters; part of `bytesMax`.
     package var sharedPlanBytesMax = 16 << 20
-    /// Questions that may be open at once; a further topic is refused (`beginQuestion`: nil).
-    package var openQuestionsMax = 8_192
+    /// Questions that may be open at once; a further topic is refused (`beginQuery`: nil).
+    package var openQueriesMax = 8_192
     /// A larger plan is dropped when a route of its topic changes; a smaller one is patched.
     package var patchedPlanBytesMax = 4 << 10
     /// Patches kept with one open question, unless its answer has more stored receivers so far;
     /// beyond it, it begins again.
-    package var questionPatchesMax = 4096
+    package var queryPatchesMax = 4096
     /// Questions that note wildcard patches themselves; every such patch of their tenant is
     /// compared with each.
-    package var notingQuestionsMax = 128
+    package var notingQueriesMax = 128
     /// Pages of one question; beyond it, the question fails.
-    package var questionPagesMax = 65_536
+    package var queryPagesMax = 65_536
     /// Times that a question begins again before it asks for each part in one page: no change of
     /// the routes comes between the pages then.
-    package var questionRestartsMax = 8
+    package var queryRestartsMax = 8
 
     package init() {}
 }
@@ -34,14 +34,14 @@ package enum RouteLookup {
     /// Valid while `changes` stays as it is, unless retained.
     case hit(RoutePlan)
     /// The question is open: publishes on this topic wait behind it.
-    case pending(QuestionID)
+    case pending(QueryID)
     /// Nothing is known: ask.
     case miss
 }
 
 /// Names an open question of a route cache.
 @usableFromInline
-package struct QuestionID: Hashable, Sendable {
+package struct QueryID: Hashable, Sendable {
     @usableFromInline package var rawValue: UInt64
     @inlinable
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
@@ -81,7 +81,7 @@ package struct RouteCache: ~Copyable {
     /// Wildcard patches that can be made up for; a topic that missed more is asked for anew.
     static var ringSize: UInt64 { 256 }
 
-    package let own: Place
+    package let own: WorkerAddress
     let limits: RouteCacheLimits
     @usableFromInline let hasher: TableHash
     @usableFromInline var arena = BlockArena()
@@ -99,10 +99,10 @@ package struct RouteCache: ~Copyable {
     /// Plans of filters, and what it takes to answer from machines of the same worker.
     var shared: SharedPlans
     var matched: [MatchedFilter] = []
-    var answerWriter = ByteWriter(capacity: 256)
-    var questions = QuestionTable()
+    var responseWriter = ByteWriter(capacity: 256)
+    var queries = QueryTable()
     /// The question that is answered in one page, if there is one.
-    var wholeQuestion: QuestionID?
+    var wholeQuery: QueryID?
     var tenants = CachedTenants()
     /// False while other nodes answer: patches of replicas here say nothing about their answers.
     package var heedsPatches = true
@@ -111,7 +111,7 @@ package struct RouteCache: ~Copyable {
     package internal(set) var metrics = RouteCacheMetrics()
 
     /// `own`: the worker's place. `seed`: from the system, or the simulator.
-    package init(own: Place, seed: UInt64, limits: RouteCacheLimits = RouteCacheLimits()) {
+    package init(own: WorkerAddress, seed: UInt64, limits: RouteCacheLimits = RouteCacheLimits()) {
         self.own = own
         self.limits = limits
         hasher = TableHash(seed: seed)
@@ -190,7 +190,7 @@ package struct RouteCache: ~Copyable {
     /// The entry is being asked for, or has not been compared with the newest patches.
     @usableFromInline
     mutating func lookupSlowly(_ entry: UInt32) -> RouteLookup {
-        if state(entry) == Entry.pending { return .pending(QuestionID(value(entry))) }
+        if state(entry) == Entry.pending { return .pending(QueryID(value(entry))) }
         guard catchUp(entry) else {
             drop(entry)
             return .miss
@@ -231,12 +231,12 @@ package struct RouteCache: ~Copyable {
     mutating func insert(
         _ tenant: UInt32, _ topic: UnsafeRawBufferPointer, _ plan: RoutePlan
     ) {
-        setPlan(insert(tenant, topic, pending: QuestionID(0)), plan)
+        setPlan(insert(tenant, topic, pending: QueryID(0)), plan)
     }
 
     @discardableResult
     mutating func insert(
-        _ tenant: UInt32, _ topic: UnsafeRawBufferPointer, pending id: QuestionID
+        _ tenant: UInt32, _ topic: UnsafeRawBufferPointer, pending id: QueryID
     ) -> UInt32 {
         makeRoom()
         let entry = arena.allocate(Entry.topic + topic.count)
@@ -330,11 +330,11 @@ package struct RouteCache: ~Copyable {
 
 /// Counts what a route cache has done; read by the metrics page.
 package struct RouteCacheMetrics: Equatable, Sendable {
-    package var questions: UInt64 = 0
+    package var queries: UInt64 = 0
     /// Topics that machines of the same worker were called for.
-    package var answers: UInt64 = 0
+    package var responses: UInt64 = 0
     /// Questions that had to begin again.
-    package var questionsAgain: UInt64 = 0
+    package var queriesAgain: UInt64 = 0
     package var evictions: UInt64 = 0
     /// Plans that a patch changed, and that it dropped.
     package var patchedPlans: UInt64 = 0

@@ -18,12 +18,12 @@ package struct RoutePlan {
         var keepers: UInt32 = 0
         var byteCount: UInt32 = 0
         @usableFromInline var ownCount: UInt32 = 0
-        @usableFromInline var placeCount: UInt32 = 0
+        @usableFromInline var addressCount: UInt32 = 0
         @usableFromInline var otherCount: UInt32 = 0
         @usableFromInline var storedCount: UInt32 = 0
         @usableFromInline var groupCount: UInt32 = 0
         @usableFromInline var memberCount: UInt32 = 0
-        @usableFromInline var placesOffset: UInt32 = 0
+        @usableFromInline var addressesOffset: UInt32 = 0
         @usableFromInline var othersOffset: UInt32 = 0
         @usableFromInline var storedOffset: UInt32 = 0
         @usableFromInline var groupsOffset: UInt32 = 0
@@ -58,8 +58,8 @@ package struct RoutePlan {
 
     /// Every other place with transient receivers; each names a run of `otherTokens`.
     @inlinable
-    package var places: UnsafeBufferPointer<PlanPlace> {
-        part(header.pointee.placesOffset, header.pointee.placeCount, as: PlanPlace.self)
+    package var addresses: UnsafeBufferPointer<PlanDestination> {
+        part(header.pointee.addressesOffset, header.pointee.addressCount, as: PlanDestination.self)
     }
 
     @inlinable
@@ -141,8 +141,8 @@ package struct RoutePlan {
             let identity =
                 member.isStored
                 ? BucketHash.hash(string(member.clientID))
-                : member.token ^ member.place.node.rawValue &* 0x9E37_79B9_7F4A_7C15
-                    ^ UInt64(member.place.worker.rawValue) &<< 48
+                : member.token ^ member.address.node.rawValue &* 0x9E37_79B9_7F4A_7C15
+                    ^ UInt64(member.address.worker.rawValue) &<< 48
             let product = (identity ^ publisherHash)
                 .multipliedFullWidth(by: 0x9FB2_1C65_1E98_DF25)
             let weight = (product.high ^ product.low) &* 0xD6E8_FEB8_6659_FD93
@@ -157,8 +157,8 @@ package struct RoutePlan {
 
 /// Transient receivers on one place other than the plan's own worker.
 @usableFromInline
-package struct PlanPlace {
-    package var place: Place
+package struct PlanDestination {
+    package var address: WorkerAddress
     @usableFromInline package var firstToken: UInt32
     @usableFromInline package var tokenCount: UInt32
 
@@ -206,7 +206,7 @@ package struct PlanGroup {
 @usableFromInline
 package struct PlanMember {
     /// Of a transient member.
-    package var place: Place
+    package var address: WorkerAddress
     /// Of a transient member.
     package var token: UInt64
     /// Of a stored member, like the following.

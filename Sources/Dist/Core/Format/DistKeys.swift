@@ -82,9 +82,9 @@ package enum DistKeys {
             return
         }
         writer.append(RouteItem.transientKind)
-        writer.append(bigEndian: item.place.node.rawValue)
+        writer.append(bigEndian: item.address.node.rawValue)
         writer.append(bigEndian: item.epoch.rawValue)
-        writer.append(bigEndian: item.place.worker.rawValue)
+        writer.append(bigEndian: item.address.worker.rawValue)
         if item.groupKind != nil { writer.append(bigEndian: item.token) }
     }
 
@@ -145,7 +145,8 @@ package enum DistKeys {
         let epoch = LivenessEpoch(try reader.readUInt64(key))
         let worker = WorkerIndex(try reader.readUInt16(key))
         let token = isMember ? try reader.readUInt64(key) : try values.readUInt64(value)
-        return .transient(place: Place(node: node, worker: worker), epoch: epoch, token: token)
+        return .transient(
+            address: WorkerAddress(node: node, worker: worker), epoch: epoch, token: token)
     }
 
     /// The nearest key at or after `key` that does not lie between the routes of one filter.
@@ -201,16 +202,16 @@ package enum DistLimits {
     /// Bytes of one range's routes in memory: half of what handles can address.
     package static let rangeBytesMax = 1 << 32
     /// Places (node, worker, epoch) that one range can name.
-    package static let placesMax = 65_535
+    package static let addressesMax = 65_535
     /// Receivers of one topic in one page of an answer, in bytes; the last slice may go beyond it.
     package static let pageBytes = 64 << 10
     /// Bytes of one answer, over all its topics.
-    package static let answerBytes = 256 << 10
+    package static let responseBytes = 256 << 10
     /// Trie nodes visited for one page. A page that ends by it goes on in the next question.
     package static let pageVisits = 4_096
     /// Visits of one answer, over all its topics.
-    package static let answerVisits = 16_384
-    /// The same of a topic that is asked for in one page (`DistQuestion.whole`).
+    package static let responseVisits = 16_384
+    /// The same of a topic that is asked for in one page (`DistQuery.whole`).
     package static let wholeBytes = 64 << 20
     package static let wholeVisits = 1 << 20
     /// Filters of one topic whose receivers are kept together for other topics; the plan of a topic

@@ -112,7 +112,7 @@ package struct DistRangeStamp: Hashable, Sendable {
 ///              4 group:     kind u8, name s16, filter s16  (of the members that follow)
 ///              5, 6 member: as 1, 2
 /// ```
-package enum DistQuestion {
+package enum DistQuery {
     package static let formatVersion: UInt8 = 1
     static let match: UInt8 = 1
 
@@ -164,7 +164,7 @@ package enum MatchAreas: UInt8, Sendable {
 }
 
 /// The answer of one range about its topics, in place.
-package struct MatchAnswer {
+package struct MatchResponse {
     package var stamp: DistRangeStamp
     /// The range's patches up to this number are contained in the answer.
     package var patchNumber: UInt64
@@ -177,8 +177,8 @@ package struct MatchAnswer {
     package init?(_ bytes: RawSpan) {
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {
-            guard try reader.readUInt8(bytes) == DistQuestion.formatVersion,
-                try reader.readUInt8(bytes) == DistQuestion.match
+            guard try reader.readUInt8(bytes) == DistQuery.formatVersion,
+                try reader.readUInt8(bytes) == DistQuery.match
             else { return nil }
             stamp = try DistRangeStamp(bytes, reader: &reader)
             patchNumber = try reader.readUInt64(bytes)
@@ -190,24 +190,24 @@ package struct MatchAnswer {
     }
 
     /// The next topic's part of the answer; nil if the bytes end too early.
-    package mutating func nextTopic(_ bytes: RawSpan) -> TopicAnswer? {
+    package mutating func nextTopic(_ bytes: RawSpan) -> TopicResponse? {
         do throws(ByteShortage) {
             let flags = try reader.readUInt8(bytes)
             let receivers = try reader.takeLengthPrefixed32(bytes)
             let cursor = try reader.takeLengthPrefixed16(bytes)
-            return TopicAnswer(flags: flags, receivers: receivers, cursor: cursor)
+            return TopicResponse(flags: flags, receivers: receivers, cursor: cursor)
         } catch {
             return nil
         }
     }
 }
 
-/// One topic's part of a `MatchAnswer`, by position.
-package struct TopicAnswer: Equatable {
+/// One topic's part of a `MatchResponse`, by position.
+package struct TopicResponse: Equatable {
     package var flags: UInt8
     package var receivers: ByteRange
     package var cursor: ByteRange
 
-    package var hasMore: Bool { flags & DistQuestion.more != 0 }
-    package var mustBeginAgain: Bool { flags & DistQuestion.beginAgain != 0 }
+    package var hasMore: Bool { flags & DistQuery.more != 0 }
+    package var mustBeginAgain: Bool { flags & DistQuery.beginAgain != 0 }
 }

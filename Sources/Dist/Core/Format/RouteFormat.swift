@@ -24,7 +24,7 @@ package struct RouteGroup: Hashable, Sendable {
 package enum RouteReceiver: Hashable, Sendable {
     /// Sessions that live with their connections on one worker. `token` names the filter in that
     /// worker's `FilterTable`, which knows the sessions; void once the node's epoch is fenced.
-    case transient(place: Place, epoch: LivenessEpoch, token: UInt64)
+    case transient(address: WorkerAddress, epoch: LivenessEpoch, token: UInt64)
     /// A stored session. `options` is the byte of SUBSCRIBE; identifier 0 means none.
     case stored(clientID: [UInt8], incarnation: UInt64, options: UInt8, subscriptionID: UInt32)
 }
@@ -100,7 +100,7 @@ struct RouteItem {
     /// Members that the group may have after an addition.
     var membersMax: UInt32 = 0
     var isStored = false
-    var place = Place(node: NodeID(0), worker: WorkerIndex(0))
+    var address = WorkerAddress(node: NodeID(0), worker: WorkerIndex(0))
     var epoch = LivenessEpoch(0)
     var token: UInt64 = 0
     var clientID = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -117,7 +117,7 @@ struct RouteItem {
     static func fence(_ node: NodeID, through epoch: LivenessEpoch) -> RouteItem {
         var item = RouteItem()
         item.action = .fence
-        item.place.node = node
+        item.address.node = node
         item.epoch = epoch
         return item
     }
@@ -130,7 +130,7 @@ struct RouteItem {
         }
         self.action = action
         if action == .fence {
-            place.node = NodeID(try reader.readUInt64(bytes))
+            address.node = NodeID(try reader.readUInt64(bytes))
             epoch = LivenessEpoch(try reader.readUInt64(bytes))
             return
         }
@@ -149,7 +149,7 @@ struct RouteItem {
         }
         switch try reader.readUInt8(bytes) {
         case Self.transientKind:
-            place = try reader.readPlace(bytes)
+            address = try reader.readWorkerAddress(bytes)
             epoch = LivenessEpoch(try reader.readUInt64(bytes))
             token = try reader.readUInt64(bytes)
         case Self.storedKind:
@@ -165,7 +165,7 @@ struct RouteItem {
     func encode(into writer: inout ByteWriter) {
         writer.append(action.rawValue)
         if action == .fence {
-            writer.append(bigEndian: place.node.rawValue)
+            writer.append(bigEndian: address.node.rawValue)
             writer.append(bigEndian: epoch.rawValue)
             return
         }
@@ -184,7 +184,7 @@ struct RouteItem {
             writer.append(bigEndian: subscriptionID)
         } else {
             writer.append(Self.transientKind)
-            writer.append(place: place)
+            writer.append(address: address)
             writer.append(bigEndian: epoch.rawValue)
             writer.append(bigEndian: token)
         }
@@ -199,7 +199,7 @@ struct RouteItem {
                 ? .stored(
                     clientID: [UInt8](clientID), incarnation: incarnation, options: options,
                     subscriptionID: subscriptionID)
-                : .transient(place: place, epoch: epoch, token: token))
+                : .transient(address: address, epoch: epoch, token: token))
     }
 }
 
@@ -223,8 +223,8 @@ extension Route {
         item.membersMax = membersMax
         var client: [UInt8] = []
         switch receiver {
-        case .transient(let place, let epoch, let token):
-            (item.place, item.epoch, item.token) = (place, epoch, token)
+        case .transient(let address, let epoch, let token):
+            (item.address, item.epoch, item.token) = (address, epoch, token)
         case .stored(let clientID, let incarnation, let options, let subscriptionID):
             item.isStored = true
             client = clientID

@@ -98,7 +98,7 @@ extension RouteTable {
     /// Writes the receivers of a filter that was found since the table last changed. False if
     /// they do not fit one answer.
     func emit(_ filter: MatchedFilter, into writer: inout ByteWriter) -> Bool {
-        var page = MatchPage(bytesEnd: DistLimits.answerBytes, visitsLeft: 0)
+        var page = MatchPage(bytesEnd: DistLimits.responseBytes, visitsLeft: 0)
         let location =
             switch filter.holder {
             case MatchedFilter.Holder.exact:

@@ -21,7 +21,7 @@ struct RouteTable: ~Copyable {
     var exact = HandleTable()
     var children = HandleTable()
     var tenants = HandleTable()
-    var places = PlaceTable()
+    var addresses = WorkerAddressTable()
     let revisions = FilterRevisions()
     let hasher: TableHash
     /// Rises whenever a set of receivers shrinks or is laid out anew in another order: a cursor
@@ -208,7 +208,7 @@ struct RouteTable: ~Copyable {
 
     /// Makes void what a node's lives up to `epoch` have here. False if it was before.
     mutating func fence(_ node: NodeID, through epoch: LivenessEpoch) -> Bool {
-        guard places.fence(node, through: epoch) else { return false }
+        guard addresses.fence(node, through: epoch) else { return false }
         revisions.raiseAll()
         return true
     }
@@ -223,10 +223,10 @@ struct RouteTable: ~Copyable {
     mutating func add(_ item: RouteItem) -> Outcome {
         let shape = FilterShape(item.filter)
         guard shape != .invalid else { return Outcome(code: .malformed) }
-        if !item.isStored, places.isFenced(item.place.node, item.epoch) {
+        if !item.isStored, addresses.isFenced(item.address.node, item.epoch) {
             return Outcome(code: .epochVoid)
         }
-        guard byteCount < DistLimits.rangeBytesMax, places.hasRoom else {
+        guard byteCount < DistLimits.rangeBytesMax, addresses.hasRoom else {
             return Outcome(code: .rangeFull)
         }
         let location = make(item.tenant, item.filter, isExact: shape == .exact)
@@ -245,7 +245,7 @@ struct RouteTable: ~Copyable {
     /// Inserts a route that was stored before: also one of a fenced epoch, which is then swept.
     mutating func insertLoaded(_ item: RouteItem) -> Bool {
         let shape = FilterShape(item.filter)
-        guard shape != .invalid, places.hasRoom else { return false }
+        guard shape != .invalid, addresses.hasRoom else { return false }
         let location = make(item.tenant, item.filter, isExact: shape == .exact)
         if location.slot.pointee == 0 { filterCount += 1 }
         if addReceiver(item, to: location.slot).code == .added { routeCount += 1 }

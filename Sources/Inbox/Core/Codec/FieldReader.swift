@@ -86,9 +86,9 @@ package struct FieldReader {
         return list
     }
 
-    mutating func place() -> Place {
+    mutating func address() -> WorkerAddress {
         let node = NodeID(u64())
-        return Place(node: node, worker: WorkerIndex(u16()))
+        return WorkerAddress(node: node, worker: WorkerIndex(u16()))
     }
 }
 

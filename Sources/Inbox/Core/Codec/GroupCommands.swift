@@ -10,11 +10,11 @@ import KV
 /// ```
 package enum GroupMemberName {
     package static func transient(
-        _ place: Place, _ epoch: LivenessEpoch, connectionToken: UInt64
+        _ address: WorkerAddress, _ epoch: LivenessEpoch, connectionToken: UInt64
     ) -> [UInt8] {
         var writer = ByteWriter(capacity: 32)
         writer.append(0)
-        writer.append(place: place)
+        writer.append(address: address)
         writer.append(bigEndian: epoch.rawValue)
         writer.append(bigEndian: connectionToken)
         return writer.array

@@ -19,7 +19,7 @@ package struct OutboxOutcome: Equatable, Sendable {
     package var sequence: UInt64
     package var state: State
 
-    package static func decode(answer bytes: [UInt8]) -> OutboxOutcome? {
+    package static func decode(response bytes: [UInt8]) -> OutboxOutcome? {
         InboxResult.decode(bytes) { OutboxOutcome(&$0) }
     }
 

@@ -7,7 +7,7 @@ package struct AttachCommand: Equatable, Sendable {
     package var session: SessionName
     package var principal: [UInt8]
     package var ownerEpoch: OwnerEpoch
-    package var place: Place
+    package var address: WorkerAddress
     package var connectionToken: UInt64
     package var cleanStart: Bool
     /// 0: the session ends with the connection; `UInt32.max`: never.
@@ -22,14 +22,14 @@ package struct AttachCommand: Equatable, Sendable {
     package var will: StoredWill?
 
     package init(
-        session: SessionName, principal: [UInt8], ownerEpoch: OwnerEpoch, place: Place,
+        session: SessionName, principal: [UInt8], ownerEpoch: OwnerEpoch, address: WorkerAddress,
         connectionToken: UInt64, cleanStart: Bool, expirySeconds: UInt32, limits: QueueLimits,
         tenantSessionsMax: UInt32 = 0, sentThrough: UInt64 = 0, will: StoredWill? = nil
     ) {
         self.session = session
         self.principal = principal
         self.ownerEpoch = ownerEpoch
-        self.place = place
+        self.address = address
         self.connectionToken = connectionToken
         self.cleanStart = cleanStart
         self.expirySeconds = expirySeconds
@@ -43,7 +43,7 @@ package struct AttachCommand: Equatable, Sendable {
         session.encode(into: &writer)
         writer.append(lengthPrefixed16: principal)
         writer.append(bigEndian: ownerEpoch.rawValue)
-        writer.append(place: place)
+        writer.append(address: address)
         writer.append(bigEndian: connectionToken)
         writer.append(
             (cleanStart ? 1 : 0) | (will == nil ? 0 : 2) | (isNewRefused ? 4 : 0))
@@ -61,7 +61,7 @@ package struct AttachCommand: Equatable, Sendable {
         session = SessionName(&fields)
         principal = fields.bytes16()
         ownerEpoch = OwnerEpoch(fields.u64())
-        place = fields.place()
+        address = fields.address()
         connectionToken = fields.u64()
         let flags = fields.u8()
         cleanStart = flags & 1 != 0

@@ -162,17 +162,17 @@ extension InboxMachine {
     ) {
         let session = sessions[index]
         guard leaderTerm != nil else { return }
-        func evict(_ place: Place, _ token: UInt64, _ epoch: OwnerEpoch) {
+        func evict(_ address: WorkerAddress, _ token: UInt64, _ epoch: OwnerEpoch) {
             let message = OwnerEvictMessage(
                 session: name(index), ownerEpoch: epoch, connectionToken: token, reason: reason)
-            output.outbox.send(.ownerEvict, to: place) { message.encode(into: &$0) }
+            output.sendBuffer.send(.ownerEvict, to: address) { message.encode(into: &$0) }
         }
         if session.pointee.connection >= 0 {
             let connection = connections[pointer: session.pointee.connection].pointee
-            evict(connection.place, connection.token, OwnerEpoch(session.pointee.ownerEpoch))
+            evict(connection.address, connection.token, OwnerEpoch(session.pointee.ownerEpoch))
         }
         for member in session.pointee.leases?.members ?? [] {
-            evict(member.place, member.token, member.ownerEpoch)
+            evict(member.address, member.token, member.ownerEpoch)
         }
     }
 
@@ -184,7 +184,7 @@ extension InboxMachine {
     func progress(_ query: ProgressQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
         var progress = QueueProgress()
         defer {
-            output.answer(ticket) { writer in
+            output.respond(ticket) { writer in
                 writer.append(status: .ok)
                 progress.encode(into: &writer)
             }

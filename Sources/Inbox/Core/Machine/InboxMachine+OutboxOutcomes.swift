@@ -50,7 +50,7 @@ extension InboxMachine {
             session.pointee.limits.policy == .backpressure
         else { return }
         let connection = connections[pointer: session.pointee.connection].pointee
-        output.outbox.send(.outboxOutcome, to: connection.place) { writer in
+        output.sendBuffer.send(.outboxOutcome, to: connection.address) { writer in
             writer.append(bigEndian: connection.token)
             outcome.encode(into: &writer)
         }
@@ -69,7 +69,7 @@ extension InboxMachine {
             if inbound.refusal == .refused { outcome.state = .refused }
             if extras.isInOutbox(inbound.sequence) { outcome.state = .pending }
         }
-        output.answer(ticket) { writer in
+        output.respond(ticket) { writer in
             writer.append(status: .ok)
             outcome.encode(into: &writer)
         }

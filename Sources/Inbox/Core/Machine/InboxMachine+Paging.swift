@@ -90,7 +90,7 @@ extension InboxMachine {
             beginKey(index, .entry, sequence)
             return key.array
         }
-        paged.loading = .underWay
+        paged.loading = .inFlight
         _ = read(
             index, keys, byteCount: pages * InboxLimits.indexPageBytes,
             .pagedEntries(first: sequences.lowerBound), output)
@@ -176,7 +176,7 @@ extension InboxMachine {
 
     /// Asks the home worker to propose a command about a record.
     func propose(_ command: InboxCommand, for index: Int32, _ output: MachineOutput) {
-        output.outbox.send(.inboxCommand, to: options.home) { writer in
+        output.sendBuffer.send(.inboxCommand, to: options.home) { writer in
             writer.append(InboxLimits.formatVersion)
             writer.append(bigEndian: sessions[index].pointee.bucket)
             command.encode(into: &writer)

@@ -10,20 +10,21 @@ import KV
 /// It leaves routes to dist (told by intents),
 /// fan-out of outbox messages to a worker of its node, and packets to the Broker.
 ///
-/// Parts: `InboxAttach` (connections, wills, ends), `InboxSubscriptions`, `InboxInsert`,
-/// `InboxAcknowledge`, `InboxPush`, `InboxOutbox`, `InboxOwners`, `InboxGroups`, `InboxDue`,
-/// `InboxQueries`, `InboxLoad` (rows to memory), `InboxSplit`.
+/// Parts: `InboxMachine+Attach` (connections, wills, ends), `InboxMachine+Subscriptions`,
+/// `InboxMachine+Insert`, `InboxMachine+Acknowledge`, `InboxMachine+Push`, `InboxMachine+Outbox`,
+/// `InboxMachine+Owners`, `InboxMachine+Groups`, `InboxMachine+Due`, `InboxMachine+Queries`,
+/// `InboxMachine+Load` (rows to memory), `InboxMachine+Split`.
 package final class InboxMachine: RangeMachine {
     /// What a replica knows of its node.
     package struct Options {
         /// The replica's home: fan-out and route changes are sent there.
-        package var home: Place
+        package var home: WorkerAddress
         /// Seed of tables in memory, from the system.
         package var hashSeed: UInt64
         /// Where what tenants hold is counted.
         package var usage: UsageLedger
 
-        package init(home: Place, hashSeed: UInt64, usage: UsageLedger = UsageLedger()) {
+        package init(home: WorkerAddress, hashSeed: UInt64, usage: UsageLedger = UsageLedger()) {
             self.home = home
             self.hashSeed = hashSeed
             self.usage = usage
@@ -73,7 +74,7 @@ package final class InboxMachine: RangeMachine {
     var loadedPaging = LoadedPaging()
     /// Bodies being copied to the right half of a split, by read.
     var copies: [UInt64: [BodyCopy]] = [:]
-    /// Buckets at which this range was cut from another, rising; see `InboxSplit`.
+    /// Buckets at which this range was cut from another, rising; see `InboxMachine+Split`.
     var cuts: [UInt16] = []
 
     /// Scratch for keys and values of rows, reused.
@@ -83,7 +84,7 @@ package final class InboxMachine: RangeMachine {
     var foundSessions: [Int32] = []
     var foundBuckets: [UInt16] = []
     /// Scratch of `insert`: who gets the message at hand at once, by place; see `share`.
-    let sharers = Outbox()
+    let sharers = SendBuffer()
 
     package init(options: Options) {
         self.options = options
@@ -156,10 +157,10 @@ package final class InboxMachine: RangeMachine {
         return WallTime(milliseconds: leaderTerm == nil ? timer : min(timer, nextRetry))
     }
 
-    package func query(_ question: RawSpan, ticket: QueryTicket, output: MachineOutput) {
+    package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
         bodies.finishLoading()
-        question.withUnsafeBytes { raw in
-            switch InboxQuestion.decode(raw) {
+        query.withUnsafeBytes { raw in
+            switch InboxQuery.decode(raw) {
             case .claim(let claim): self.claim(claim, ticket, output)
             case .list(let list): self.list(list, ticket, output)
             case .show(let session): show(session, ticket, output)
@@ -169,43 +170,44 @@ package final class InboxMachine: RangeMachine {
             case .progress(let query): progress(query, ticket, output)
             case .outboxOutcome(let session, let packetID):
                 outboxOutcome(session, packetID: packetID, ticket, output)
-            case nil: output.answer(ticket) { $0.append(status: .malformed) }
+            case nil: output.respond(ticket) { $0.append(status: .malformed) }
             }
         }
     }
 
     package func receive(
-        _ kind: MessageKind, _ body: RawSpan, from place: Place, output: MachineOutput
+        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
     ) {
         guard leaderTerm != nil else { return }
         body.withUnsafeBytes { raw in
             switch kind {
             case .inboxCredit:
-                if let credit = CreditMessage.decode(raw) { self.credit(credit, place, output) }
+                if let credit = CreditMessage.decode(raw) { self.credit(credit, address, output) }
             case .ownerReleased:
                 if let released = OwnerReleasedMessage.decode(raw) {
                     ownerReleased(released, output)
                 }
             case .ownerAnnounce:
                 if let announced = OwnerAnnounceMessage.decode(raw) {
-                    ownerAnnounced(announced, place)
+                    ownerAnnounced(announced, address)
                 }
             case .inboxUnlogged: deliverUnlogged(FieldReader(raw), output)
             case .groupCredit:
                 if let credit = GroupCreditMessage.decode(raw) {
-                    groupCredit(credit, place, output)
+                    groupCredit(credit, address, output)
                 }
-            case .proposal, .proposalAnswer, .query, .queryAnswer, .rangeMap, .leaseRequest,
-                .leaseGrant, .routeLease, .roster, .ownersWanted, .ownersTold, .entryProposal,
+            case .proposal, .proposalResponse, .query, .queryResponse, .rangeMap, .leaseRequest,
+                .leaseGrant, .routeLease, .nodeRegistry, .ownerResyncRequest, .ownerResyncDone,
+                .entryProposal,
                 .entryCommitted, .entryRefused, .leadership,
                 .entriesCovered, .replicaOpened, .raft, .nodeAlive, .readRequest, .readPermit,
-                .snapshotPart, .snapshotNews, .replicaQuestion, .replicaGone, .membersWish,
-                .checkpointWish, .snapshotReady, .snapshotUnused, .replicaRemoved,
+                .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone, .reconfigureRequest,
+                .checkpointRequest, .snapshotReady, .snapshotUnused, .replicaRemoved,
                 .replicaStopped, .replicaForgotten, .nodeSilent, .recovery,
                 .routePatch, .routePatchApplied, .inboxPush, .outboxReady, .ownerEvict,
                 .groupPush, .delivery, .deliveryDone, .deliveryReturned,
-                .deliveryDeferred, .deliveryFinished, .linked, .founding, .nodeMoved, .intentReady,
-                .inboxDropped, .gossipAddress, .doorRequest, .doorAnswer, .inboxPushShared,
+                .deliveryDeferred, .deliveryFinished, .linked, .bootstrap, .nodeMoved, .intentReady,
+                .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome:
                 break
             }

@@ -37,11 +37,11 @@ struct IndexTable: ~Copyable {
     /// Adds an index that is not there.
     mutating func insert(_ tag: UInt32, _ index: Int32) {
         if (count + 1) * 4 > (mask + 1) * 3 { grow() }
-        place(UInt64(tag) << 32 | UInt64(UInt32(bitPattern: index &+ 1)))
+        insertEntry(UInt64(tag) << 32 | UInt64(UInt32(bitPattern: index &+ 1)))
         count += 1
     }
 
-    private mutating func place(_ slot: UInt64) {
+    private mutating func insertEntry(_ slot: UInt64) {
         var position = Int(slot >> 32) & mask
         while slots[position] != 0 { position = (position &+ 1) & mask }
         slots[position] = slot
@@ -53,7 +53,7 @@ struct IndexTable: ~Copyable {
         mask = oldCount * 2 - 1
         slots = .allocate(capacity: oldCount * 2)
         slots.initialize(repeating: 0, count: oldCount * 2)
-        for position in 0..<oldCount where old[position] != 0 { place(old[position]) }
+        for position in 0..<oldCount where old[position] != 0 { insertEntry(old[position]) }
         old.deallocate()
     }
 

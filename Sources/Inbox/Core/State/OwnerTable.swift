@@ -21,8 +21,8 @@ struct OwnerTable: ~Copyable {
         var clientCount: UInt16
         var principalCount: UInt16
         var tenant: UInt32
-        /// Index in `places`.
-        var place: UInt16
+        /// Index in `addresses`.
+        var address: UInt16
         /// Claimants wait for it.
         var isEvicted = false
     }
@@ -30,7 +30,7 @@ struct OwnerTable: ~Copyable {
     /// A claimant in line.
     struct Waiter {
         var ticket: QueryTicketNumber
-        var place: Place
+        var address: WorkerAddress
         var token: UInt64
         var principal: [UInt8]
     }
@@ -42,7 +42,7 @@ struct OwnerTable: ~Copyable {
     private var names = BlockArena()
     private var table = IndexTable()
     private let hash: TableHash
-    private var places: [Place] = []
+    private var addresses: [WorkerAddress] = []
     /// Which cells are in use, for walks.
     private var used: [Bool] = []
     /// Claimants by the owner they wait for. In what order they are walked must not show.
@@ -93,7 +93,9 @@ struct OwnerTable: ~Copyable {
         names.free(owner.name, Int(owner.clientCount) + Int(owner.principalCount))
     }
 
-    func place(of index: Int32) -> Place { places[Int(slab[pointer: index].pointee.place)] }
+    func address(of index: Int32) -> WorkerAddress {
+        addresses[Int(slab[pointer: index].pointee.address)]
+    }
 
     private func tag(_ tenant: UInt32, _ clientID: UnsafeRawBufferPointer) -> UInt32 {
         UInt32(truncatingIfNeeded: hash.hash(clientID, salt: UInt64(tenant) &+ 1))
@@ -107,38 +109,39 @@ struct OwnerTable: ~Copyable {
     }
 
     mutating func insert(
-        tenant: UInt32, clientID: UnsafeRawBufferPointer, principal: [UInt8], place: Place,
+        tenant: UInt32, clientID: UnsafeRawBufferPointer, principal: [UInt8],
+        address: WorkerAddress,
         token: UInt64, epoch: UInt64
     ) -> Int32 {
-        let placeNumber = number(of: place)
+        let addressNumber = number(of: address)
         let index = slab.insert(
             Owner(
                 token: token, epoch: epoch, name: makeName(clientID, principal),
                 clientCount: UInt16(clientID.count), principalCount: UInt16(principal.count),
-                tenant: tenant, place: placeNumber))
+                tenant: tenant, address: addressNumber))
         table.insert(tag(tenant, clientID), index)
         while used.count <= Int(index) { used.append(false) }
         used[Int(index)] = true
         return index
     }
 
-    private mutating func number(of place: Place) -> UInt16 {
-        if let known = places.firstIndex(of: place) { return UInt16(known) }
-        invariant(places.count < 0xFFFF, "more places than a cluster has workers")
-        places.append(place)
-        return UInt16(places.count - 1)
+    private mutating func number(of address: WorkerAddress) -> UInt16 {
+        if let known = addresses.firstIndex(of: address) { return UInt16(known) }
+        invariant(addresses.count < 0xFFFF, "more places than a cluster has workers")
+        addresses.append(address)
+        return UInt16(addresses.count - 1)
     }
 
     /// Makes another connection the owner in the same cell.
     mutating func replace(
-        _ index: Int32, principal: [UInt8], place: Place, token: UInt64, epoch: UInt64
+        _ index: Int32, principal: [UInt8], address: WorkerAddress, token: UInt64, epoch: UInt64
     ) {
-        let number = number(of: place)
+        let number = number(of: address)
         let owner = slab[pointer: index]
         if !principal.withUnsafeBytes({ equal($0, self.principal(index)) }) {
             rename(index, principal)
         }
-        owner.pointee.place = number
+        owner.pointee.address = number
         owner.pointee.token = token
         owner.pointee.epoch = epoch
         owner.pointee.isEvicted = false
@@ -168,7 +171,7 @@ struct OwnerTable: ~Copyable {
         var repeated: UInt64?
         var pushed: UInt64?
         if let same = line.firstIndex(where: {
-            $0.token == waiter.token && $0.place == waiter.place
+            $0.token == waiter.token && $0.address == waiter.address
         }) {
             repeated = line[same].ticket
             line[same].ticket = waiter.ticket

@@ -16,7 +16,7 @@ final class PagedEntries {
         /// Too many reads are open: see `InboxMachine.pumpWaiting`.
         case waitingToRead
         /// The rows are being read, or the command that carries them is being committed.
-        case underWay
+        case inFlight
     }
 
     private(set) var first: UInt64

@@ -81,7 +81,7 @@ struct Session: ~Copyable {
 
 /// Where the connection of an attached session lives, as the log says.
 struct SessionConnection {
-    var place: Place
+    var address: WorkerAddress
     var token: UInt64
     /// The life of its node.
     var epoch: LivenessEpoch

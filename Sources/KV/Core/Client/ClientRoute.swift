@@ -27,7 +27,7 @@ final class ClientRoute {
     var waitingCommands = 0
     var waitingBytes = 0
     /// Questions to send at the next flush, by request.
-    var questions: [UInt64] = []
+    var queries: [UInt64] = []
     /// When what is in flight is sent again.
     var retryAt = Instant.distantFuture
     /// Sendings since the range last said anything, and refusals since the last sign of progress.
@@ -77,32 +77,32 @@ final class ClientRoute {
         repeat {
             lastAsked = (lastAsked + 1) % members.count
         } while members.count > 1 && members[lastAsked] == silent
-        descriptor.leader = Place(node: members[lastAsked], worker: WorkerIndex(0))
+        descriptor.leader = WorkerAddress(node: members[lastAsked], worker: WorkerIndex(0))
         isLeaderGuessed = true
     }
 
     /// Somebody has answered as only a leader does. Else a guess might stay for good: what is sent
     /// unconfirmed gets no refusal. True if it had been a guess.
     @discardableResult
-    func heardLeader(_ place: Place) -> Bool {
+    func heardLeader(_ address: WorkerAddress) -> Bool {
         guard isLeaderGuessed else { return false }
-        descriptor.leader = place
+        descriptor.leader = address
         isLeaderGuessed = false
         return true
     }
 
     /// What `known` says of leader and members, if that is new. The lane's bounds stay: a range
     /// that was cut since still has to answer what is in flight, wherever it has moved.
-    func news(in known: RangeDescriptor) -> RangeDescriptor? {
+    func update(in known: RangeDescriptor) -> RangeDescriptor? {
         guard known.boundaryVersion >= descriptor.boundaryVersion else { return nil }
-        var news = known
-        (news.bounds, news.boundaryVersion) = (descriptor.bounds, descriptor.boundaryVersion)
-        return news.isNewer(than: descriptor) ? news : nil
+        var update = known
+        (update.bounds, update.boundaryVersion) = (descriptor.bounds, descriptor.boundaryVersion)
+        return update.isNewer(than: descriptor) ? update : nil
     }
 
     /// Takes news of the same range.
-    func learn(_ news: RangeDescriptor) {
-        descriptor = news
+    func learn(_ update: RangeDescriptor) {
+        descriptor = update
         isLeaderGuessed = false
     }
 
@@ -114,7 +114,7 @@ final class ClientRoute {
     }
 
     /// A place that does not lead says who does, if it knows. It may say so once for each batch.
-    func follow(hint: Place?, from sender: Place) {
+    func follow(hint: WorkerAddress?, from sender: WorkerAddress) {
         guard sender == descriptor.leader else { return }
         guard let hint, hint != sender else { return askNextMember() }
         descriptor.leader = hint
@@ -129,9 +129,9 @@ final class ClientRoute {
     /// answers their repeats. Those from `next` on were not, and never will be under the old
     /// version: each is cut, and every part keeps the number, empty or not.
     func cut(
-        into tiles: [RangeDescriptor], next: UInt64, by cutter: (any CommandCutter)?
+        into tiles: [RangeDescriptor], next: UInt64, by splitter: (any CommandSplitter)?
     ) -> [ClientRoute] {
-        let cutter = descriptor.id.store == .inbox ? cutter : nil
+        let splitter = descriptor.id.store == .inbox ? splitter : nil
         let routes = tiles.map { ClientRoute(descriptor: $0, nextNumber: nextNumber) }
         let keeper = routes.first { $0.descriptor.id == descriptor.id } ?? routes[0]
         for batch in inFlight {
@@ -139,7 +139,7 @@ final class ClientRoute {
                 keeper.inFlight.append(batch)
                 continue
             }
-            for (route, part) in zip(routes, deal(batch, to: routes, cutter)) {
+            for (route, part) in zip(routes, deal(batch, to: routes, splitter)) {
                 part.number = batch.number
                 part.proposedAt = batch.proposedAt
                 part.isAbandoned = batch.isAbandoned
@@ -149,7 +149,7 @@ final class ClientRoute {
             }
         }
         for batch in waiting {
-            for (route, part) in zip(routes, deal(batch, to: routes, cutter))
+            for (route, part) in zip(routes, deal(batch, to: routes, splitter))
             where !part.tokens.isEmpty {
                 route.waiting.append(part)
                 route.waitingCommands += part.tokens.count
@@ -164,17 +164,17 @@ final class ClientRoute {
     func retire() {
         inFlight = []
         waiting = []
-        questions = []
+        queries = []
         mustResend = false
         retryAt = .distantFuture
     }
 
     private func deal(
-        _ batch: CommandBatch, to routes: [ClientRoute], _ cutter: (any CommandCutter)?
+        _ batch: CommandBatch, to routes: [ClientRoute], _ splitter: (any CommandSplitter)?
     ) -> [CommandBatch] {
         let parts = routes.map { _ in CommandBatch() }
         for part in parts { part.start(at: batch.createdAt) }
-        batch.cut(into: Array(zip(routes.map(\.descriptor.bounds), parts)), by: cutter)
+        batch.cut(into: Array(zip(routes.map(\.descriptor.bounds), parts)), by: splitter)
         return parts
     }
 }

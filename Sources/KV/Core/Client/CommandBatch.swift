@@ -64,7 +64,7 @@ final class CommandBatch {
             bigEndian: UInt32(truncatingIfNeeded: tokens.count), at: CommandEnvelope.countOffset)
     }
 
-    private func append(_ share: CutCommand) {
+    private func append(_ share: SplitCommand) {
         bytes.append(lengthPrefixed32: share.key.span.bytes)
         bytes.append(lengthPrefixed32: share.command.span.bytes)
         tokens.append(share.token)
@@ -72,7 +72,7 @@ final class CommandBatch {
 
     /// Deals the commands out to the parts of a range that was cut. Order within a part is kept.
     func cut(
-        into parts: [(bounds: KeyBounds, batch: CommandBatch)], by cutter: (any CommandCutter)?
+        into parts: [(bounds: KeyBounds, batch: CommandBatch)], by splitter: (any CommandSplitter)?
     ) {
         let bounds = parts.map(\.bounds)
         let span = RawSpan(_unsafeBytes: bytes.bytes)
@@ -82,7 +82,7 @@ final class CommandBatch {
                 let start = reader.offset
                 let key = try reader.takeLengthPrefixed32(span)
                 let command = try reader.takeLengthPrefixed32(span)
-                let shares = cutter?.cut(
+                let shares = splitter?.cut(
                     span.extracting(command.range), token: isAbandoned ? nil : tokens[index],
                     into: bounds)
                 if let shares {

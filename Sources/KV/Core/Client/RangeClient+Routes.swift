@@ -47,8 +47,8 @@ extension RangeClient {
     }
 
     /// A host of this node tells of its ranges.
-    func noteHomes(_ descriptors: [RangeDescriptor], on host: Place) {
-        guard host.node == place.node else { return }
+    func recordHomes(_ descriptors: [RangeDescriptor], on host: WorkerAddress) {
+        guard host.node == address.node else { return }
         for descriptor in descriptors where descriptor.id.store == .dist {
             homes[descriptor.id] = host
         }
@@ -70,12 +70,12 @@ extension RangeClient {
 
     func follow(_ route: ClientRoute) {
         let store = route.descriptor.id.store
-        if let known = map.descriptor(route.descriptor.id).flatMap(route.news(in:)) {
+        if let known = map.descriptor(route.descriptor.id).flatMap(route.update(in:)) {
             // A leader that was guessed before it led has refused, or dropped, what it was sent.
-            let isNews =
+            let isNew =
                 known.leader != route.descriptor.leader
                 || known.leaderTerm != route.descriptor.leaderTerm
-            if known.leader != nil, isNews {
+            if known.leader != nil, isNew {
                 route.attempts = 0
                 route.refusals = 0
                 route.mustResend = !route.inFlight.isEmpty
@@ -85,19 +85,19 @@ extension RangeClient {
             route.learn(known)
         }
         guard route.inFlight.isEmpty, let tiles = newerTiles(of: route) else { return }
-        let heirs = route.cut(into: tiles, next: route.nextNumber, by: cutter)
+        let heirs = route.cut(into: tiles, next: route.nextNumber, by: splitter)
         replace([route], with: heirs, in: store)
     }
 
     /// What was put to the old leader may never be answered: it comes before what waits. Where the
     /// range was cut since, the other parts are asked as well.
     private func repeatUnanswered(_ route: ClientRoute) {
-        let waiting = route.questions
-        route.questions = []
+        let waiting = route.queries
+        route.queries = []
         let isWaiting = Set(waiting)
-        let open = questions.requests(to: route.descriptor.id.store, in: route.descriptor.bounds)
-        for request in open where !isWaiting.contains(request) { place(request) }
-        route.questions += waiting
+        let open = queries.requests(to: route.descriptor.id.store, in: route.descriptor.bounds)
+        for request in open where !isWaiting.contains(request) { assign(request) }
+        route.queries += waiting
     }
 
     func newerTiles(of route: ClientRoute) -> [RangeDescriptor]? {
@@ -121,7 +121,7 @@ extension RangeClient {
             if route.mustResend || !route.waiting.isEmpty { markDirty(route) }
         }
         for route in old {
-            for request in route.questions { place(request) }
+            for request in route.queries { assign(request) }
             route.retire()
         }
     }

@@ -21,12 +21,12 @@ package enum ProposalRefusal: UInt8, Sendable, CaseIterable {
 /// in any order, `propose` and `query`, then `flush` once, last.
 ///
 /// Bounded by `waitingCommandsMax` and `waitingBytesMax` per range, the lane's window, and
-/// `openQuestionsMax`. Commands to one range are applied in the order of `propose`, exactly once
+/// `openQueriesMax`. Commands to one range are applied in the order of `propose`, exactly once
 /// if they end as `done`, not at all if as `unavailable`, and at most once if as `unknown`.
 /// Questions leave in the order of asking, behind what was proposed before; repeated ones may be
 /// answered later than younger ones.
 package final class RangeClient {
-    package let place: Place
+    package let address: WorkerAddress
     /// The life of this node that the lanes belong to.
     package let epoch: LivenessEpoch
     /// What is known of the ranges. Routes may lag behind it; see `ClientRoute`.
@@ -37,13 +37,13 @@ package final class RangeClient {
     var routes: [[ClientRoute]]
     var routeByRange: [RangeID: ClientRoute] = [:]
     /// Where this node has its own replicas of `dist`, which answer questions whoever leads.
-    var homes: [RangeID: Place] = [:]
+    var homes: [RangeID: WorkerAddress] = [:]
     /// This node lacks some of them: those questions go to the leaders like any other.
     package var asksLeadersForRoutes = false
     private var dirty: [ClientRoute] = []
     /// No route has a deadline before this; corrected when it is reached.
     private var wakeAt = Instant.distantFuture
-    var questions = QuestionTable()
+    var queries = QueryTable()
     /// Messages sent so far that must keep their order.
     private var ordered: UInt64 = 0
     /// Batches to use again.
@@ -54,21 +54,21 @@ package final class RangeClient {
 
     /// Of the `inbox` store's commands alone. It owns this client and lives longer: with a weak
     /// reference to it, each count of its references would cost three times as much.
-    package unowned(unsafe) var cutter: (any CommandCutter)?
+    package unowned(unsafe) var splitter: (any CommandSplitter)?
 
-    package init(place: Place, epoch: LivenessEpoch, map: RangeMap, seed: UInt64) {
-        self.place = place
+    package init(address: WorkerAddress, epoch: LivenessEpoch, map: RangeMap, seed: UInt64) {
+        self.address = address
         self.epoch = epoch
         random = SeededRandom(seed: seed)
         let highest = StoreKind.allCases.map(\.rawValue).max() ?? 0
         routes = Array(repeating: [], count: Int(highest) + 1)
         learn(map.all)
         for descriptor in map.all {
-            if let leader = descriptor.leader { noteHomes([descriptor], on: leader) }
+            if let leader = descriptor.leader { recordHomes([descriptor], on: leader) }
         }
     }
 
-    var lane: LaneID { LaneID(node: place.node, epoch: epoch, worker: place.worker) }
+    var lane: LaneID { LaneID(node: address.node, epoch: epoch, worker: address.worker) }
 
     // MARK: Commands
 
@@ -143,7 +143,7 @@ package final class RangeClient {
     }
 
     /// Where a message to the range of `key` would go; nil if no leader is known.
-    package func leader(_ store: StoreKind, key: RawSpan) -> Place? {
+    package func leader(_ store: StoreKind, key: RawSpan) -> WorkerAddress? {
         route(store, key)?.descriptor.leader
     }
 
@@ -151,8 +151,8 @@ package final class RangeClient {
     /// may be lost. False if no leader is known. `known` is the home of a leader that has just
     /// spoken: of a range that has long been quiet nothing may be known here.
     package func send(
-        _ kind: MessageKind, _ store: StoreKind, key: RawSpan, to known: Place? = nil,
-        outbox: Outbox,
+        _ kind: MessageKind, _ store: StoreKind, key: RawSpan, to known: WorkerAddress? = nil,
+        sendBuffer: SendBuffer,
         _ write: (inout ByteWriter) -> Void
     ) -> Bool {
         guard let descriptor = route(store, key)?.descriptor,
@@ -163,7 +163,7 @@ package final class RangeClient {
             ordered += 1
             serial = MachineMessage.Serial(epoch: epoch, number: ordered)
         }
-        outbox.send(kind, to: leader) { writer in
+        sendBuffer.send(kind, to: leader) { writer in
             MachineMessage.encodeHead(
                 range: descriptor.id, boundaryVersion: descriptor.boundaryVersion, key: key,
                 serial: serial, into: &writer)
@@ -175,16 +175,16 @@ package final class RangeClient {
     // MARK: Turn
 
     /// Sends what this turn has collected and what must be sent again.
-    package func flush(_ outbox: Outbox, now: Instant) {
+    package func flush(_ sendBuffer: SendBuffer, now: Instant) {
         guard !dirty.isEmpty else { return }
         let work = dirty
         dirty.removeAll(keepingCapacity: true)
         for route in work {
             route.isDirty = false
-            if !route.questions.isEmpty, !asksLeadersForRoutes,
+            if !route.queries.isEmpty, !asksLeadersForRoutes,
                 let home = homes[route.descriptor.id]
             {
-                sendQuestions(of: route, to: home, outbox)
+                sendQueries(of: route, to: home, sendBuffer)
             }
             if route.descriptor.leader == nil { route.askNextMember() }
             guard let leader = route.descriptor.leader else {
@@ -192,21 +192,21 @@ package final class RangeClient {
                 route.refusals += 1
                 continue
             }
-            sendBatches(of: route, to: leader, outbox, now)
-            sendQuestions(of: route, to: leader, outbox)
+            sendBatches(of: route, to: leader, sendBuffer, now)
+            sendQueries(of: route, to: leader, sendBuffer)
         }
     }
 
     private func sendBatches(
-        of route: ClientRoute, to leader: Place, _ outbox: Outbox, _ now: Instant
+        of route: ClientRoute, to leader: WorkerAddress, _ sendBuffer: SendBuffer, _ now: Instant
     ) {
         if route.mustResend {
             route.mustResend = false
-            for batch in route.inFlight { send(batch, to: leader, outbox) }
+            for batch in route.inFlight { send(batch, to: leader, sendBuffer) }
             if route.inFlight.isEmpty {
                 route.retryAt = .distantFuture
             } else {
-                awaitAnswer(of: route, attempts: route.attempts, now)
+                awaitResponse(of: route, attempts: route.attempts, now)
             }
             route.attempts += 1
         }
@@ -221,24 +221,24 @@ package final class RangeClient {
             route.waitingCommands -= batch.tokens.count
             route.waitingBytes -= batch.bytes.count - CommandEnvelope.headBytes
             route.inFlight.append(batch)
-            send(batch, to: leader, outbox)
+            send(batch, to: leader, sendBuffer)
             sealed += 1
         }
         route.waiting.removeFirst(sealed)
-        if isFirst { awaitAnswer(of: route, attempts: 0, now) }
+        if isFirst { awaitResponse(of: route, attempts: 0, now) }
     }
 
     /// What is in flight is sent again if nothing is heard of it. Much takes its time: repeats of a
     /// large command would only hold it up.
-    func awaitAnswer(of route: ClientRoute, attempts: Int, _ now: Instant) {
+    func awaitResponse(of route: ClientRoute, attempts: Int, _ now: Instant) {
         let byteCount = route.inFlight.reduce(0) { $0 + $1.bytes.count }
         let travel = Duration.milliseconds(Int64(byteCount / RangeLimits.bytesPerMillisecond))
         retry(route, by: now + travel + backoff(attempts, refused: false))
     }
 
-    func send(_ batch: CommandBatch, to leader: Place, _ outbox: Outbox) {
+    func send(_ batch: CommandBatch, to leader: WorkerAddress, _ sendBuffer: SendBuffer) {
         batch.writeHead(lane: lane)
-        outbox.send(.proposal, to: leader) { $0.append(batch.bytes.bytes) }
+        sendBuffer.send(.proposal, to: leader) { $0.append(batch.bytes.bytes) }
     }
 
     func markDirty(_ route: ClientRoute) {
@@ -253,7 +253,7 @@ package final class RangeClient {
     }
 
     /// When `tick` is wanted; may be too early, never too late.
-    package var nextDeadline: Instant { min(questions.retryAt, wakeAt) }
+    package var nextDeadline: Instant { min(queries.retryAt, wakeAt) }
 
     /// Repeats what was not answered and ends what has taken too long.
     package func tick(now: Instant, completions: CompletionList) {
@@ -266,7 +266,7 @@ package final class RangeClient {
                 }
             }
         }
-        for request in questions.takeDue(at: now) { retry(request, now, completions) }
+        for request in queries.takeDue(at: now) { retry(request, now, completions) }
     }
 
     private func tick(_ route: ClientRoute, _ now: Instant, _ completions: CompletionList) {

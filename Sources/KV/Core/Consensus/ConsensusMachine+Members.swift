@@ -4,9 +4,9 @@ import Raft
 /// Who belongs to a group: changes that its leader's home wishes for, and replicas that are no
 /// more.
 extension ConsensusMachine {
-    func receive(_ wish: MembersWish) {
-        guard let group = groups[wish.range], group.node.role == .leader else { return }
-        group.wish = wish
+    func receive(_ reconfiguration: ReconfigureRequest) {
+        guard let group = groups[reconfiguration.range], group.node.role == .leader else { return }
+        group.reconfiguration = reconfiguration
         // Its clock must run until it is done.
         group.node.wake()
     }
@@ -14,26 +14,26 @@ extension ConsensusMachine {
     /// Makes the next change towards what is wished, if the last one is in force.
     func changeMembers(of group: RangeGroup) {
         guard group.node.role == .leader else {
-            group.wish = nil
+            group.reconfiguration = nil
             group.lost = []
             return
         }
-        guard let wish = group.wish else { return }
+        guard let reconfiguration = group.reconfiguration else { return }
         let step = MembersStep.next(
-            of: group.members, towards: wish, lost: group.lost, leader: group.node.id
+            of: group.members, towards: reconfiguration, lost: group.lost, leader: group.node.id
         ) { replica in
             group.node.table.members.contains { $0.id == replica && isReached($0, group) }
         }
         switch step {
-        case .done: group.wish = nil
+        case .done: group.reconfiguration = nil
         case .wait: break
         case .change(let change):
             if case .appended = group.node.propose(change) { metrics.changesProposed += 1 }
-        case .handOver(let heir): group.node.transferLeader(to: heir)
-        case .favour(let heir):
+        case .handOver(let transferee): group.node.transferLeader(to: transferee)
+        case .favour(let transferee):
             // If it does not take over, this leader goes on, and nothing waits for it again.
-            group.wish = nil
-            group.node.transferLeader(to: heir)
+            group.reconfiguration = nil
+            group.node.transferLeader(to: transferee)
         }
         markDirty(group)
     }
@@ -44,30 +44,30 @@ extension ConsensusMachine {
         guard replica.state == .replicate, !replica.isPaused,
             let node = group.members.node(of: replica.id)
         else { return false }
-        return neighbours.mayLead(node, electionTicks: options.electionTicks)
+        return peers.mayLead(node, electionTicks: options.electionTicks)
     }
 
     // MARK: Nodes that should not lead
 
     /// Ticks since the disk was last heard, while there is something to write.
-    private var diskSilence: Int { batchesUnderWay > 0 ? neighbours.ticks - diskHeardAt : 0 }
+    private var diskSilence: Int { batchesInFlight > 0 ? peers.ticks - diskHeardAt : 0 }
     /// A disk that is slow is heard again and again; one that is silent for so long hangs.
     private var diskSilenceMax: Int { 2 * options.electionTicks }
 
     /// A new leader here waits for the word of a living node, which does not come: others may reach
     /// that one. Where nobody does, each has tried before the first one tries again.
-    func noteApart() { if !isApart(for: 0) { apartSince = neighbours.ticks } }
+    func recordPeerUnreachable() { if !isApart(for: 0) { unreachableSince = peers.ticks } }
 
     /// Whether that was found so many ticks ago, and not too long ago to count.
     private func isApart(for ticks: Int) -> Bool {
-        guard let apartSince else { return false }
+        guard let unreachableSince else { return false }
         let end = Int(RangeLimits.absenceMax.nanoseconds / options.tick.nanoseconds)
-        return (ticks..<end).contains(neighbours.ticks - apartSince)
+        return (ticks..<end).contains(peers.ticks - unreachableSince)
     }
 
     /// Others should lead: the node ends, does not reach another one, or its disk hangs. What is
     /// led here is applied only once it is on that disk, though others may long have it on theirs.
-    var isUnfit: Bool { isEnding || diskSilence >= diskSilenceMax || isApart(for: 0) }
+    var shouldShedLeadership: Bool { isEnding || diskSilence >= diskSilenceMax || isApart(for: 0) }
 
     /// Nodes that became unfit at the same time have said so by then: none of them hands over to
     /// another.
@@ -78,10 +78,10 @@ extension ConsensusMachine {
 
     /// The node ends in good order: others lead from now on what it leads. Their ranges would stand
     /// still for an election timeout and more if they had to notice that it is gone.
-    package func beginEnd() {
+    package func beginShutdown() {
         isEnding = true
         // First: nobody hands anything back.
-        sayAlive()
+        sendNodeHeartbeat()
         handOver()
     }
 
@@ -98,8 +98,8 @@ extension ConsensusMachine {
             let current = reached.filter { $0.match >= committed }
             let heirs = current.isEmpty ? reached : current
             // Ranges go to different nodes, and after an election timeout to the next one.
-            let turn = group.range.number &+ UInt64(neighbours.ticks / options.electionTicks)
-            group.wish = nil
+            let turn = group.range.number &+ UInt64(peers.ticks / options.electionTicks)
+            group.reconfiguration = nil
             group.node.transferLeader(to: heirs[Int(turn % UInt64(heirs.count))].id)
             markDirty(group)
         }
@@ -109,16 +109,16 @@ extension ConsensusMachine {
 
     /// Election timeouts without a word from others until a replica asks whether it still counts;
     /// and while its group stands still, when silence is the rule.
-    private static let questionTimeouts = 4
-    private static let quietQuestionTimeouts = 64
+    private static let queryTimeouts = 4
+    private static let quietQueryTimeouts = 64
 
     /// A replica hears of no leader: it may have been removed while nobody could tell it.
     func askWhetherMember(_ group: RangeGroup) {
         let timeouts =
-            group.node.isQuiescent ? Self.quietQuestionTimeouts : Self.questionTimeouts
-        let isSilent = neighbours.ticks - group.heardAt >= timeouts * options.electionTicks
+            group.node.isQuiescent ? Self.quietQueryTimeouts : Self.queryTimeouts
+        let isSilent = peers.ticks - group.heardAt >= timeouts * options.electionTicks
         guard isSilent, group.node.role != .leader, !group.isAlone else { return }
-        group.heardAt = neighbours.ticks
+        group.heardAt = peers.ticks
         ask(group)
     }
 
@@ -126,9 +126,10 @@ extension ConsensusMachine {
     /// replica knows of; and one that may know more.
     func ask(_ group: RangeGroup, besides other: NodeID? = nil) {
         let others = Set(
-            group.members.nodes.map(\.node) + neighbours.nodes + [other].compactMap { $0 })
-        for node in others.sorted() where node != place.node {
-            outbox.send(.replicaQuestion, to: Place(node: node, worker: .consensus)) { writer in
+            group.members.nodes.map(\.node) + peers.nodes + [other].compactMap { $0 })
+        for node in others.sorted() where node != address.node {
+            sendBuffer.send(.replicaQuery, to: WorkerAddress(node: node, worker: .consensus)) {
+                writer in
                 ReplicaName(range: group.range, replica: group.node.id).encode(into: &writer)
             }
         }
@@ -136,23 +137,24 @@ extension ConsensusMachine {
 
     /// Only members answer. Those who were removed together must not send each other away: one that
     /// stays may not have heard that the change is committed, and need their votes until it has.
-    func answer(_ question: ReplicaName, to sender: Place) {
-        guard let group = groups[question.range],
+    func respond(_ query: ReplicaName, to sender: WorkerAddress) {
+        guard let group = groups[query.range],
             group.members.node(of: group.node.id) != nil,
-            question.replica <= group.members.lastReplica,
-            group.members.node(of: question.replica) == nil
+            query.replica <= group.members.lastReplica,
+            group.members.node(of: query.replica) == nil
         else { return }
-        sayGone(question.range, question.replica, to: sender)
+        sendReplicaRemoved(query.range, query.replica, to: sender)
     }
 
-    func sayGone(_ range: RangeID, _ replica: ReplicaID, to sender: Place) {
+    func sendReplicaRemoved(_ range: RangeID, _ replica: ReplicaID, to sender: WorkerAddress) {
         let known = groups[range].map(FormerReplica.init) ?? former[range]
         var (last, history) = (known?.lastIndex ?? 0, known?.history ?? TermHistory())
         // An earlier life may have known more than what is left of it.
         if let end = ends[range], end.index > last {
             (last, history) = (end.index, TermHistory(from: end))
         }
-        outbox.send(.replicaGone, to: Place(node: sender.node, worker: .consensus)) { writer in
+        sendBuffer.send(.replicaGone, to: WorkerAddress(node: sender.node, worker: .consensus)) {
+            writer in
             ReplicaName(
                 range: range, replica: replica, lastIndex: last, history: history
             ).encode(into: &writer)
@@ -162,16 +164,16 @@ extension ConsensusMachine {
     /// Somebody who does not know yet that this replica has been removed wants its vote. It must
     /// not depend on that: the log here may be longer, by entries that nobody will ever commit.
     /// What it needs to know is that the change is in force.
-    func sayFarewell(of group: RangeGroup, to sender: Place) {
+    func sayFarewell(of group: RangeGroup, to sender: WorkerAddress) {
         let own = group.node.id
         guard own <= group.members.lastReplica, group.members.node(of: own) == nil else { return }
-        sayGone(group.range, own, to: sender)
+        sendReplicaRemoved(group.range, own, to: sender)
     }
 
     /// A replica is no more: the one here, or one that this replica counts on.
     func receiveGone(_ gone: ReplicaName) {
         guard let group = groups[gone.range] else { return }
-        if group.node.id == gone.replica, gone.lastIndex < group.imposedIndex { return }
+        if group.node.id == gone.replica, gone.lastIndex < group.forcedIndex { return }
         applyKnown(gone.history, upTo: gone.lastIndex, group)
         if group.node.id == gone.replica { return retire(group) }
         guard group.node.role == .leader, group.members.node(of: gone.replica) != nil else {
@@ -179,8 +181,8 @@ extension ConsensusMachine {
         }
         group.lost.insert(gone.replica)
         // Its node is to have a new one.
-        if group.wish == nil {
-            group.wish = MembersWish(
+        if group.reconfiguration == nil {
+            group.reconfiguration = ReconfigureRequest(
                 range: gone.range, voters: group.members.voters, learners: group.members.learners)
         }
         group.node.wake()
@@ -196,11 +198,11 @@ extension ConsensusMachine {
     /// A start in between finds a state whose replica has ended, and goes through it once more.
     func retire(_ group: RangeGroup) {
         close(group)
-        if let place = traffic.receivingPlace(group.range),
-            traffic.receiving[place].step != .installs
+        if let position = traffic.receivingIndex(group.range),
+            traffic.receiving[position].step != .installs
         {
-            traffic.receiving.remove(at: place)
-            snapshotDoor?.drop(group.range)
+            traffic.receiving.remove(at: position)
+            snapshotPort?.drop(group.range)
         }
         retire(group.range, group.node.id.rawValue, FormerReplica(group))
     }
@@ -208,10 +210,10 @@ extension ConsensusMachine {
     func retire(_ range: RangeID, _ replica: UInt64, _ known: FormerReplica) {
         replicasRetired += 1
         removed[range] = max(removed[range] ?? 0, replica)
-        renounced.insert(range)
+        tombstoned.insert(range)
         former[range] = known
         if retiring.insert(range).inserted {
-            outbox.send(.replicaRemoved, to: known.home) { $0.append(rangeID: range) }
+            sendBuffer.send(.replicaRemoved, to: known.home) { $0.append(rangeID: range) }
         }
     }
 
@@ -228,7 +230,7 @@ extension ConsensusMachine {
         for forgotten in forgetting where forgotten.token == token {
             retiring.remove(forgotten.range)
             guard let home = former[forgotten.range]?.home else { continue }
-            outbox.send(.replicaForgotten, to: home) { $0.append(rangeID: forgotten.range) }
+            sendBuffer.send(.replicaForgotten, to: home) { $0.append(rangeID: forgotten.range) }
         }
         forgetting.removeAll { $0.token == token }
     }
@@ -240,7 +242,7 @@ extension ConsensusMachine {
 /// without that word: so the log keeps the end of it for later lives.
 struct FormerReplica {
     /// There its remains are cleared away.
-    let home: Place
+    let home: WorkerAddress
     /// Up to here entries were applied, with the terms that the history names.
     let lastIndex: UInt64
     let history: TermHistory
@@ -250,7 +252,7 @@ struct FormerReplica {
         history.term(at: lastIndex).map { LogPosition(index: lastIndex, term: $0) } ?? .zero
     }
 
-    init(home: Place, lastIndex: UInt64, history: TermHistory) {
+    init(home: WorkerAddress, lastIndex: UInt64, history: TermHistory) {
         self.home = home
         self.lastIndex = lastIndex
         self.history = history

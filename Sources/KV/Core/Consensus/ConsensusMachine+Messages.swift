@@ -14,7 +14,7 @@ extension ConsensusMachine {
     }
 
     func send(_ message: RaftMessage, of range: RangeID, to node: NodeID) {
-        outbox.send(.raft, to: Place(node: node, worker: .consensus)) { writer in
+        sendBuffer.send(.raft, to: WorkerAddress(node: node, worker: .consensus)) { writer in
             writer.append(rangeID: range)
             message.encode(into: &writer)
         }
@@ -22,21 +22,21 @@ extension ConsensusMachine {
 
     /// Bytes from another node: what is wrong with them is refused, counted, and changes nothing.
     func receiveMessage(
-        _ body: RawSpan, _ reader: inout ByteReader, from sender: Place
+        _ body: RawSpan, _ reader: inout ByteReader, from sender: WorkerAddress
     ) throws(ByteShortage) {
         let range = try reader.readRangeID(body)
         do throws(RaftDecodeError) {
             let message = try RaftMessage(decoding: body.extracting(reader.offset..<reader.end))
             // Snapshots travel in pieces, and are no message of the group.
-            if message.kind == .snapshot { return noteDamage() }
+            if message.kind == .snapshot { return recordDamage() }
             guard let group = groups[range] else {
-                return receiveAsNewcomer(message, of: range, from: sender)
+                return receiveAsUninitialized(message, of: range, from: sender)
             }
             guard isOpen(to: message.to, of: range, for: sender) else { return }
             group.meet(message.from, on: sender.node)
             // Others that were removed with this one would answer each other for ever.
             if message.kind == .append || message.kind == .heartbeat {
-                group.heardAt = neighbours.ticks
+                group.heardAt = peers.ticks
             }
             if message.kind == .vote || message.kind == .preVote {
                 sayFarewell(of: group, to: sender)
@@ -48,12 +48,12 @@ extension ConsensusMachine {
             }
             wake(group)
             if group.node.receive(message) == .refused {
-                noteDamage()
-                noteLoss(group, message)
+                recordDamage()
+                recordLoss(group, message)
             }
             markDirty(group)
         } catch {
-            noteDamage()
+            recordDamage()
         }
     }
 
@@ -67,13 +67,13 @@ extension ConsensusMachine {
     ///
     /// Not at once: where most have lost some, nobody could give them new replicas. Such a leader
     /// hears from too few and steps down, and the next one asks each what it has.
-    private func noteLoss(_ group: RangeGroup, _ refused: RaftMessage) {
+    private func recordLoss(_ group: RangeGroup, _ refused: RaftMessage) {
         guard refused.kind == .heartbeat, refused.commit > group.node.lastEntry.index else {
             return
         }
         var loss = LostEntries(
-            term: refused.term, last: refused.commit, since: neighbours.ticks,
-            heardAt: neighbours.ticks)
+            term: refused.term, last: refused.commit, since: peers.ticks,
+            heardAt: peers.ticks)
         if let known = group.loss, known.term == loss.term { loss.since = known.since }
         group.loss = loss
         guard loss.heardAt - loss.since >= Self.lossTimeouts * options.electionTicks else { return }
@@ -103,7 +103,7 @@ extension ConsensusMachine {
         if message.kind == .append { return message.term == loss.term }
         let isVote = message.kind == .vote || message.kind == .preVote
         return isVote && message.index < loss.last
-            && neighbours.ticks - loss.heardAt < Self.lossTimeouts * options.electionTicks
+            && peers.ticks - loss.heardAt < Self.lossTimeouts * options.electionTicks
     }
 }
 

@@ -4,11 +4,11 @@ import Raft
 /// How a replica's log begins in this life: behind the state that its home has.
 extension ConsensusMachine {
     /// The home has the range's state up to an entry: the log goes on from there.
-    func open(_ opened: OpenedReplica, home: Place) {
+    func open(_ opened: OpenedReplica, home: WorkerAddress) {
         let covered = opened.covered
         let range = covered.range
         awaited.remove(range)
-        let replica = opened.members.replica(on: place.node)
+        let replica = opened.members.replica(on: address.node)
         guard let own = replica, own.rawValue > removed[range] ?? 0,
             opened.members.isAlone || !isForgetful(range)
         else {
@@ -28,20 +28,20 @@ extension ConsensusMachine {
             close(group)
             recovered[range] = nil
         }
-        strangers[range] = nil
-        if covered.index <= AppliedState.firstIndex { noteCommits(of: home) }
+        uninitializedReplicas[range] = nil
+        if covered.index <= AppliedState.firstIndex { recordCommits(of: home) }
         let log = openLog(covered, opened.members.configuration, of: own, promised)
         let group = RangeGroup(
             home: home, log: log, node: RaftNode(options(of: own, covered), reading: log),
             members: opened.members, covered: covered, history: opened.history)
-        group.heardAt = neighbours.ticks
+        group.heardAt = peers.ticks
         groups[range] = group
         logByteCount += log.byteCount
-        neighbours.add(opened.members, besides: place.node)
+        peers.add(opened.members, besides: address.node)
         // Nobody has to be waited for: alone, or first among those who begin together.
         let isFirst = opened.members.configuration.voters.incoming.ids.first == own
         let isNew = covered.index <= AppliedState.firstIndex && log.lastIndex == covered.index
-        if group.isAlone || (isFirst && isNew && traffic.receivingPlace(range) == nil) {
+        if group.isAlone || (isFirst && isNew && traffic.receivingIndex(range) == nil) {
             group.node.campaign()
         }
         markDirty(group)
@@ -52,13 +52,13 @@ extension ConsensusMachine {
     /// not take part any more under its name. Behind a damaged log that goes for whatever the log
     /// does not name, too, until the next start: nobody knows what it has lost.
     private func isForgetful(_ range: RangeID) -> Bool {
-        if groups[range] != nil || renounced.contains(range) { return false }
+        if groups[range] != nil || tombstoned.contains(range) { return false }
         return recovered[range]?.isDamaged ?? isLogDamaged
     }
 
     /// A home has opened a replica that is no more: removed from its group before its remains were
     /// cleared away, or while a snapshot came for it; or no longer to be trusted.
-    private func discard(_ opened: OpenedReplica, _ replica: ReplicaID?, _ home: Place) {
+    private func discard(_ opened: OpenedReplica, _ replica: ReplicaID?, _ home: WorkerAddress) {
         let range = opened.covered.range
         let found = recovered.removeValue(forKey: range)
         let known = FormerReplica(
@@ -74,7 +74,7 @@ extension ConsensusMachine {
     /// A range that is new here may have been cut off another: its log must not outlive the
     /// knowledge that the cut was committed. Only a replay of it brings the range back before its
     /// first checkpoint.
-    private func noteCommits(of home: Place) {
+    private func recordCommits(of home: WorkerAddress) {
         for group in groups.values.sorted(by: { $0.range < $1.range })
         where group.home == home && group.node.appliedIndex > group.stored.commit {
             group.stored.commit = group.node.appliedIndex
@@ -102,7 +102,7 @@ extension ConsensusMachine {
         node.dropsForeignProposals = true
         node.stepsDownOnRemoval = true
         node.isQuiescenceAllowed = true
-        node.imposedTermLeap = RecoveryLimits.termLeap
+        node.forcedTermLeap = RecoveryLimits.termLeap
         return node
     }
 
@@ -146,9 +146,9 @@ extension ConsensusMachine {
             base: EntryID(term: found.compacted.term, index: found.compacted.index))
         // From the beginning: another member may not have what the state contains here.
         log.append(
-            found.entries.enumerated().map { place, entry in
+            found.entries.enumerated().map { position, entry in
                 RaftEntry(
-                    term: entry.term, index: found.firstIndex + UInt64(place),
+                    term: entry.term, index: found.firstIndex + UInt64(position),
                     kind: Raft.EntryKind(rawValue: entry.kind) ?? .command, payload: entry.bytes)
             })
         return log

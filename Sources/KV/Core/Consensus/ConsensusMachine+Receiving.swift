@@ -3,19 +3,19 @@ import Raft
 
 /// The follower's side of a snapshot: see `SnapshotTraffic`.
 extension ConsensusMachine {
-    func receivePart(_ message: SnapshotPartMessage, from sender: Place) {
+    func receivePart(_ message: SnapshotPartMessage, from sender: WorkerAddress) {
         let part = message.part
         guard isWanted(message, from: sender) else { return }
-        if let place = traffic.receivingPlace(message.range) {
-            let known = traffic.receiving[place]
+        if let address = traffic.receivingIndex(message.range) {
+            let known = traffic.receiving[address]
             if known.number == message.number {
-                traffic.receiving[place].silentTicks = 0
-                if known.step == .asks, part.offset == known.offset { write(part, place) }
+                traffic.receiving[address].silentTicks = 0
+                if known.step == .asks, part.offset == known.offset { write(part, address) }
                 return
             }
             // Another leader's; the one under way goes on as long as it does.
             guard known.step == .asks, known.silentTicks >= retryTicks else { return }
-            traffic.receiving.remove(at: place)
+            traffic.receiving.remove(at: address)
         }
         guard part.offset == 0, traffic.receiving.count < SnapshotLimits.receivingMax else {
             return
@@ -28,8 +28,8 @@ extension ConsensusMachine {
     }
 
     /// Whether the replica that a snapshot is for is here or may be, and lacks it.
-    private func isWanted(_ message: SnapshotPartMessage, from sender: Place) -> Bool {
-        guard snapshotDoor != nil, isOpen(to: message.replica, of: message.range, for: sender)
+    private func isWanted(_ message: SnapshotPartMessage, from sender: WorkerAddress) -> Bool {
+        guard snapshotPort != nil, isOpen(to: message.replica, of: message.range, for: sender)
         else {
             return false
         }
@@ -42,33 +42,33 @@ extension ConsensusMachine {
         return false
     }
 
-    private func write(_ part: SnapshotPart, _ place: Int) {
-        traffic.receiving[place].step = .writes
-        let receiving = traffic.receiving[place]
-        snapshotDoor?.take(part, of: receiving.range, number: receiving.number)
+    private func write(_ part: SnapshotPart, _ position: Int) {
+        traffic.receiving[position].step = .writes
+        let receiving = traffic.receiving[position]
+        snapshotPort?.take(part, of: receiving.range, number: receiving.number)
     }
 
     /// A piece has been written, or refused. `end`: where the next one begins.
     package func completeTake(
         _ range: RangeID, number: UInt64, end: UInt64, _ verdict: SnapshotIntake.Verdict
     ) {
-        guard let place = traffic.receivingPlace(range),
-            traffic.receiving[place].number == number, traffic.receiving[place].step == .writes
+        guard let slot = traffic.receivingIndex(range),
+            traffic.receiving[slot].number == number, traffic.receiving[slot].step == .writes
         else { return }
-        traffic.receiving[place].silentTicks = 0
-        traffic.receiving[place].offset = end
+        traffic.receiving[slot].silentTicks = 0
+        traffic.receiving[slot].offset = end
         switch verdict {
         case .more:
-            traffic.receiving[place].step = .asks
-            repeatNews(place)
+            traffic.receiving[slot].step = .asks
+            repeatUpdate(slot)
         case .complete(let history):
-            traffic.receiving[place].step = .installs
+            traffic.receiving[slot].step = .installs
             if let group = groups[range] {
-                applyKnown(history, upTo: traffic.receiving[place].position.index, group)
+                applyKnown(history, upTo: traffic.receiving[slot].position.index, group)
             }
-            repeatNews(place)
-            let position = traffic.receiving[place].position
-            outbox.send(.snapshotReady, to: home(of: range)) { writer in
+            repeatUpdate(slot)
+            let position = traffic.receiving[slot].position
+            sendBuffer.send(.snapshotReady, to: home(of: range)) { writer in
                 CoveredEntries(range: range, index: position.index, term: position.term)
                     .encode(into: &writer)
             }
@@ -78,61 +78,61 @@ extension ConsensusMachine {
         case .postponed:
             // The sender is not told, or it would begin anew at once: it gives up after a while.
             metrics.snapshotsRefused += 1
-            traffic.receiving.remove(at: place)
+            traffic.receiving.remove(at: slot)
         }
     }
 
     /// Of a replica that is not here yet: spread over the workers, as those of a start are.
-    private func home(of range: RangeID) -> Place {
+    private func home(of range: RangeID) -> WorkerAddress {
         if let home = groups[range]?.home ?? former[range]?.home { return home }
         let worker = range.number % UInt64(max(options.workers, 1))
-        return Place(node: place.node, worker: WorkerIndex(UInt16(worker)))
+        return WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
     }
 
     /// The range is here up to an entry: as a snapshot, or because it was cut off another
     /// meanwhile.
     func endReceiving(_ covered: CoveredEntries) {
-        guard let place = traffic.receivingPlace(covered.range) else { return }
-        let isInstalled = covered.index >= traffic.receiving[place].position.index
+        guard let position = traffic.receivingIndex(covered.range) else { return }
+        let isInstalled = covered.index >= traffic.receiving[position].position.index
         endReceiving(covered.range, isInstalled ? .installed : .refused)
     }
 
     /// A snapshot is in its place, or of no use.
-    func endReceiving(_ range: RangeID, _ kind: SnapshotNews.Kind) {
-        guard let place = traffic.receivingPlace(range) else { return }
-        let receiving = traffic.receiving.remove(at: place)
-        snapshotDoor?.drop(range)
+    func endReceiving(_ range: RangeID, _ kind: SnapshotStatus.Kind) {
+        guard let position = traffic.receivingIndex(range) else { return }
+        let receiving = traffic.receiving.remove(at: position)
+        snapshotPort?.drop(range)
         if kind == .installed { metrics.snapshotsInstalled += 1 }
         say(kind, range, receiving.replica, receiving.number, to: receiving.sender)
     }
 
-    private func repeatNews(_ place: Int) {
-        let receiving = traffic.receiving[place]
+    private func repeatUpdate(_ position: Int) {
+        let receiving = traffic.receiving[position]
         say(
             receiving.step == .installs ? .complete : .wanted, receiving.range, receiving.replica,
             receiving.number, at: receiving.offset, to: receiving.sender)
     }
 
     private func say(
-        _ kind: SnapshotNews.Kind, _ range: RangeID, _ replica: ReplicaID, _ number: UInt64,
-        at offset: UInt64 = 0, to sender: Place
+        _ kind: SnapshotStatus.Kind, _ range: RangeID, _ replica: ReplicaID, _ number: UInt64,
+        at offset: UInt64 = 0, to sender: WorkerAddress
     ) {
-        outbox.send(.snapshotNews, to: sender) { writer in
-            SnapshotNews(kind, range: range, replica: replica, number: number, offset: offset)
+        sendBuffer.send(.snapshotStatus, to: sender) { writer in
+            SnapshotStatus(kind, range: range, replica: replica, number: number, offset: offset)
                 .encode(into: &writer)
         }
     }
 
     func tickReceiving() {
-        for place in traffic.receiving.indices.reversed() {
-            traffic.receiving[place].silentTicks += 1
-            let receiving = traffic.receiving[place]
+        for position in traffic.receiving.indices.reversed() {
+            traffic.receiving[position].silentTicks += 1
+            let receiving = traffic.receiving[position]
             if receiving.step == .writes { continue }
             if receiving.step == .asks, receiving.silentTicks > silenceTicks {
-                traffic.receiving.remove(at: place)
-                snapshotDoor?.drop(receiving.range)
+                traffic.receiving.remove(at: position)
+                snapshotPort?.drop(receiving.range)
             } else if receiving.silentTicks % retryTicks == 0 {
-                repeatNews(place)
+                repeatUpdate(position)
             }
         }
     }

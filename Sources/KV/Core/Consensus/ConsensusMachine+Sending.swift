@@ -5,7 +5,7 @@ import Raft
 extension ConsensusMachine {
     /// A follower needs entries that this log has forgotten.
     func beginSnapshot(to replica: ReplicaID, of group: RangeGroup) {
-        guard snapshotDoor != nil, let node = group.members.node(of: replica),
+        guard snapshotPort != nil, let node = group.members.node(of: replica),
             !traffic.sends(to: replica, of: group.range),
             traffic.sending.count < SnapshotLimits.sendingMax
         else {
@@ -17,71 +17,74 @@ extension ConsensusMachine {
                 range: group.range, replica: replica, node: node, number: random.next(),
                 needed: group.node.appliedIndex))
         metrics.snapshotsBegun += 1
-        wishCheckpoint(of: group)
+        requestCheckpointOfHome(of: group)
     }
 
-    private func wishCheckpoint(of group: RangeGroup) {
-        outbox.send(.checkpointWish, to: group.home) { $0.append(rangeID: group.range) }
+    private func requestCheckpointOfHome(of group: RangeGroup) {
+        sendBuffer.send(.checkpointRequest, to: group.home) { $0.append(rangeID: group.range) }
     }
 
     /// The state store has everything up to an entry: snapshots that waited for it begin.
     func goOnSending(_ covered: CoveredEntries, _ group: RangeGroup) {
-        for place in traffic.sending.indices
-        where traffic.sending[place].range == group.range && traffic.sending[place].step == .waits {
-            if covered.index >= traffic.sending[place].needed {
-                readPart(place)
+        for position in traffic.sending.indices
+        where traffic.sending[position].range == group.range
+            && traffic.sending[position].step == .waits
+        {
+            if covered.index >= traffic.sending[position].needed {
+                readPart(position)
             } else {
-                wishCheckpoint(of: group)
+                requestCheckpointOfHome(of: group)
             }
         }
     }
 
-    private func readPart(_ place: Int) {
-        traffic.sending[place].step = .reads
-        traffic.sending[place].isHeldBack = false
-        let sending = traffic.sending[place]
-        snapshotDoor?.read(sending.range, number: sending.number, at: sending.offset)
+    private func readPart(_ position: Int) {
+        traffic.sending[position].step = .reads
+        traffic.sending[position].isHeldBack = false
+        let sending = traffic.sending[position]
+        snapshotPort?.read(sending.range, number: sending.number, at: sending.offset)
     }
 
     /// A piece has been read; nil if the store has nothing to give.
     package func completeRead(_ number: UInt64, _ part: SnapshotPart?) {
-        guard let place = traffic.sendingPlace(number) else { return }
-        guard let part else { return endSending(place, isDelivered: false) }
-        traffic.sending[place].step = .sent
-        traffic.sending[place].index = part.position.index
+        guard let address = traffic.sendingIndex(number) else { return }
+        guard let part else { return endSending(address, isDelivered: false) }
+        traffic.sending[address].step = .sent
+        traffic.sending[address].index = part.position.index
         traffic.budget -= part.bytes.count
         metrics.snapshotBytes += UInt64(part.bytes.count)
-        let sending = traffic.sending[place]
-        outbox.send(.snapshotPart, to: Place(node: sending.node, worker: .consensus)) { writer in
+        let sending = traffic.sending[address]
+        sendBuffer.send(.snapshotPart, to: WorkerAddress(node: sending.node, worker: .consensus)) {
+            writer in
             SnapshotPartMessage(
                 range: sending.range, replica: sending.replica, number: number, part: part
             ).encode(into: &writer)
         }
     }
 
-    func receiveNews(_ news: SnapshotNews) {
-        guard let place = traffic.sendingPlace(news.number),
-            traffic.sending[place].replica == news.replica
+    func receiveUpdate(_ update: SnapshotStatus) {
+        guard let position = traffic.sendingIndex(update.number),
+            traffic.sending[position].replica == update.replica
         else { return }
-        traffic.sending[place].silentTicks = 0
-        switch news.kind {
+        traffic.sending[position].silentTicks = 0
+        switch update.kind {
         case .wanted:
-            guard traffic.sending[place].step == .sent else { return }
-            traffic.sending[place].offset = news.offset
-            if traffic.budget > 0 { readPart(place) } else { holdBack(place) }
+            guard traffic.sending[position].step == .sent else { return }
+            traffic.sending[position].offset = update.offset
+            if traffic.budget > 0 { readPart(position) } else { holdBack(position) }
         case .complete:
-            traffic.sending[place].step = .delivered
-            snapshotDoor?.close(news.number)
-        case .installed: endSending(place, isDelivered: true)
-        case .refused: endSending(place, isDelivered: false)
+            traffic.sending[position].step = .delivered
+            snapshotPort?.close(update.number)
+        case .installed: endSending(position, isDelivered: true)
+        case .refused: endSending(position, isDelivered: false)
         }
     }
 
-    private func holdBack(_ place: Int) { traffic.sending[place].isHeldBack = true }
+    private func holdBack(_ position: Int) { traffic.sending[position].isHeldBack = true }
 
-    private func endSending(_ place: Int, isDelivered: Bool) {
-        let sending = traffic.sending.remove(at: place)
-        snapshotDoor?.close(sending.number)
+    private func endSending(_ position: Int, isDelivered: Bool) {
+        let sending = traffic.sending.remove(at: position)
+        snapshotPort?.close(sending.number)
         guard let group = groups[sending.range] else { return }
         if isDelivered, let index = sending.index {
             metrics.snapshotsSent += 1
@@ -99,15 +102,15 @@ extension ConsensusMachine {
     func tickSending() {
         let share = Int(Double(SnapshotLimits.bytesPerSecond) * (options.tick / .seconds(1)))
         traffic.budget = min(traffic.budget + share, share)
-        for place in traffic.sending.indices.reversed() {
-            if traffic.sending[place].isWithOther { traffic.sending[place].silentTicks += 1 }
-            let sending = traffic.sending[place]
+        for position in traffic.sending.indices.reversed() {
+            if traffic.sending[position].isWithOther { traffic.sending[position].silentTicks += 1 }
+            let sending = traffic.sending[position]
             let isLeading = groups[sending.range]?.node.role == .leader
             if !isLeading || sending.silentTicks > silenceTicks {
-                endSending(place, isDelivered: false)
+                endSending(position, isDelivered: false)
             } else if sending.step == .sent {
                 let isLost = sending.silentTicks % retryTicks == 0
-                if (sending.isHeldBack || isLost) && traffic.budget > 0 { readPart(place) }
+                if (sending.isHeldBack || isLost) && traffic.budget > 0 { readPart(position) }
             }
         }
     }

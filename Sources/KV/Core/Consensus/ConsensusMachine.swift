@@ -3,7 +3,7 @@ import Raft
 
 /// A consensus machine's way to the disk that keeps the logs. Two conformers: the log's writer
 /// thread, and the simulator's disk.
-package protocol LogDoor: AnyObject {
+package protocol LogPort: AnyObject {
     /// Writes a finished batch; `ConsensusMachine.complete` follows once it is safe, in the order
     /// of writing for batches of equal durability.
     func write(_ batch: LogBatch)
@@ -43,7 +43,7 @@ package struct ConsensusOptions: Sendable {
 /// Owned by the node's cluster loop. Entries come from the homes of the replicas and go back to
 /// them once a majority has them on disk; it looks at none of them. The order that safety needs
 /// stands here, and the simulator runs it as it is: entries and votes go to the disk first
-/// (`LogDoor`), what they promise leaves in `complete`, and only what is committed and on this
+/// (`LogPort`), what they promise leaves in `complete`, and only what is committed and on this
 /// node's own disk is applied.
 /// ```
 ///  home -- entryProposal -> receive -> [group] -> endTurn -> LogDoor -> complete -> [group]
@@ -51,12 +51,12 @@ package struct ConsensusOptions: Sendable {
 /// ```
 /// Bounded by the ranges of the node and, for each, by `ConsensusOptions`.
 package final class ConsensusMachine {
-    package let place: Place
-    let outbox: Outbox
+    package let address: WorkerAddress
+    let sendBuffer: SendBuffer
     package let options: ConsensusOptions
-    private let door: any LogDoor
+    private let logPort: any LogPort
     /// Nil where no other node is ever sent anything.
-    let snapshotDoor: (any SnapshotDoor)?
+    let snapshotPort: (any SnapshotPort)?
     /// What the disk has of each range, until its home opens it.
     var recovered: [RangeID: LogRecovery.Range]
     /// Ranges whose state is on disk, until their homes have opened them: before that nobody knows
@@ -82,21 +82,21 @@ package final class ConsensusMachine {
     private var lastToken: UInt64 = 0
     /// Batches that the disk has not finished, and the tick when it last finished one, or got the
     /// first of them.
-    private(set) var batchesUnderWay = 0
+    private(set) var batchesInFlight = 0
     private(set) var diskHeardAt = 0
     var random: SeededRandom
     private var ready = Ready()
-    var neighbours = NodeTable()
-    /// See `beginEnd`.
+    var peers = NodeTable()
+    /// See `beginShutdown`.
     var isEnding = false
-    /// Tick in which a living node was found not to answer this one: see `noteApart`.
-    var apartSince: Int?
+    /// Tick in which a living node was found not to answer this one: see `recordPeerUnreachable`.
+    var unreachableSince: Int?
     var traffic = SnapshotTraffic()
     var recovery = RecoveryState()
     /// The highest replica id of each range that this node had and has no more.
     var removed: [RangeID: UInt64]
     /// Ranges whose replica here was given up in this life: the next one is certainly new.
-    var renounced: Set<RangeID> = []
+    var tombstoned: Set<RangeID> = []
     /// Ranges whose replica here has ended, until the log has forgotten them; and the batches that
     /// have that.
     var retiring: Set<RangeID> = []
@@ -105,9 +105,9 @@ package final class ConsensusMachine {
     var former: [RangeID: FormerReplica] = [:]
     /// The last entry that was applied of a range whose replica ended in an earlier life.
     let ends: [RangeID: LogPosition]
-    /// At most `SnapshotLimits.strangersMax`.
-    var strangers: [RangeID: Stranger] = [:]
-    var ballots: [Ballot] = []
+    /// At most `SnapshotLimits.uninitializedReplicasMax`.
+    var uninitializedReplicas: [RangeID: UninitializedReplica] = [:]
+    var pendingVotes: [PendingVote] = []
     /// Replicas that this node had to let go of: its neighbours hear the number.
     package internal(set) var replicasRetired: UInt64 = 0
     package internal(set) var metrics = ConsensusMetrics()
@@ -118,17 +118,18 @@ package final class ConsensusMachine {
         var message: RaftMessage
     }
 
-    /// `place` is the one to which homes and other nodes send; `awaited` are the ranges that homes
-    /// are about to open.
+    /// `address` is the one to which homes and other nodes send; `awaited` are the ranges that
+    /// homes are about to open.
     package init(
-        place: Place, outbox: Outbox, door: any LogDoor, snapshots: (any SnapshotDoor)? = nil,
+        address: WorkerAddress, sendBuffer: SendBuffer, logPort: any LogPort,
+        snapshots: (any SnapshotPort)? = nil,
         recovery: LogRecovery = LogRecovery(), awaited: Set<RangeID> = [],
         options: ConsensusOptions = ConsensusOptions()
     ) {
-        self.place = place
-        self.outbox = outbox
-        self.door = door
-        snapshotDoor = snapshots
+        self.address = address
+        self.sendBuffer = sendBuffer
+        self.logPort = logPort
+        snapshotPort = snapshots
         self.awaited = awaited
         removed = recovery.removed
         ends = recovery.ends
@@ -137,7 +138,7 @@ package final class ConsensusMachine {
         self.options = options
         recovered = Dictionary(uniqueKeysWithValues: recovery.ranges.map { ($0.id, $0) })
         // Nodes that draw the same election timeouts would stand against each other for ever.
-        var source = SeededRandom(seed: options.seed ^ place.node.rawValue << 32)
+        var source = SeededRandom(seed: options.seed ^ address.node.rawValue << 32)
         random = SeededRandom(seed: source.next())
         if hasForgotten, removed[Self.forgottenMark] == nil {
             removed[Self.forgottenMark] = 1
@@ -148,16 +149,16 @@ package final class ConsensusMachine {
     // MARK: Events
 
     /// A frame from a home on this node, or from another node's machine.
-    package func receive(_ kind: MessageKind, _ body: RawSpan, from sender: Place) {
+    package func receive(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
             if !recovery.shunned.isEmpty, recovery.shunned.contains(sender.node) { return }
             if kind == .recovery {
                 receive(try RecoveryMessage(body), from: sender)
-            } else if sender.node == place.node {
+            } else if sender.node == address.node {
                 try receiveFromHome(kind, body, &reader, sender)
             } else {
-                neighbours.hear(sender.node)
+                peers.hear(sender.node)
                 try receiveFromNode(kind, body, &reader, sender)
             }
         } catch {
@@ -166,7 +167,7 @@ package final class ConsensusMachine {
     }
 
     private func receiveFromHome(
-        _ kind: MessageKind, _ body: RawSpan, _ reader: inout ByteReader, _ home: Place
+        _ kind: MessageKind, _ body: RawSpan, _ reader: inout ByteReader, _ home: WorkerAddress
     ) throws(ByteShortage) {
         if kind == .entryProposal {
             try propose(body, &reader, from: home)
@@ -176,34 +177,34 @@ package final class ConsensusMachine {
             cover(try CoveredEntries(body, reader: &reader))
         } else if kind == .replicaOpened {
             open(try OpenedReplica(body, reader: &reader), home: home)
-        } else if kind == .membersWish {
-            receive(try MembersWish(body, reader: &reader))
+        } else if kind == .reconfigureRequest {
+            receive(try ReconfigureRequest(body, reader: &reader))
         } else if kind == .snapshotUnused {
             endReceiving(try reader.readRangeID(body), .refused)
         } else if kind == .replicaStopped {
             forget(try reader.readRangeID(body))
-        } else if kind == .roster {
-            let roster = try Roster(body)
-            neighbours.remove(roster.all(.gone))
-            recovery.note(roster)
+        } else if kind == .nodeRegistry {
+            let nodeRegistry = try NodeRegistry(body)
+            peers.remove(nodeRegistry.all(.gone))
+            recovery.note(nodeRegistry)
         } else if kind == .nodeSilent {
-            noteApart()
+            recordPeerUnreachable()
         } else if kind != .nodeMoved, kind != .gossipAddress {
             throw ByteShortage()
         }
     }
 
     private func receiveFromNode(
-        _ kind: MessageKind, _ body: RawSpan, _ reader: inout ByteReader, _ sender: Place
+        _ kind: MessageKind, _ body: RawSpan, _ reader: inout ByteReader, _ sender: WorkerAddress
     ) throws(ByteShortage) {
         if kind == .raft {
             try receiveMessage(body, &reader, from: sender)
         } else if kind == .snapshotPart {
             receivePart(try SnapshotPartMessage(body, reader: &reader), from: sender)
-        } else if kind == .snapshotNews {
-            receiveNews(try SnapshotNews(body, reader: &reader))
-        } else if kind == .replicaQuestion {
-            answer(try ReplicaName(body, reader: &reader), to: sender)
+        } else if kind == .snapshotStatus {
+            receiveUpdate(try SnapshotStatus(body, reader: &reader))
+        } else if kind == .replicaQuery {
+            respond(try ReplicaName(body, reader: &reader), to: sender)
         } else if kind == .replicaGone {
             receiveGone(try ReplicaName(body, reader: &reader))
         } else if kind == .nodeAlive {
@@ -215,11 +216,11 @@ package final class ConsensusMachine {
 
     package var snapshotMoments: [SnapshotMoment] { traffic.moments }
 
-    func noteDamage() { metrics.damagedFrames += 1 }
+    func recordDamage() { metrics.damagedFrames += 1 }
 
     /// `ConsensusOptions.tick` has passed. `wallTime` is only compared with that of other nodes.
     package func tick(wallTime: WallTime) {
-        tickNeighbours(wallTime: wallTime)
+        tickPeers(wallTime: wallTime)
         tickSending()
         tickReceiving()
         tickRecovery()
@@ -239,13 +240,13 @@ package final class ConsensusMachine {
 
     /// A batch is as safe as it was to be.
     package func complete(_ batch: LogBatch) {
-        batchesUnderWay -= 1
-        diskHeardAt = neighbours.ticks
+        batchesInFlight -= 1
+        diskHeardAt = peers.ticks
         for write in waiting.removeValue(forKey: batch.token) ?? [] {
             keepPromises(of: write.message, write.group)
         }
         if !forgetting.isEmpty { completeRetiring(batch.token) }
-        if !ballots.isEmpty { completeVotes(batch.token) }
+        if !pendingVotes.isEmpty { completeVotes(batch.token) }
         batch.removeAll()
         spare.append(batch)
     }
@@ -279,9 +280,9 @@ package final class ConsensusMachine {
         }
         for batch in [durable, relaxed] {
             guard let batch, batch.finish() > 0 else { continue }
-            if batchesUnderWay == 0 { diskHeardAt = neighbours.ticks }
-            batchesUnderWay += 1
-            door.write(batch)
+            if batchesInFlight == 0 { diskHeardAt = peers.ticks }
+            batchesInFlight += 1
+            logPort.write(batch)
         }
         durable = nil
         relaxed = nil
@@ -296,7 +297,7 @@ package final class ConsensusMachine {
     // MARK: Proposals
 
     private func propose(
-        _ body: RawSpan, _ reader: inout ByteReader, from home: Place
+        _ body: RawSpan, _ reader: inout ByteReader, from home: WorkerAddress
     ) throws(ByteShortage) {
         let range = try reader.readRangeID(body)
         let entry = body.extracting(reader.offset..<reader.end)
@@ -310,7 +311,7 @@ package final class ConsensusMachine {
         case .appended, .ignored, .passedOn: metrics.proposals += 1
         case .dropped:
             metrics.refusals += 1
-            outbox.send(.entryRefused, to: home) { writer in
+            sendBuffer.send(.entryRefused, to: home) { writer in
                 entry.withUnsafeBytes { RefusedEntry.encode(range, $0, into: &writer) }
             }
         }
@@ -470,7 +471,9 @@ package final class ConsensusMachine {
                 committed.isChangeOfMembers = true
                 payload = change(entry, of: group)
             }
-            outbox.send(.entryCommitted, to: group.home) { committed.encode(payload, into: &$0) }
+            sendBuffer.send(.entryCommitted, to: group.home) {
+                committed.encode(payload, into: &$0)
+            }
         }
         for response in message.work?.responses ?? [] { _ = group.node.complete(response) }
         trim(group)
@@ -479,8 +482,8 @@ package final class ConsensusMachine {
     /// Puts a change of the configuration into force; returns the members that follow from it.
     private func change(_ entry: RaftEntry, of group: RangeGroup) -> [UInt8] {
         let change = ConfigurationChange(payload: entry.payload)
-        if let imposed = change.flatMap(ImposedChange.init) {
-            imposed.apply(to: group)
+        if let forced = change.flatMap(ForcedConfigurationChange.init) {
+            forced.apply(to: group)
         } else if let change {
             do throws(ConfigurationError) {
                 group.members.follow(
@@ -489,7 +492,7 @@ package final class ConsensusMachine {
                 metrics.refusedChanges += 1
             }
         }
-        neighbours.add(group.members, besides: place.node)
+        peers.add(group.members, besides: address.node)
         var writer = ByteWriter(capacity: 64)
         group.members.encode(into: &writer)
         return writer.array
@@ -499,13 +502,13 @@ package final class ConsensusMachine {
     private func tellRole(of group: RangeGroup) {
         let leads = group.node.role == .leader && group.appliedTerm == group.node.term
         let isSettled = leads || group.node.role != .leader
-        var news = Leadership(
+        var update = Leadership(
             range: group.range, term: group.node.term, isHere: leads,
             leader: isSettled ? group.node(of: group.node.leader) : nil)
-        guard news != group.told else { return }
-        group.told = news
-        if leads { news.clockLead = neighbours.clockLead(over: group.members.voters) }
-        outbox.send(.leadership, to: group.home) { news.encode(into: &$0) }
+        guard update != group.told else { return }
+        group.told = update
+        if leads { update.clockLead = peers.clockLead(over: group.members.voters) }
+        sendBuffer.send(.leadership, to: group.home) { update.encode(into: &$0) }
     }
 }
 

@@ -23,20 +23,22 @@ package enum MembersStep: Equatable {
     /// `lost`: replicas that their nodes no longer have. `hasLog`: whom the log reaches
     /// now; a node that is down is not among them.
     package static func next(
-        of members: GroupMembers, towards wish: MembersWish, lost: Set<ReplicaID>,
+        of members: GroupMembers, towards reconfiguration: ReconfigureRequest, lost: Set<ReplicaID>,
         leader: ReplicaID, hasLog: (ReplicaID) -> Bool
     ) -> MembersStep {
         let configuration = members.configuration
-        if wish.voters.isEmpty { return .done }
+        if reconfiguration.voters.isEmpty { return .done }
         if configuration.voters.isJoint { return .wait }
-        func living(_ node: NodeID) -> ReplicaID? {
+        func alive(_ node: NodeID) -> ReplicaID? {
             members.replica(on: node).flatMap { lost.contains($0) ? nil : $0 }
         }
-        let homeless = (wish.voters + wish.learners).filter { living($0) == nil }
+        let homeless = (reconfiguration.voters + reconfiguration.learners).filter {
+            alive($0) == nil
+        }
         if !homeless.isEmpty { return join(homeless, members, lost) }
 
-        let voters = wish.voters.compactMap(living)
-        let learners = wish.learners.compactMap(living).filter { !voters.contains($0) }
+        let voters = reconfiguration.voters.compactMap(alive)
+        let learners = reconfiguration.learners.compactMap(alive).filter { !voters.contains($0) }
         let risen = voters.filter { !configuration.voters.incoming.contains($0) }
         guard risen.allSatisfy(hasLog) else { return .wait }
         var changes = risen.map { ReplicaChange(.addVoter, $0) }
@@ -51,14 +53,18 @@ package enum MembersStep: Equatable {
             return changes.isEmpty ? .wait : .change(ConfigurationChange(changes))
         }
         if leaving.contains(leader) || fallen.contains(leader) {
-            let heir = voters.first { configuration.voters.incoming.contains($0) && hasLog($0) }
-            if let heir { return .handOver(heir) }
+            let transferee = voters.first {
+                configuration.voters.incoming.contains($0) && hasLog($0)
+            }
+            if let transferee { return .handOver(transferee) }
         } else {
             changes += leaving.map { ReplicaChange(.remove, $0) }
             changes += fallen.map { ReplicaChange(.addLearner, $0) }
         }
         if !changes.isEmpty { return .change(ConfigurationChange(changes)) }
-        let favourite = wish.leader.flatMap(living).flatMap { voters.contains($0) ? $0 : nil }
+        let favourite = reconfiguration.leader.flatMap(alive).flatMap {
+            voters.contains($0) ? $0 : nil
+        }
         guard let favourite, favourite != leader, hasLog(favourite) else { return .done }
         return .favour(favourite)
     }

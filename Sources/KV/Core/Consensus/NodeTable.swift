@@ -13,7 +13,7 @@ struct NodeTable {
     private var heardAt: [NodeID: Int] = [:]
     /// What each node said last of its replicas.
     private var standings: [NodeID: Standing] = [:]
-    /// Nodes that said last that they should not lead: see `ConsensusMachine.isUnfit`.
+    /// Nodes that said last that they should not lead: see `ConsensusMachine.shouldShedLeadership`.
     private var unfit: Set<NodeID> = []
     /// This node's clock at the last tick.
     private(set) var wallTime = WallTime.zero
@@ -58,8 +58,12 @@ struct NodeTable {
         return standings.updateValue(standing, forKey: node) != nil
     }
 
-    mutating func note(_ node: NodeID, isUnfit: Bool) {
-        if isUnfit, heardAt[node] != nil { unfit.insert(node) } else { unfit.remove(node) }
+    mutating func note(_ node: NodeID, shouldShedLeadership: Bool) {
+        if shouldShedLeadership, heardAt[node] != nil {
+            unfit.insert(node)
+        } else {
+            unfit.remove(node)
+        }
     }
 
     mutating func note(_ time: WallTime, of node: NodeID) {
@@ -90,20 +94,21 @@ struct NodeTable {
 }
 
 extension ConsensusMachine {
-    func tickNeighbours(wallTime: WallTime) {
-        neighbours.tick(wallTime: wallTime)
-        guard neighbours.ticks % options.heartbeatTicks == 0 else { return }
-        sayAlive()
+    func tickPeers(wallTime: WallTime) {
+        peers.tick(wallTime: wallTime)
+        guard peers.ticks % options.heartbeatTicks == 0 else { return }
+        sendNodeHeartbeat()
         reportSilence()
     }
 
-    func sayAlive() {
-        for node in neighbours.nodes {
-            outbox.send(.nodeAlive, to: Place(node: node, worker: .consensus)) { writer in
+    func sendNodeHeartbeat() {
+        for node in peers.nodes {
+            sendBuffer.send(.nodeAlive, to: WorkerAddress(node: node, worker: .consensus)) {
+                writer in
                 writer.append(bigEndian: options.epoch.rawValue)
                 writer.append(bigEndian: replicasRetired)
-                writer.append(isUnfit ? 1 : 0)
-                writer.append(bigEndian: neighbours.wallTime.milliseconds)
+                writer.append(shouldShedLeadership ? 1 : 0)
+                writer.append(bigEndian: peers.wallTime.milliseconds)
             }
         }
     }
@@ -115,9 +120,9 @@ extension ConsensusMachine {
     ) throws(ByteShortage) {
         let standing = NodeTable.Standing(
             epoch: LivenessEpoch(try reader.readUInt64(body)), retired: try reader.readUInt64(body))
-        neighbours.note(node, isUnfit: try reader.readUInt8(body) == 1)
-        neighbours.note(WallTime(milliseconds: try reader.readUInt64(body)), of: node)
-        guard neighbours.note(standing, of: node) else { return }
+        peers.note(node, shouldShedLeadership: try reader.readUInt8(body) == 1)
+        peers.note(WallTime(milliseconds: try reader.readUInt64(body)), of: node)
+        guard peers.note(standing, of: node) else { return }
         for group in groups.values.sorted(by: { $0.range < $1.range })
         where group.node.isQuiescent && group.node(of: group.node.leader) == node {
             group.node.wake()
@@ -125,22 +130,22 @@ extension ConsensusMachine {
         }
     }
 
-    /// Who leads `system` writes down whose life is over: see `RangeHost+Lives`. A new leader has
-    /// listened to everybody all along, so that nobody gets a second time of grace.
+    /// Who leads `system` writes down whose life is over: see `RangeHost+Liveness`. A new leader
+    /// has listened to everybody all along, so that nobody gets a second time of grace.
     private func reportSilence() {
         guard let group = groups[.system], group.node.role == .leader else { return }
         let limit = Int(RangeLimits.silenceMax.nanoseconds / options.tick.nanoseconds)
-        for node in neighbours.nodes where neighbours.silence(of: node) >= limit {
-            outbox.send(.nodeSilent, to: group.home) { $0.append(bigEndian: node.rawValue) }
+        for node in peers.nodes where peers.silence(of: node) >= limit {
+            sendBuffer.send(.nodeSilent, to: group.home) { $0.append(bigEndian: node.rawValue) }
         }
     }
 
     /// Ticks since the node of a group's leader was last heard; 0 where that does not matter.
     private func silence(ofLeaderOf group: RangeGroup) -> Int {
-        guard let leader = group.node(of: group.node.leader), leader != place.node else {
+        guard let leader = group.node(of: group.node.leader), leader != address.node else {
             return 0
         }
-        return neighbours.silence(of: leader)
+        return peers.silence(of: leader)
     }
 
     /// A group that stands still behind a leader whose node is silent must look for another. The
@@ -158,7 +163,7 @@ extension ConsensusMachine {
         let own = group.node.id
         guard group.node.leader == .none,
             group.members.configuration.learners.ids.contains(own),
-            (neighbours.ticks - group.heardAt) % options.electionTicks == 1
+            (peers.ticks - group.heardAt) % options.electionTicks == 1
         else { return }
         for (replica, _) in group.members.nodes where replica != own {
             send(
@@ -185,7 +190,7 @@ extension ConsensusMachine {
     }
 
     func permit(_ state: ReadState, _ group: RangeGroup) {
-        outbox.send(.readPermit, to: group.home) { writer in
+        sendBuffer.send(.readPermit, to: group.home) { writer in
             ReadPermit(range: group.range, number: state.context, index: state.index)
                 .encode(into: &writer)
         }

@@ -7,7 +7,7 @@ import Raft
 final class RangeGroup {
     let range: RangeID
     /// The worker that applies.
-    let home: Place
+    let home: WorkerAddress
     /// Entries that are on this node's disk and may still be asked for.
     let log: MemoryLog
     var node: RaftNode
@@ -34,7 +34,7 @@ final class RangeGroup {
     /// What this replica was last found to have forgotten.
     var loss: LostEntries?
     /// Who is to replicate the range; nil if that is so. The leader's.
-    var wish: MembersWish?
+    var reconfiguration: ReconfigureRequest?
     /// Where those are that wrote to this replica, and became members after what it has applied: a
     /// new leader hears nothing of a replica that cannot answer it. At most `metMax`.
     private var met: [ReplicaID: NodeID] = [:]
@@ -43,10 +43,10 @@ final class RangeGroup {
     var lost: Set<ReplicaID> = []
     /// The entry by which this replica recovered its range in this life; 0 for none. Whoever says
     /// that it is no member, and does not know that entry, is wrong.
-    var imposedIndex: UInt64 = 0
+    var forcedIndex: UInt64 = 0
 
     init(
-        home: Place, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,
+        home: WorkerAddress, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,
         covered: CoveredEntries, history: TermHistory
     ) {
         self.history = history

@@ -3,7 +3,7 @@ import Raft
 
 /// A consensus machine's way to the node's `SnapshotStage`. Calls return at once; `completeRead`
 /// and `completeTake` answer later. Two conformers: the store's thread, and the simulator's.
-package protocol SnapshotDoor: AnyObject {
+package protocol SnapshotPort: AnyObject {
     /// Reads the piece at an offset; `completeRead` follows.
     func read(_ range: RangeID, number: UInt64, at offset: UInt64)
     func close(_ number: UInt64)
@@ -61,7 +61,7 @@ struct SnapshotReceiving {
 
     let range: RangeID
     let replica: ReplicaID
-    let sender: Place
+    let sender: WorkerAddress
     let number: UInt64
     /// The last entry that it contains.
     let position: LogPosition
@@ -109,7 +109,7 @@ struct SnapshotTraffic {
             }
     }
 
-    func sendingPlace(_ number: UInt64) -> Int? { sending.firstIndex { $0.number == number } }
+    func sendingIndex(_ number: UInt64) -> Int? { sending.firstIndex { $0.number == number } }
 
-    func receivingPlace(_ range: RangeID) -> Int? { receiving.firstIndex { $0.range == range } }
+    func receivingIndex(_ range: RangeID) -> Int? { receiving.firstIndex { $0.range == range } }
 }

@@ -3,7 +3,7 @@ import Base
 /// What has changed since the node's state store was last written, over that store.
 ///
 /// ```
-///  reads:   top -> frozen -> the store below, asked by the host through its `StateDoor`
+///  reads:   top -> frozen -> the store below, asked by the host through its `StateStorePort`
 ///  writes:  top          freeze: top becomes frozen, and is written below      thaw: it is there
 /// ```
 /// Owned by one worker. A message that is consumed before the next checkpoint never reaches the

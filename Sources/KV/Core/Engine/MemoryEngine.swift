@@ -46,7 +46,7 @@ package final class MemoryEngine: Engine {
         var first: UnsafeRawBufferPointer { MemoryEngine.key(firstBlock) }
 
         /// The first entry is another one.
-        mutating func noteFirst() {
+        mutating func recordFirst() {
             firstBlock = entries[0].block
             head = KeyOrder.prefix(first)
         }
@@ -314,7 +314,7 @@ package final class MemoryEngine: Engine {
             from: entries + index, count: chunks[chunk].size - index)
         (entries + index).initialize(to: Entry(tail: tail, block: block))
         chunks[chunk].count += 1
-        if index == 0 { chunks[chunk].noteFirst() }
+        if index == 0 { chunks[chunk].recordFirst() }
         count += 1
     }
 
@@ -337,7 +337,7 @@ package final class MemoryEngine: Engine {
         let block = Self.block(key, value, kept)
         byteCount += Self.byteCount(block)
         chunks[chunk].entries[index].block = block
-        if index == 0 { chunks[chunk].noteFirst() }
+        if index == 0 { chunks[chunk].recordFirst() }
         old.deallocate()
     }
 
@@ -390,7 +390,7 @@ package final class MemoryEngine: Engine {
             entries.deallocate()
             chunks.remove(at: chunk)
         } else if index == 0 {
-            chunks[chunk].noteFirst()
+            chunks[chunk].recordFirst()
         }
     }
 

@@ -52,21 +52,24 @@ package struct FaultKnob: Sendable {
 
 /// Answers that a knob holds back, each until its turn.
 struct DelayedFrames {
-    private var frames: [(turn: UInt64, kind: MessageKind, place: Place, bytes: [UInt8])] = []
+    private var frames:
+        [(turn: UInt64, kind: MessageKind, address: WorkerAddress, bytes: [UInt8])] = []
     /// Beyond this many the next ones are lost.
     static let framesMax = 4_096
 
     var isEmpty: Bool { frames.isEmpty }
 
-    mutating func append(turn: UInt64, _ kind: MessageKind, to place: Place, _ bytes: [UInt8]) {
-        if frames.count < Self.framesMax { frames.append((turn, kind, place, bytes)) }
+    mutating func append(
+        turn: UInt64, _ kind: MessageKind, to address: WorkerAddress, _ bytes: [UInt8]
+    ) {
+        if frames.count < Self.framesMax { frames.append((turn, kind, address, bytes)) }
     }
 
-    mutating func send(through turn: UInt64, _ outbox: Outbox) {
+    mutating func send(through turn: UInt64, _ sendBuffer: SendBuffer) {
         // Removing nothing from nothing would allocate, in every turn.
         guard !frames.isEmpty else { return }
         for frame in frames where frame.turn <= turn {
-            outbox.send(frame.kind, to: frame.place) { $0.append(frame.bytes) }
+            sendBuffer.send(frame.kind, to: frame.address) { $0.append(frame.bytes) }
         }
         frames.removeAll { $0.turn <= turn }
     }

@@ -13,24 +13,24 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
     /// A life of a node begins: node u64, epoch u64. Decided in the `system` range; in others it
     /// tells the node's replica the time (`RangeClock`).
     case begin = 5
-    /// Not in the log: a `Question`.
-    case question = 64
+    /// Not in the log: a `Query`.
+    case query = 64
     /// Not in the log: kind of message u8, then a `MachineMessage`.
     case message = 65
-    /// Not in the log: an `EntryNews`, whose entry is committed.
+    /// Not in the log: an `EntryUpdate`, whose entry is committed.
     case committed = 66
-    /// Not in the log: an `EntryNews`, whose entry was not taken.
+    /// Not in the log: an `EntryUpdate`, whose entry was not taken.
     case refused = 67
     /// Not in the log: a `Leadership`.
     case leadership = 68
     /// Not in the log: a `ReadPermit`.
     case permit = 69
     /// Not in the log: everything applied so far is to be on disk.
-    case checkpointWish = 70
+    case checkpointRequest = 70
     /// Not in the log: kind of message u8, then what is to take the replica's place.
     case replacement = 71
-    /// Not in the log: an `OwnersTold`.
-    case rollCall = 72
+    /// Not in the log: an `OwnerResyncDone`.
+    case ownerResync = 72
 }
 
 /// One item of a replica's queue, or of a log entry.
@@ -40,7 +40,7 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
 /// ```
 struct HostItem {
     var kind: EntryKind
-    var from: Place
+    var from: WorkerAddress
     /// In the bytes that the item was read from.
     var payload: ByteRange
 
@@ -51,18 +51,18 @@ struct HostItem {
             throw ByteShortage()
         }
         self.kind = kind
-        from = try inner.readPlace(bytes)
+        from = try inner.readWorkerAddress(bytes)
         payload = try inner.take(inner.remaining)
     }
 
     static func append(
-        _ kind: EntryKind, from place: Place, to writer: inout ByteWriter,
+        _ kind: EntryKind, from address: WorkerAddress, to writer: inout ByteWriter,
         _ write: (inout ByteWriter) -> Void
     ) {
         let start = writer.count
         writer.append(bigEndian: UInt32(0))
         writer.append(kind.rawValue)
-        writer.append(place: place)
+        writer.append(address: address)
         write(&writer)
         let size = writer.count - start - 4
         writer.patch(bigEndian: UInt32(truncatingIfNeeded: size), at: start)

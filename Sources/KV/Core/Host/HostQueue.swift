@@ -20,9 +20,9 @@ struct HostQueue: ~Copyable {
     var isFull: Bool { byteCount >= RangeLimits.hostQueueBytesMax }
 
     mutating func append(
-        _ kind: EntryKind, from place: Place, _ write: (inout ByteWriter) -> Void
+        _ kind: EntryKind, from address: WorkerAddress, _ write: (inout ByteWriter) -> Void
     ) {
-        HostItem.append(kind, from: place, to: &arriving, write)
+        HostItem.append(kind, from: address, to: &arriving, write)
     }
 
     /// Makes what has arrived so far available to `next`.

@@ -5,30 +5,30 @@ import Base
 extension RangeHost {
     /// Takes a frame. Nothing is applied or answered yet, refusals apart.
     package func receive(
-        _ kind: MessageKind, _ body: RawSpan, from sender: Place, now: Instant
+        _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress, now: Instant
     ) {
         self.now = now
         do throws(ByteShortage) {
             if kind == .proposal {
                 try receiveProposal(body, from: sender)
             } else if kind == .query {
-                try receiveQuestion(body, from: sender)
+                try receiveQuery(body, from: sender)
             } else if kind == .rangeMap || kind == .remoteRanges {
                 map.insert(try RangeMapMessage.decode(body), saidBy: sender)
             } else if kind == .leaseRequest {
                 try receiveLeaseRequest(body, from: sender)
-            } else if kind == .ownersTold {
-                guard let replica = replicaByID[try OwnersTold(body).range] else { return }
+            } else if kind == .ownerResyncDone {
+                guard let replica = replicaByID[try OwnerResyncDone(body).range] else { return }
                 // Behind the announcements that it ends.
-                enqueue(.rollCall, from: sender, replica) { $0.append(body) }
+                enqueue(.ownerResync, from: sender, replica) { $0.append(body) }
             } else if kind == .leaseGrant {
                 try receiveGrant(body)
-            } else if kind == .roster {
-                try receiveRoster(body)
+            } else if kind == .nodeRegistry {
+                try receiveNodeRegistry(body)
             } else if kind == .routeLease {
-                let news = try LeaseNews(body)
-                if news.range.store == .system {
-                    rosterKnownAt = news.askedAt
+                let update = try LeaseUpdate(body)
+                if update.range.store == .system {
+                    nodeRegistryKnownAt = update.askedAt
                 }
             } else if kind == .nodeSilent {
                 try receiveSilence(body)
@@ -38,8 +38,8 @@ extension RangeHost {
                 try removeForgotten(body)
             } else if kind == .snapshotReady || kind == .replicaRemoved {
                 try receiveReplacement(kind, body, from: sender)
-            } else if let news = Self.news(kind) {
-                try receiveNews(news, body, from: sender)
+            } else if let update = Self.update(kind) {
+                try receiveUpdate(update, body, from: sender)
             } else {
                 try receiveMessage(kind, body, from: sender)
             }
@@ -51,7 +51,7 @@ extension RangeHost {
     // Not inlined: the compiler (6.3.1) fails on it inside loops.
     @inline(never)
     func enqueue(
-        _ kind: EntryKind, from sender: Place, _ replica: RangeReplica,
+        _ kind: EntryKind, from sender: WorkerAddress, _ replica: RangeReplica,
         _ write: (inout ByteWriter) -> Void
     ) {
         replica.queue.append(kind, from: sender, write)
@@ -59,16 +59,16 @@ extension RangeHost {
     }
 
     /// What the log says, by its kind in the queue.
-    private static func news(_ kind: MessageKind) -> EntryKind? {
+    private static func update(_ kind: MessageKind) -> EntryKind? {
         if kind == .entryCommitted { return .committed }
         if kind == .entryRefused { return .refused }
         if kind == .leadership { return .leadership }
-        if kind == .checkpointWish { return .checkpointWish }
+        if kind == .checkpointRequest { return .checkpointRequest }
         return kind == .readPermit ? .permit : nil
     }
 
-    private func receiveNews(
-        _ kind: EntryKind, _ body: RawSpan, from sender: Place
+    private func receiveUpdate(
+        _ kind: EntryKind, _ body: RawSpan, from sender: WorkerAddress
     ) throws(ByteShortage) {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
@@ -80,7 +80,7 @@ extension RangeHost {
         enqueue(kind, from: sender, replica) { $0.append(body.extracting(start..<reader.end)) }
     }
 
-    private func receiveProposal(_ body: RawSpan, from sender: Place) throws(ByteShortage) {
+    private func receiveProposal(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
         let envelope = try CommandEnvelope(body, reader: &reader)
         guard envelope.isWhole(body, reader: reader), envelope.number > 0 else {
@@ -106,24 +106,24 @@ extension RangeHost {
         checkpoint != nil && layerBytes > layerBytesMax * RangeLimits.layersWaitingMax
     }
 
-    private func receiveQuestion(_ body: RawSpan, from sender: Place) throws(ByteShortage) {
+    private func receiveQuery(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
-        let question = try Question(body, reader: &reader)
-        guard let replica = replicaByID[question.range] else {
-            refuse(question, .notLeader, to: sender)
+        let query = try Query(body, reader: &reader)
+        guard let replica = replicaByID[query.range] else {
+            refuse(query, .notLeader, to: sender)
             return
         }
         switch replica.queue.isFull ? .busy : fault?.arrival() ?? .taken {
-        case .taken: enqueue(.question, from: sender, replica) { $0.append(body) }
+        case .taken: enqueue(.query, from: sender, replica) { $0.append(body) }
         case .lost: break
-        case .busy: refuse(question, .busy, to: sender)
-        case .notLeader: refuse(question, .notLeader, to: sender)
-        case .staleBoundary: refuse(question, .staleBoundary, to: sender)
+        case .busy: refuse(query, .busy, to: sender)
+        case .notLeader: refuse(query, .notLeader, to: sender)
+        case .staleBoundary: refuse(query, .staleBoundary, to: sender)
         }
     }
 
     private func receiveMessage(
-        _ kind: MessageKind, _ body: RawSpan, from sender: Place
+        _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress
     ) throws(ByteShortage) {
         var reader = ByteReader(body)
         let message = try MachineMessage(body, reader: &reader)
@@ -146,28 +146,28 @@ extension RangeHost {
 
     /// Sends a message after the range that has its key now, or after that range's leader.
     func passOn(
-        _ kind: MessageKind, _ message: MachineMessage, _ body: RawSpan, by author: Place
+        _ kind: MessageKind, _ message: MachineMessage, _ body: RawSpan, by author: WorkerAddress
     ) {
         let key = body.array(message.key)
         guard message.hops < RangeLimits.messageHopsMax,
-            let heir = map.descriptor(message.range.store, at: key),
-            let leader = leader(of: heir.id)
+            let transferee = map.descriptor(message.range.store, at: key),
+            let leader = leader(of: transferee.id)
         else {
             droppedMessages += 1
             return
         }
-        if let replica = replicaByID[heir.id], replica.isLeading || !kind.isForLeader {
+        if let replica = replicaByID[transferee.id], replica.isLeading || !kind.isForLeader {
             guard hasRoom(for: kind, replica) else {
                 droppedMessages += 1
                 return
             }
             enqueue(.message, from: author, replica) { writer in
                 writer.append(kind.rawValue)
-                Self.write(message, body, by: author, to: heir, into: &writer)
+                Self.write(message, body, by: author, to: transferee, into: &writer)
             }
-        } else if leader != place {
-            outbox.send(kind, to: leader) {
-                Self.write(message, body, by: author, to: heir, into: &$0)
+        } else if leader != address {
+            sendBuffer.send(kind, to: leader) {
+                Self.write(message, body, by: author, to: transferee, into: &$0)
             }
         } else {
             droppedMessages += 1
@@ -175,11 +175,12 @@ extension RangeHost {
     }
 
     static func write(
-        _ message: MachineMessage, _ body: RawSpan, by author: Place, to heir: RangeDescriptor,
+        _ message: MachineMessage, _ body: RawSpan, by author: WorkerAddress,
+        to transferee: RangeDescriptor,
         into writer: inout ByteWriter
     ) {
         MachineMessage.encodeHead(
-            range: heir.id, boundaryVersion: heir.boundaryVersion,
+            range: transferee.id, boundaryVersion: transferee.boundaryVersion,
             key: body.extracting(message.key.range), serial: message.serial,
             passedOn: (message.hops + 1, author), into: &writer)
         writer.append(body.extracting(message.key.end..<body.byteCount))

@@ -54,10 +54,10 @@ extension RangeHost {
 
     private func home(_ replica: RangeReplica) -> HomeRange? {
         // Tests that lose answers are there for questions.
-        guard fault == nil, isPastOver(replica) else { return nil }
+        guard fault == nil, hasFencedEarlierEpochs(replica) else { return nil }
         // Of a range that every replica answers for, the caller looks at the lease itself.
         let isAlone = consensus == nil || !isShared(replica)
-        guard sharesQuestions(replica) || isAlone && replica.isLeading else { return nil }
+        guard sharesQueries(replica) || isAlone && replica.isLeading else { return nil }
         return HomeRange(
             bounds: replica.descriptor.bounds, machine: replica.machine, engine: replica.engine,
             number: replica.number)

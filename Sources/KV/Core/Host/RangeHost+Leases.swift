@@ -11,7 +11,7 @@ import Base
 /// that belongs to no cluster.
 extension RangeHost {
     /// Whether the replica shares its range's questions with others.
-    func sharesQuestions(_ replica: RangeReplica) -> Bool {
+    func sharesQueries(_ replica: RangeReplica) -> Bool {
         let store = replica.descriptor.id.store
         return (store == .dist || store == .system) && consensus != nil && isShared(replica)
     }
@@ -38,12 +38,12 @@ extension RangeHost {
     func tendLeases() {
         guard leasesDue <= now else { return }
         leasesDue = .distantFuture
-        for replica in replicas where replica.rollCall != nil {
-            tendRollCall(replica)
-            if replica.rollCall != nil { leasesDue = now + RangeLimits.rollCallRepeat }
+        for replica in replicas where replica.ownerResync != nil {
+            tendOwnerResync(replica)
+            if replica.ownerResync != nil { leasesDue = now + RangeLimits.ownerResyncRepeat }
         }
-        for replica in replicas where sharesQuestions(replica) {
-            watchLives(replica)
+        for replica in replicas where sharesQueries(replica) {
+            checkLiveness(replica)
             if replica.lease.renewAt <= now { requestLease(replica) }
             if replica.isLeading, !replica.held.isEmpty { release(replica) }
             leasesDue = min(leasesDue, replica.lease.renewAt, nextRelease(replica))
@@ -57,7 +57,7 @@ extension RangeHost {
         replica.lease.renewAt = now + RangeLimits.leaseRenewAfter
         // Nobody is known to lead: a request would only take the place of one that may be granted.
         guard replica.isLeading || replica.leaderNode != nil else { return }
-        replica.lease.noteRequest(at: now)
+        replica.lease.recordRequest(at: now)
         sendLeaseRequest(replica, number: replica.lease.number)
     }
 
@@ -65,17 +65,17 @@ extension RangeHost {
         guard let leader = replica.descriptor.leader else { return }
         let index = inForce(replica)
         replica.lease.toldIndex = index
-        outbox.send(.leaseRequest, to: leader) { writer in
+        sendBuffer.send(.leaseRequest, to: leader) { writer in
             LeaseRequest(
                 range: replica.descriptor.id, boundaryVersion: replica.descriptor.boundaryVersion,
-                holder: place, epoch: epoch, number: number, appliedIndex: index
+                holder: address, epoch: epoch, number: number, appliedIndex: index
             ).encode(into: &writer)
         }
     }
 
     /// What was applied here has been heard of by every worker: the leader may answer.
     func tellInForce(_ replica: RangeReplica) {
-        guard sharesQuestions(replica) else { return }
+        guard sharesQueries(replica) else { return }
         if !replica.unheard.isEmpty {
             replica.unheard.removeAll { $0.hold <= replica.releasedThrough }
         }
@@ -89,7 +89,7 @@ extension RangeHost {
         guard let replica = replicaByID[grant.range],
             let askedAt = replica.lease.sendingTime(of: grant.number)
         else { return }
-        replica.lease.noteGrant(
+        replica.lease.recordGrant(
             until: askedAt + .milliseconds(Int64(min(grant.milliseconds, 60_000))),
             behind: grant.commitIndex, grant.time, at: now)
         tellLease(replica)
@@ -97,13 +97,13 @@ extension RangeHost {
 
     /// Tells the workers of this node how long the range's patches hold, as soon as they do.
     func tellLease(_ replica: RangeReplica) {
-        replica.lease.noteApplied(replica.logIndex)
+        replica.lease.recordApplied(replica.logIndex)
         guard replica.lease.told < replica.lease.until else { return }
         replica.lease.told = replica.lease.until
         // The lease says how fresh the roster is: one that was only loaded must be there before it.
-        (replica.machine as? RosterMachine)?.tell(output)
+        (replica.machine as? NodeRegistryMachine)?.tell(output)
         tellWorkers(
-            LeaseNews(
+            LeaseUpdate(
                 range: replica.descriptor.id, until: replica.lease.until, time: replica.lease.time))
     }
 
@@ -111,40 +111,40 @@ extension RangeHost {
     /// what they heard of the old one.
     func voidLease(_ replica: RangeReplica) {
         leasesDue = .zero
-        tellWorkers(LeaseNews(range: replica.descriptor.id, until: .zero, time: .zero))
+        tellWorkers(LeaseUpdate(range: replica.descriptor.id, until: .zero, time: .zero))
     }
 
-    private func tellWorkers(_ news: LeaseNews) {
+    private func tellWorkers(_ update: LeaseUpdate) {
         for worker in 0..<workers {
-            let place = Place(node: place.node, worker: WorkerIndex(UInt16(worker)))
-            outbox.send(.routeLease, to: place) { news.encode(into: &$0) }
+            let address = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+            sendBuffer.send(.routeLease, to: address) { update.encode(into: &$0) }
         }
     }
 
     // MARK: The leader's side
 
     /// `boundaryVersion` is not compared: a range's halves are asked by their own ids.
-    func receiveLeaseRequest(_ body: RawSpan, from sender: Place) throws(ByteShortage) {
+    func receiveLeaseRequest(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
         let request = try LeaseRequest(body, reader: &reader)
         guard let replica = replicaByID[request.range] else {
             // Other nodes know which node leads, and not where the range is homed there.
             let leader = map.descriptor(request.range)?.leader
-            if let leader, leader.node == place.node, leader != place, leader != sender {
-                outbox.send(.leaseRequest, to: leader) { $0.append(body) }
+            if let leader, leader.node == address.node, leader != address, leader != sender {
+                sendBuffer.send(.leaseRequest, to: leader) { $0.append(body) }
             }
             return
         }
-        guard replica.isLeading, sharesQuestions(replica) else { return }
-        if request.holder.node != place.node {
+        guard replica.isLeading, sharesQueries(replica) else { return }
+        if request.holder.node != address.node {
             replica.granted.note(request.holder.node, inForce: request.appliedIndex)
             release(replica)
         }
         guard request.number > 0 else { return }
         if replica.descriptor.id.store == .system {
-            noteLife(request.holder.node, request.epoch, replica)
+            recordHeartbeat(request.holder.node, request.epoch, replica)
             // Whose life is over gets no lease in it: it is to hear so.
-            if let life = roster[request.holder.node], life.ended >= request.epoch { return }
+            if let life = nodeRegistry[request.holder.node], life.ended >= request.epoch { return }
         }
         replica.newLeases.append(request)
         activate(replica)
@@ -155,7 +155,7 @@ extension RangeHost {
     func grant(_ request: LeaseRequest, _ replica: RangeReplica) {
         guard replica.isLeading else { return }
         let node = request.holder.node
-        if node != place.node {
+        if node != address.node {
             guard replica.descriptor.hasReplica(on: node) else { return }
             // A replica that does not keep up delays answers by one lease, once.
             guard replica.granted.mayHold(node, inForce: request.appliedIndex) else { return }
@@ -166,7 +166,7 @@ extension RangeHost {
             replica.granted.grant(
                 node, until: now + RangeLimits.leaseTime + RangeLimits.leaseMargin)
         }
-        outbox.send(.leaseGrant, to: request.holder) { writer in
+        sendBuffer.send(.leaseGrant, to: request.holder) { writer in
             LeaseGrant(
                 range: request.range, number: request.number, term: replica.descriptor.leaderTerm,
                 milliseconds: UInt32(RangeLimits.leaseTime.nanoseconds / 1_000_000),
@@ -177,15 +177,15 @@ extension RangeHost {
 
     /// A new leader waits for every lease that an old one may have granted.
     func beginGranting(_ replica: RangeReplica) {
-        guard sharesQuestions(replica) else {
+        guard sharesQueries(replica) else {
             replica.granted = GrantedLeases()
             return
         }
         // The lease of a replica that has just been removed may run, too. While it is not known who
         // lives, a node that there never is stands for all.
-        let living = isKnown ? roster.living : [NodeID(0)]
-        let former = replica.members.hasLostAny ? living : []
-        let others = (replica.members.nodes.map(\.node) + former).filter { $0 != place.node }
+        let alive = isKnown ? nodeRegistry.alive : [NodeID(0)]
+        let former = replica.members.hasLostAny ? alive : []
+        let others = (replica.members.nodes.map(\.node) + former).filter { $0 != address.node }
         replica.granted = GrantedLeases(
             others: others, until: now + RangeLimits.leaseTime + RangeLimits.leaseMargin)
         leasesDue = .zero

@@ -49,7 +49,7 @@ extension RangeHost {
     /// Hands the collected entry over to be ordered.
     func propose(_ replica: RangeReplica) {
         guard !replica.draft.isEmpty, let consensus else { return }
-        outbox.send(.entryProposal, to: consensus) { writer in
+        sendBuffer.send(.entryProposal, to: consensus) { writer in
             EntryProposal.encode(replica.descriptor.id, replica.draft.bytes, into: &writer)
         }
         if replica.draft.count > RangeLimits.keptBytesMax {
@@ -71,7 +71,7 @@ extension RangeHost {
                 earliestDue = min(earliestDue, replica.due)
             } else if inner.kind == .fence, replica.isLeading {
                 let payload = bytes.extracting(inner.payload.range)
-                enqueue(.fence, from: place, replica) { $0.append(payload) }
+                enqueue(.fence, from: address, replica) { $0.append(payload) }
             }
         }
     }
@@ -136,12 +136,12 @@ extension RangeHost {
     /// What follows is the same on every replica and in this order: apply, keep the writes with the
     /// index, and only then send. No effect leaves before the item is committed.
     private func apply(
-        _ kind: EntryKind, _ bytes: RawSpan, from sender: Place, to replica: RangeReplica
+        _ kind: EntryKind, _ bytes: RawSpan, from sender: WorkerAddress, to replica: RangeReplica
     ) -> Int {
         replica.appliedIndex += 1
         metrics.entries += 1
-        outbox.isMuted = !replica.isLeading
-        defer { outbox.isMuted = false }
+        sendBuffer.isMuted = !replica.isLeading
+        defer { sendBuffer.isMuted = false }
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {
             switch kind {
@@ -155,8 +155,8 @@ extension RangeHost {
                 hearLife(node, epoch, replica)
                 replica.machine.begin(node, epoch, at: replica.position, output: output)
                 carryOut(replica)
-            case .question, .message, .committed, .refused, .leadership, .permit, .rollCall,
-                .checkpointWish, .replacement:
+            case .query, .message, .committed, .refused, .leadership, .permit, .ownerResync,
+                .checkpointRequest, .replacement:
                 throw ByteShortage()
             }
             return 1
@@ -167,12 +167,13 @@ extension RangeHost {
 
     /// The entry that is being applied comes from a life of a node, or tells of it.
     private func hearLife(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
-        guard !replica.isLeading, node == place.node, epoch == self.epoch else { return }
+        guard !replica.isLeading, node == address.node, epoch == self.epoch else { return }
         replica.clock.hearOwnLife(replica.time, at: now, wallTime)
     }
 
     private func applyCommands(
-        _ bytes: RawSpan, _ reader: inout ByteReader, from sender: Place, _ replica: RangeReplica
+        _ bytes: RawSpan, _ reader: inout ByteReader, from sender: WorkerAddress,
+        _ replica: RangeReplica
     ) throws(ByteShortage) -> Int {
         let envelope = try CommandEnvelope(bytes, reader: &reader)
         hearLife(envelope.lane.node, envelope.lane.epoch, replica)
@@ -182,7 +183,7 @@ extension RangeHost {
         case .full: refuse(envelope, .busy, to: sender)
         case .repeated:
             metrics.repeats += 1
-            answerRepeat(envelope, at: replica.logIndex, to: sender, replica)
+            respondToRepeat(envelope, at: replica.logIndex, to: sender, replica)
         case .gap: refuse(envelope, isStale ? .staleBoundary : .gap, to: sender, replica)
         case .accept where isStale: refuse(envelope, .staleBoundary, to: sender, replica)
         case .accept:
@@ -195,7 +196,7 @@ extension RangeHost {
     /// Returns how many pairs were changed.
     private func applyAll(
         _ envelope: CommandEnvelope, _ bytes: RawSpan, _ reader: inout ByteReader,
-        from sender: Place, _ replica: RangeReplica
+        from sender: WorkerAddress, _ replica: RangeReplica
     ) throws(ByteShortage) -> Int {
         var position = replica.position
         position.epoch = envelope.lane.epoch
@@ -213,24 +214,24 @@ extension RangeHost {
             invariant(size <= RangeLimits.resultBytesMax, "a result of \(size) bytes")
             results.append(bigEndian: UInt32(truncatingIfNeeded: size))
             results.append(output.result.bytes)
-            hold = max(hold, output.holdAnswerUntil ?? 0)
+            hold = max(hold, output.holdResponseUntil ?? 0)
             output.result.removeAll()
-            output.holdAnswerUntil = nil
+            output.holdResponseUntil = nil
         }
         metrics.commands += UInt64(envelope.count)
         replica.lanes.record(
             envelope.number, of: envelope.lane, result: results.bytes, hold: hold)
         let changes = output.writes.count
         carryOut(replica)
-        if hold > replica.releasedThrough, sharesQuestions(replica) {
+        if hold > replica.releasedThrough, sharesQueries(replica) {
             replica.unheard.append((replica.logIndex, hold))
         }
         guard isInForce(hold, replica.logIndex, replica) else {
             keepBack(envelope, until: hold, at: replica.logIndex, for: sender, replica)
             return changes
         }
-        respond(.proposalAnswer, to: sender) { writer in
-            ProposalAnswer(.applied, to: envelope, nextNumber: envelope.number + 1)
+        respond(.proposalResponse, to: sender) { writer in
+            ProposalResponse(.applied, to: envelope, nextNumber: envelope.number + 1)
                 .encode(into: &writer)
             writer.append(results.bytes)
         }
@@ -238,23 +239,25 @@ extension RangeHost {
     }
 
     /// Answers a batch that was applied, at the latest by the entry of this index.
-    func answerRepeat(
-        _ envelope: CommandEnvelope, at index: UInt64, to sender: Place, _ replica: RangeReplica
+    func respondToRepeat(
+        _ envelope: CommandEnvelope, at index: UInt64, to sender: WorkerAddress,
+        _ replica: RangeReplica
     ) {
         let next = replica.lanes.next(of: envelope.lane)
         replica.lanes.withResult(of: envelope.lane, number: envelope.number) { result, hold in
             guard isInForce(hold, index, replica) else {
                 return keepBack(envelope, until: hold, at: index, for: sender, replica)
             }
-            respond(.proposalAnswer, to: sender) { writer in
-                ProposalAnswer(.applied, to: envelope, nextNumber: next).encode(into: &writer)
+            respond(.proposalResponse, to: sender) { writer in
+                ProposalResponse(.applied, to: envelope, nextNumber: next).encode(into: &writer)
                 writer.append(result)
             }
         }
     }
 
     private func keepBack(
-        _ envelope: CommandEnvelope, until hold: UInt64, at index: UInt64, for sender: Place,
+        _ envelope: CommandEnvelope, until hold: UInt64, at index: UInt64,
+        for sender: WorkerAddress,
         _ replica: RangeReplica
     ) {
         guard replica.isLeading else { return }
@@ -277,7 +280,7 @@ extension RangeHost {
         let node = NodeID(try reader.readUInt64(bytes))
         let epoch = LivenessEpoch(try reader.readUInt64(bytes))
         replica.lanes.fence(node, through: epoch)
-        if node == place.node { homeChanges += 1 }
+        if node == address.node { homeChanges += 1 }
         replica.machine.fence(node, through: epoch, at: replica.position, output: output)
         carryOut(replica)
     }

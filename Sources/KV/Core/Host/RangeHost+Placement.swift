@@ -11,32 +11,34 @@ import Base
 extension RangeHost {
     func placeReplicas() {
         placementDue = nextAbsence()
-        guard roster.votersMax > 0 else { return }
+        guard nodeRegistry.votersMax > 0 else { return }
         let away = Set(overSince.filter { $0.value + RangeLimits.absenceMax <= now }.keys)
-        let isSettled = rosterChangedAt + RangeLimits.leadersSettle <= now
+        let isSettled = nodeRegistryChangedAt + RangeLimits.leadersSettle <= now
         if !isSettled {
-            placementDue = min(placementDue, rosterChangedAt + RangeLimits.leadersSettle)
+            placementDue = min(placementDue, nodeRegistryChangedAt + RangeLimits.leadersSettle)
         }
-        let isDrained = roster[place.node]?.isDrained == true
+        let isDrained = nodeRegistry[address.node]?.isDrained == true
         var isMoving = false
         for replica in replicas where replica.isLeading {
-            let wish = Placement.members(
-                of: replica.descriptor.id, roster: roster, away: away,
+            let request = Placement.members(
+                of: replica.descriptor.id, nodeRegistry: nodeRegistry, away: away,
                 voting: replica.members.voters, following: replica.members.learners)
             let isPlaced =
-                Set(wish.voters) == Set(replica.members.voters)
-                && Set(wish.learners) == Set(replica.members.learners)
-            let leader = Placement.leader(among: wish.voters, roster) ?? place.node
+                Set(request.voters) == Set(replica.members.voters)
+                && Set(request.learners) == Set(replica.members.learners)
+            let leader = Placement.leader(among: request.voters, nodeRegistry) ?? address.node
             // One at a time: whoever subscribes there waits until the new leader may answer.
-            let isToMove = (isDrained || isSettled && !isMoving) && leader != place.node
+            let isToMove = (isDrained || isSettled && !isMoving) && leader != address.node
             // An older wish that nobody could meet yet would be met one day.
             let isOverruled =
-                replica.lastWish.map { $0.voters != wish.voters || $0.learners != wish.learners }
+                replica.lastRequest.map {
+                    $0.voters != request.voters || $0.learners != request.learners
+                }
                 ?? false
             if isPlaced, !isToMove, !isOverruled { continue }
             isMoving = isMoving || isPlaced
             _ = replicate(
-                replica.descriptor.id, on: wish.voters, learners: wish.learners,
+                replica.descriptor.id, on: request.voters, learners: request.learners,
                 leader: isToMove ? leader : nil)
             placementDue = min(placementDue, now + RangeLimits.placementRepeat)
         }
@@ -49,8 +51,8 @@ extension RangeHost {
     }
 
     /// Notes since when nodes have no life that goes on.
-    func noteAbsences() {
-        for (node, known) in roster.nodes {
+    func recordAbsences() {
+        for (node, known) in nodeRegistry.nodes {
             overSince[node] = known.isOver ? overSince[node] ?? now : nil
         }
         placementDue = .zero
@@ -59,6 +61,6 @@ extension RangeHost {
 
     /// Whether no range that is homed here needs this node's vote: it may go.
     package var votesNowhere: Bool {
-        replicas.allSatisfy { !$0.members.needsVote(of: place.node) }
+        replicas.allSatisfy { !$0.members.needsVote(of: address.node) }
     }
 }

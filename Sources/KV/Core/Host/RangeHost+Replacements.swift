@@ -33,7 +33,7 @@ struct Replacement {
 /// a snapshot contains of that is skipped.
 extension RangeHost {
     func receiveReplacement(
-        _ kind: MessageKind, _ body: RawSpan, from sender: Place
+        _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress
     ) throws(ByteShortage) {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
@@ -95,7 +95,7 @@ extension RangeHost {
 
     /// Begins the next replacement as soon as that is possible.
     func replaceIfPossible() {
-        guard let next = replacements.first, next.step == .waits, let door else { return }
+        guard let next = replacements.first, next.step == .waits, let storePort else { return }
         let old = replicaByID[next.range]
         guard checkpoint == nil, replicas.allSatisfy(\.isStored) else {
             isCheckpointWanted = true
@@ -103,13 +103,13 @@ extension RangeHost {
         }
         if let covered = next.covered {
             // The log was faster.
-            let isNews = old.map { $0.logIndex < covered.index } ?? true
-            guard isNews, makeMachine != nil else { return leaveAsIs(next.range) }
-            door.install(next.range, replacing: old?.descriptor.bounds)
+            let isNew = old.map { $0.logIndex < covered.index } ?? true
+            guard isNew, makeMachine != nil else { return leaveAsIs(next.range) }
+            storePort.install(next.range, replacing: old?.descriptor.bounds)
             replacements[0].step = .writes
         } else {
             if let consensus {
-                outbox.send(.replicaStopped, to: consensus) { $0.append(rangeID: next.range) }
+                sendBuffer.send(.replicaStopped, to: consensus) { $0.append(rangeID: next.range) }
             }
             replacements[0].step = .stopped
         }
@@ -125,7 +125,7 @@ extension RangeHost {
         }
         if let old = replicaByID[range] {
             replacements[0].step = .writes
-            door?.remove(range, old.descriptor.bounds)
+            storePort?.remove(range, old.descriptor.bounds)
         } else {
             replacements.removeFirst()
         }
@@ -134,7 +134,7 @@ extension RangeHost {
     private func leaveAsIs(_ range: RangeID) {
         replacements.removeFirst()
         if let consensus {
-            outbox.send(.snapshotUnused, to: consensus) { $0.append(rangeID: range) }
+            sendBuffer.send(.snapshotUnused, to: consensus) { $0.append(rangeID: range) }
         }
         guard let old = replicaByID[range] else { return }
         old.isFrozen = false
@@ -157,7 +157,7 @@ extension RangeHost {
         replacements[0].state = state
         replacements[0].machine = machine
         replacements[0].step = .loads
-        door?.load(state.storedBounds)
+        storePort?.load(state.storedBounds)
     }
 
     /// What the layers have of a range was overtaken.
@@ -173,7 +173,7 @@ extension RangeHost {
             machine.load(key: key.extracting(1..<key.byteCount), value: value)
         }
         if let start = rows.next {
-            door?.load(KeyBounds(start: start, end: state.storedBounds.end))
+            storePort?.load(KeyBounds(start: start, end: state.storedBounds.end))
             return
         }
         replacements.removeFirst()
@@ -186,7 +186,7 @@ extension RangeHost {
         }
         begin(replica)
         announce([state.descriptor])
-        if sharesQuestions(replica) { voidLease(replica) }
+        if sharesQueries(replica) { voidLease(replica) }
         activate(replica)
         metrics.installs += 1
     }
@@ -225,26 +225,27 @@ extension RangeHost {
         guard let replica = replicaByID[range], replica.isLeading, let consensus else {
             return false
         }
-        let wish = MembersWish(range: range, voters: voters, learners: learners, leader: leader)
-        replica.lastWish = wish
-        outbox.send(.membersWish, to: consensus) { wish.encode(into: &$0) }
+        let request = ReconfigureRequest(
+            range: range, voters: voters, learners: learners, leader: leader)
+        replica.lastRequest = request
+        sendBuffer.send(.reconfigureRequest, to: consensus) { request.encode(into: &$0) }
         return true
     }
 
     /// A snapshot is to contain everything that has been applied up to here.
-    func takeCheckpointWish(of replica: RangeReplica) {
-        checkpointWishes.append(replica.descriptor.id)
-        answerCheckpointWishes()
+    func takeCheckpointRequest(of replica: RangeReplica) {
+        checkpointRequests.append(replica.descriptor.id)
+        respondToCheckpointRequests()
     }
 
-    func answerCheckpointWishes() {
+    func respondToCheckpointRequests() {
         guard checkpoint == nil, let consensus else { return }
-        checkpointWishes.removeAll { range in
+        checkpointRequests.removeAll { range in
             guard let replica = replicaByID[range], !replica.isFrozen else { return true }
             if replica.isChanged { return false }
-            outbox.send(.entriesCovered, to: consensus) { replica.covered.encode(into: &$0) }
+            sendBuffer.send(.entriesCovered, to: consensus) { replica.covered.encode(into: &$0) }
             return true
         }
-        if !checkpointWishes.isEmpty { isCheckpointWanted = true }
+        if !checkpointRequests.isEmpty { isCheckpointWanted = true }
     }
 }

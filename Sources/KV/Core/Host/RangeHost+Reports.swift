@@ -12,7 +12,7 @@ extension RangeHost {
     func reportRanges() {
         reportsDue = .distantFuture
         for replica in replicas
-        where replica.isLeading && Placement.isPartial(replica.descriptor.id.store, roster) {
+        where replica.isLeading && Placement.isPartial(replica.descriptor.id.store, nodeRegistry) {
             report(replica)
             reportsDue = now + RangeLimits.reportRepeat
         }
@@ -24,9 +24,9 @@ extension RangeHost {
         if let holdings {
             replica.holdingsDue = now + .seconds(holdings.count / RangeLimits.holdingsPerSecond)
         }
-        for node in roster.living where node != place.node {
+        for node in nodeRegistry.alive where node != address.node {
             let report = RangeReport(range, holdings: range.hasReplica(on: node) ? nil : holdings)
-            outbox.send(.rangeReport, to: Place(node: node, worker: WorkerIndex(0))) {
+            sendBuffer.send(.rangeReport, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
                 report.encode(into: &$0)
             }
         }
@@ -34,6 +34,6 @@ extension RangeHost {
 
     /// Whether the range has gone on without the replica here, which may not know it yet.
     func isDismissed(_ replica: RangeReplica) -> Bool {
-        map.descriptor(replica.descriptor.id)?.hasReplica(on: place.node) == false
+        map.descriptor(replica.descriptor.id)?.hasReplica(on: address.node) == false
     }
 }

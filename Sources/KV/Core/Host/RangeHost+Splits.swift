@@ -18,19 +18,19 @@ extension RangeHost {
     }
 
     private func propose(cut key: [UInt8], of replica: RangeReplica) -> Bool {
-        guard replica.descriptor.bounds.canBeCut(at: key), !replica.queue.isFull else {
+        guard replica.descriptor.bounds.canBeSplit(at: key), !replica.queue.isFull else {
             return false
         }
         // Ranges of the beginning have small numbers; these have the upper bit and 63 of chance.
         let number = random.next() | 1 << 63
-        enqueue(.split, from: place, replica) { writer in
+        enqueue(.split, from: address, replica) { writer in
             writer.append(bigEndian: number)
             writer.append(lengthPrefixed32: key.span.bytes)
         }
         return true
     }
 
-    func cutByFault() {
+    func splitByFault() {
         guard let index = fault?.split(of: replicas.count) else { return }
         if splitInMiddle(replicas[index].descriptor.id) { fault?.splitsMax -= 1 }
     }
@@ -60,7 +60,7 @@ extension RangeHost {
         let key = bytes.array(try reader.takeLengthPrefixed32(bytes))
         let id = RangeID(store: replica.descriptor.id.store, number: number)
         // An earlier entry may have cut it elsewhere.
-        guard replica.descriptor.bounds.canBeCut(at: key), replicaByID[id] == nil else { return }
+        guard replica.descriptor.bounds.canBeSplit(at: key), replicaByID[id] == nil else { return }
         // What is at hand of what the whole wanted to read is handed over before there are halves.
         while !replica.reads.isEmpty { startReads(of: replica) }
         let machine = replica.machine.splitOff(at: key, output: output)
@@ -107,10 +107,10 @@ extension RangeHost {
 
     /// Tells every worker of the node.
     func announce(_ descriptors: [RangeDescriptor]) {
-        map.insert(descriptors, saidBy: place)
+        map.insert(descriptors, saidBy: address)
         for worker in 0..<workers {
-            let place = Place(node: place.node, worker: WorkerIndex(UInt16(worker)))
-            outbox.send(.rangeMap, to: place) {
+            let address = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+            sendBuffer.send(.rangeMap, to: address) {
                 RangeMapMessage.encode(descriptors, into: &$0)
             }
         }
@@ -135,7 +135,7 @@ extension RangeHost {
             max(replica.descriptor.configurationVersion, floor) + 1
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
         guard replica.isLeading else { return }
-        tellTime(of: replica, to: roster.living)
+        tellTime(of: replica, to: nodeRegistry.alive)
         reportSoon()
     }
 
@@ -144,43 +144,43 @@ extension RangeHost {
     func changeLeadership(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         var reader = ByteReader(bytes)
-        guard let news = try? Leadership(bytes, reader: &reader) else {
+        guard let update = try? Leadership(bytes, reader: &reader) else {
             invariantFailed("news of \(replica.descriptor.id) cannot be read")
         }
-        replica.leaderNode = news.leader
-        let isNewTerm = news.term > replica.descriptor.leaderTerm
-        replica.descriptor.leaderTerm = max(news.term, replica.descriptor.leaderTerm)
+        replica.leaderNode = update.leader
+        let isNewTerm = update.term > replica.descriptor.leaderTerm
+        replica.descriptor.leaderTerm = max(update.term, replica.descriptor.leaderTerm)
         // Every worker of the leader's node knows on which of them the range is homed.
-        let leader = news.leader.map { Place(node: $0, worker: WorkerIndex(0)) }
-        replica.descriptor.leader = news.isHere ? place : leader
+        let leader = update.leader.map { WorkerAddress(node: $0, worker: WorkerIndex(0)) }
+        replica.descriptor.leader = update.isHere ? address : leader
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
-        if sharesQuestions(replica) {
+        if sharesQueries(replica) {
             replica.lease.renewAt = .zero
             leasesDue = .zero
         }
-        guard news.isHere != replica.isLeading || news.isHere && isNewTerm else { return }
+        guard update.isHere != replica.isLeading || update.isHere && isNewTerm else { return }
         replica.isDueProposed = false
         replica.held = []
-        replica.isLeading = news.isHere
+        replica.isLeading = update.isHere
         homeChanges += 1
         refuseWaiting(replica)
-        replica.rollCall = nil
-        replica.lastWish = nil
-        if news.isHere {
-            replica.clock.takeOver(from: replica.time, ownLead: news.clockLead, at: now, wallTime)
+        replica.ownerResync = nil
+        replica.lastRequest = nil
+        if update.isHere {
+            replica.clock.takeOver(from: replica.time, ownLead: update.clockLead, at: now, wallTime)
             placementDue = .zero
             reportSoon()
             beginGranting(replica)
-            beginRollCall(replica)
+            beginOwnerResync(replica)
             if replica.descriptor.id == .system { beginWatch() }
         }
-        if news.isHere, let endedEpoch { fence(place.node, through: endedEpoch, in: replica) }
-        if news.isHere {
+        if update.isHere, let endedEpoch { fence(address.node, through: endedEpoch, in: replica) }
+        if update.isHere {
             fenceEnded(in: replica)
             // The last leader may not have come to it.
-            tellTime(of: replica, to: roster.living)
+            tellTime(of: replica, to: nodeRegistry.alive)
         }
-        replica.machine.leadershipChanged(news.isHere ? replica.position : nil, output: output)
+        replica.machine.leadershipChanged(update.isHere ? replica.position : nil, output: output)
         carryOut(replica)
     }
 
@@ -193,7 +193,7 @@ extension RangeHost {
     func fence(
         _ node: NodeID, through epoch: LivenessEpoch, in replica: RangeReplica
     ) {
-        enqueue(.fence, from: place, replica) { writer in
+        enqueue(.fence, from: address, replica) { writer in
             writer.append(bigEndian: node.rawValue)
             writer.append(bigEndian: epoch.rawValue)
         }

@@ -34,7 +34,7 @@ extension RangeHost {
                     values.append(nil)
                 }
             }
-            guard !missing.isEmpty, let door else {
+            guard !missing.isEmpty, let storePort else {
                 replica.machine.completeRead(read.token, values: values, output: output)
                 carryOut(replica)
                 continue
@@ -43,12 +43,12 @@ extension RangeHost {
             openReads[lastReadTicket] = OpenRead(
                 range: replica.descriptor.id, token: read.token, keys: read.keys,
                 checkpoints: metrics.checkpoints, values: values, missing: missing)
-            door.read(
+            storePort.read(
                 replica.descriptor.id.store, missing.map { read.keys[$0] }, ticket: lastReadTicket)
         }
     }
 
-    /// The store's answer to `StateDoor.read`.
+    /// The store's answer to `StateStorePort.read`.
     package func completeRead(_ ticket: UInt64, _ values: [[UInt8]?]) {
         guard var read = openReads.removeValue(forKey: ticket),
             let replica = replicaByID[read.range]
@@ -88,7 +88,8 @@ extension RangeHost {
     /// Begins a checkpoint where one is due: much has changed, or somebody asked for
     /// one (`requestCheckpoint`). At most one is under way.
     func checkpointIfDue() {
-        guard let door, checkpoint == nil, isCheckpointWanted || layerBytes > layerBytesMax else {
+        guard let storePort, checkpoint == nil, isCheckpointWanted || layerBytes > layerBytesMax
+        else {
             return
         }
         // Rows that are being replaced must not be written once more.
@@ -113,25 +114,25 @@ extension RangeHost {
             replica.isStored = true
         }
         checkpoint = started
-        door.write(started)
+        storePort.write(started)
     }
 
     /// The checkpoint is on disk: the log may forget what it contains.
     package func completeCheckpoint() {
-        guard let done = checkpoint, let door else { return }
+        guard let done = checkpoint, let storePort else { return }
         checkpoint = nil
         for layer in layers { layer.thaw() }
         if let consensus {
             for covered in done.covered {
                 openIfCreated(covered.range)
-                outbox.send(.entriesCovered, to: consensus) { covered.encode(into: &$0) }
+                sendBuffer.send(.entriesCovered, to: consensus) { covered.encode(into: &$0) }
             }
         }
         metrics.checkpoints += 1
-        door.release(done)
+        storePort.release(done)
         let covered = Set(done.covered.map(\.range))
-        checkpointWishes.removeAll(where: covered.contains)
-        answerCheckpointWishes()
+        checkpointRequests.removeAll(where: covered.contains)
+        respondToCheckpointRequests()
     }
 
     /// Asks for a checkpoint with the next turn: before the node ends, or for a quiet range that

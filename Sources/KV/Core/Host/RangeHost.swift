@@ -14,22 +14,22 @@ import Base
 ///
 /// Without `consensus` the log of a range is one replica long and lives in memory: what `turn`
 /// finds in a queue is committed. With it, a turn's items become one entry for each range, which
-/// comes back once it is committed. Without `door` nothing outlives the process.
-/// Bounded by `hostQueueBytesMax` for each range, `openQuestionsMax`, `appliedPerTurn`.
+/// comes back once it is committed. Without `storePort` nothing outlives the process.
+/// Bounded by `hostQueueBytesMax` for each range, `openQueriesMax`, `appliedPerTurn`.
 package final class RangeHost {
-    package let place: Place
+    package let address: WorkerAddress
     /// What this host knows of all ranges, its own included.
     package internal(set) var map: RangeMap
     /// Workers of this node: each hears of new boundaries.
     package let workers: Int
-    let outbox: Outbox
+    let sendBuffer: SendBuffer
     let output: MachineOutput
     /// By raw value of the store.
     private var engines: [any Engine] = []
     /// Who orders the entries of all logs; nil where this host is its own majority.
-    let consensus: Place?
+    let consensus: WorkerAddress?
     /// The way to the state store; nil where state lives in memory alone.
-    let door: (any StateDoor)?
+    let storePort: (any StateStorePort)?
     /// The engines that lie over the state store, by raw value of the store less one.
     let layers: [LayeredEngine]
     /// Earlier lives of this node, which ended when its process did: every range that it leads is
@@ -41,7 +41,7 @@ package final class RangeHost {
     var checkpoint: Checkpoint?
     var isCheckpointWanted = false
     /// Ranges of which a checkpoint is wanted, to be sent to other nodes.
-    var checkpointWishes: [RangeID] = []
+    var checkpointRequests: [RangeID] = []
     /// Replicas that a snapshot replaces, or that go: the first is at it.
     var replacements: [Replacement] = []
     /// Makes the machine of a range that comes from another node; nil where none ever does.
@@ -69,16 +69,16 @@ package final class RangeHost {
     /// Other nodes may belong to the cluster, now or later.
     package var isClustered = false
     /// Who belongs to it and lives, as the log of `system` has it, and how fresh that is.
-    package internal(set) var roster = Roster()
-    var rosterKnownAt = Instant.zero
+    package internal(set) var nodeRegistry = NodeRegistry()
+    var nodeRegistryKnownAt = Instant.zero
     /// Of the leader of `system`: since when it leads, when it last heard a node, and wrote of it.
     var watchedSince = Instant.zero
     var heardAt: [NodeID: Instant] = [:]
-    var lifeWrittenAt: [NodeID: Instant] = [:]
+    var heartbeatWrittenAt: [NodeID: Instant] = [:]
     /// Since when nodes do not live, as far as this host has seen; and when that is next looked at.
     var overSince: [NodeID: Instant] = [:]
     /// When lives or members last changed.
-    var rosterChangedAt = Instant.zero
+    var nodeRegistryChangedAt = Instant.zero
     var placementDue = Instant.distantFuture
     /// When other nodes next hear of the ranges that are led here.
     var reportsDue = Instant.distantFuture
@@ -87,7 +87,7 @@ package final class RangeHost {
     /// A replica here may still be copying what its last cut has left to it.
     var isCopying = false
     /// An entry that cuts a range waits for the end of copying.
-    private var isCutWaiting = false
+    private var isSplitPending = false
     var turnNumber: UInt64 = 0
     var random: SeededRandom
     /// Nil outside tests.
@@ -102,23 +102,24 @@ package final class RangeHost {
 
     /// `seed` names new ranges. `fault` is nil outside tests.
     package init(
-        place: Place, workers: Int, outbox: Outbox, map: RangeMap, seed: UInt64,
-        fault: FaultKnob? = nil, consensus: Place? = nil, door: (any StateDoor)? = nil
+        address: WorkerAddress, workers: Int, sendBuffer: SendBuffer, map: RangeMap, seed: UInt64,
+        fault: FaultKnob? = nil, consensus: WorkerAddress? = nil,
+        storePort: (any StateStorePort)? = nil
     ) {
         self.consensus = consensus
-        self.door = door
-        self.place = place
+        self.storePort = storePort
+        self.address = address
         self.workers = workers
-        self.outbox = outbox
+        self.sendBuffer = sendBuffer
         self.map = map
         self.fault = fault
-        output = MachineOutput(outbox: outbox)
+        output = MachineOutput(sendBuffer: sendBuffer)
         random = SeededRandom(seed: seed)
         let stores = StoreKind.allCases.map(\.rawValue).sorted()
-        layers = door == nil ? [] : stores.map { _ in LayeredEngine() }
+        layers = storePort == nil ? [] : stores.map { _ in LayeredEngine() }
         // Number 0 is no store's.
         engines = [VolatileEngine()]
-        if door == nil {
+        if storePort == nil {
             for store in stores {
                 // Dist holds all its state in memory: see VolatileEngine.
                 let isKept = store != StoreKind.dist.rawValue
@@ -139,7 +140,7 @@ package final class RangeHost {
     package var isReady: Bool {
         isKnown
             && replicas.allSatisfy {
-                !isWithoutLeader($0.descriptor.id) && (!$0.isLeading || isPastOver($0))
+                !isWithoutLeader($0.descriptor.id) && (!$0.isLeading || hasFencedEarlierEpochs($0))
             }
     }
 
@@ -151,7 +152,8 @@ package final class RangeHost {
 
     /// Whether this life of the node has begun for the others, if there are any.
     package var isKnown: Bool {
-        roster.isAlive(place.node, epoch) || !isClustered && replicas.allSatisfy(\.members.isAlone)
+        nodeRegistry.isAlive(address.node, epoch)
+            || !isClustered && replicas.allSatisfy(\.members.isAlone)
     }
 
     /// Whether a range homed here, which others could lead, is led here.
@@ -204,7 +206,7 @@ package final class RangeHost {
     /// Consensus on a range begins with the replica that has it.
     func tellConsensus(of replica: RangeReplica) {
         guard let consensus else { return }
-        outbox.send(.replicaOpened, to: consensus) { writer in
+        sendBuffer.send(.replicaOpened, to: consensus) { writer in
             OpenedReplica(
                 covered: replica.covered, members: replica.members, history: replica.history
             ).encode(into: &writer)
@@ -244,14 +246,14 @@ package final class RangeHost {
         turnNumber += 1
         self.now = now
         self.wallTime = wallTime
-        delayed.send(through: turnNumber, outbox)
-        cutByFault()
+        delayed.send(through: turnNumber, sendBuffer)
+        splitByFault()
         if !active.isEmpty { work() }
         if earliestDue <= wallTime { proposeDue() }
         tendLeases()
         if !replacements.isEmpty { replaceIfPossible() }
         checkpointIfDue()
-        if isCutWaiting, !isStillCopying() { goOn() }
+        if isSplitPending, !isStillCopying() { goOn() }
         return !delayed.isEmpty || !active.isEmpty
     }
 
@@ -278,7 +280,7 @@ package final class RangeHost {
             }
             propose(replica)
             requestRead(replica)
-            isCutWaiting = isCutWaiting || isHeldUp
+            isSplitPending = isSplitPending || isHeldUp
             guard isHeldUp ? !replica.reads.isEmpty : replica.hasWork else { continue }
             if isServed, budget <= 0 { last = replica } else { activate(replica) }
         }
@@ -296,7 +298,7 @@ package final class RangeHost {
 
     /// What a cut has held up, in whichever replica, is gone on with.
     private func goOn() {
-        isCutWaiting = false
+        isSplitPending = false
         for replica in replicas where replica.hasWork { activate(replica) }
     }
 
@@ -312,7 +314,7 @@ package final class RangeHost {
             return
         }
         replica.isDueProposed = true
-        enqueue(.due, from: place, replica) { $0.reserve(0) }
+        enqueue(.due, from: address, replica) { $0.reserve(0) }
     }
 
     func activate(_ replica: RangeReplica) {
@@ -327,14 +329,14 @@ package final class RangeHost {
         case .commands, .due, .split, .fence, .begin:
             if consensus == nil { return commit(item, to: replica) }
             collect(item, of: replica)
-        case .question: ask(item, replica)
+        case .query: ask(item, replica)
         case .message:
             deliver(item, replica)
             return 1 + Int(item.payload.count) / RangeLimits.messageBytesPerCommand
         case .committed:
             let count = applyEntry(item, to: replica)
-            answerPermitted(replica)
-            if sharesQuestions(replica) {
+            continueIfPermitted(replica)
+            if sharesQueries(replica) {
                 tellLease(replica)
                 tellInForce(replica)
             }
@@ -342,8 +344,8 @@ package final class RangeHost {
         case .refused: takeBack(item, of: replica)
         case .leadership: changeLeadership(item, of: replica)
         case .permit: takePermit(item, of: replica)
-        case .rollCall: takeRollCall(item, of: replica)
-        case .checkpointWish: takeCheckpointWish(of: replica)
+        case .ownerResync: takeOwnerResync(item, of: replica)
+        case .checkpointRequest: takeCheckpointRequest(of: replica)
         case .replacement: takeReplacement(item, of: replica)
         }
         return 1
@@ -361,7 +363,7 @@ package struct RangeHostMetrics: Sendable {
     /// Batches and questions that were refused.
     package var refusals: UInt64 = 0
     /// Questions put to machines.
-    package var questions: UInt64 = 0
+    package var queries: UInt64 = 0
     /// Ranges cut in two.
     package var splits: UInt64 = 0
     /// Checkpoints written.

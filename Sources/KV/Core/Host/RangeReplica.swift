@@ -47,15 +47,15 @@ final class RangeReplica {
     var isDueProposed = false
     /// Every number up to this one is released.
     var releasedThrough: UInt64 = 0
-    /// Answers that wait for a release. At most `RangeLimits.heldAnswersMax`.
-    var held: [HeldAnswer] = []
+    /// Answers that wait for a release. At most `RangeLimits.heldResponsesMax`.
+    var held: [HeldResponse] = []
     /// Reads that the machine asked for, answered in a later turn.
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
 
     /// Questions of this turn.
-    var newQuestions: [WaitingQuestions.Item] = []
+    var newQueries: [WaitingQueries.Item] = []
     /// Questions that wait for a permit, by its number: rising.
-    var waitingQuestions: [WaitingQuestions] = []
+    var waitingQueries: [WaitingQueries] = []
     /// Number of the last request for a permit.
     var lastRead: UInt64 = 0
 
@@ -65,26 +65,26 @@ final class RangeReplica {
     var unheard: [(index: UInt64, hold: UInt64)] = []
     /// Of a leader: who else answers questions.
     var granted = GrantedLeases()
-    /// Of a new leader, until it knows every owner of a client id; see `RangeHost+Lives`.
-    var rollCall: RollCall?
+    /// Of a new leader, until it knows every owner of a client id; see `RangeHost+Liveness`.
+    var ownerResync: OwnerResync?
     /// The newest message of each author among those that keep their order
     /// (`MessageKind.isOrderedOnce`). At most `RangeLimits.authorsMax`.
-    var newest: [Place: MachineMessage.Serial] = [:]
+    var newest: [WorkerAddress: MachineMessage.Serial] = [:]
     /// What consensus was told last of who is to replicate the range, while this replica led.
-    var lastWish: MembersWish?
+    var lastRequest: ReconfigureRequest?
     /// When a report next says what tenants hold; see `RangeHost+Reports`.
     var holdingsDue = Instant.zero
     /// Requests of this turn.
     var newLeases: [LeaseRequest] = []
 
-    struct HeldAnswer {
+    struct HeldResponse {
         /// Goes out when the release reaches this number,
         var until: UInt64
         /// and when the entry is in force at every node that answers questions.
         var index: UInt64
         var since: Instant
         var envelope: CommandEnvelope
-        var place: Place
+        var address: WorkerAddress
     }
 
     init(
@@ -120,7 +120,7 @@ final class RangeReplica {
     var hasWork: Bool { !queue.isEmpty || !reads.isEmpty }
 
     /// Whether a newer message of its author came before this one, by another way.
-    func isOvertaken(_ message: MachineMessage, by author: Place) -> Bool {
+    func isOvertaken(_ message: MachineMessage, by author: WorkerAddress) -> Bool {
         if let newest = newest[author], message.serial < newest { return true }
         if newest.count == RangeLimits.authorsMax { newest = [:] }
         newest[author] = message.serial
@@ -130,18 +130,19 @@ final class RangeReplica {
     /// Keeps an answer back. One that is kept already goes to where the last repeat came from, and
     /// waits for no more than before.
     func hold(
-        _ envelope: CommandEnvelope, until: UInt64, index: UInt64, for place: Place, now: Instant
+        _ envelope: CommandEnvelope, until: UInt64, index: UInt64, for address: WorkerAddress,
+        now: Instant
     ) {
         let known = held.firstIndex {
             $0.envelope.number == envelope.number && $0.envelope.lane == envelope.lane
         }
         if let known {
             held[known].envelope = envelope
-            held[known].place = place
-        } else if held.count < RangeLimits.heldAnswersMax {
+            held[known].address = address
+        } else if held.count < RangeLimits.heldResponsesMax {
             held.append(
-                HeldAnswer(
-                    until: until, index: index, since: now, envelope: envelope, place: place))
+                HeldResponse(
+                    until: until, index: index, since: now, envelope: envelope, address: address))
         }
     }
 }
@@ -151,11 +152,11 @@ final class RangeReplica {
 /// ```
 ///  ticket: generation u32 | slot u32
 /// ```
-/// At most `RangeLimits.openQuestionsMax`.
+/// At most `RangeLimits.openQueriesMax`.
 struct TicketTable {
     struct Ticket {
-        var question: Question
-        var place: Place
+        var query: Query
+        var address: WorkerAddress
     }
 
     private var slots: [Ticket?] = []
@@ -163,17 +164,17 @@ struct TicketTable {
     private var free: [Int] = []
 
     var isFull: Bool {
-        free.isEmpty && slots.count >= RangeLimits.openQuestionsMax
+        free.isEmpty && slots.count >= RangeLimits.openQueriesMax
     }
 
-    mutating func insert(_ question: Question, from place: Place) -> QueryTicket {
+    mutating func insert(_ query: Query, from address: WorkerAddress) -> QueryTicket {
         let slot: Int
         if let reused = free.popLast() {
             slot = reused
-            slots[slot] = Ticket(question: question, place: place)
+            slots[slot] = Ticket(query: query, address: address)
         } else {
             slot = slots.count
-            slots.append(Ticket(question: question, place: place))
+            slots.append(Ticket(query: query, address: address))
             generations.append(0)
         }
         return QueryTicket(UInt64(generations[slot]) << 32 | UInt64(slot))
@@ -182,7 +183,7 @@ struct TicketTable {
     /// Every open question to a range.
     mutating func removeAll(of range: RangeID) -> [Ticket] {
         slots.indices.compactMap { slot in
-            guard slots[slot]?.question.range == range else { return nil }
+            guard slots[slot]?.query.range == range else { return nil }
             return remove(QueryTicket(UInt64(generations[slot]) << 32 | UInt64(slot)))
         }
     }

@@ -97,7 +97,7 @@ package struct KeyBounds: Equatable, Sendable {
     package func contains(_ key: [UInt8]) -> Bool { contains(key.span.bytes) }
 
     /// Strictly inside: a place where these bounds can be cut in two.
-    package func canBeCut(at key: [UInt8]) -> Bool {
+    package func canBeSplit(at key: [UInt8]) -> Bool {
         contains(key) && KeyOrder.compare(start, key) < 0
     }
 

@@ -24,7 +24,7 @@ struct HeldLease {
     var toldIndex: UInt64 = 0
 
     /// Gives the next request its number.
-    mutating func noteRequest(at now: Instant) {
+    mutating func recordRequest(at now: Instant) {
         number += 1
         if askedAt.count == RangeLimits.leaseRequestsMax { askedAt.removeFirst() }
         askedAt.append(now)
@@ -37,7 +37,7 @@ struct HeldLease {
     }
 
     /// The leader had applied `commitIndex` when it granted the lease, at the range's `time`.
-    mutating func noteGrant(
+    mutating func recordGrant(
         until end: Instant, behind commitIndex: UInt64, _ time: WallTime, at now: Instant
     ) {
         granted.removeAll { $0.until <= now }
@@ -45,7 +45,7 @@ struct HeldLease {
     }
 
     /// Entries up to `index` are applied here: what was granted behind them counts.
-    mutating func noteApplied(_ index: UInt64) {
+    mutating func recordApplied(_ index: UInt64) {
         if granted.isEmpty { return }
         for grant in granted where grant.commitIndex <= index && grant.until > until {
             (until, time) = (grant.until, grant.time)
@@ -118,7 +118,7 @@ struct GrantedLeases {
 ///  store u8 | range number u64 | boot clock in nanoseconds u64 | the range's time u64
 /// ```
 /// It never leaves the node and has no version.
-package struct LeaseNews: Equatable, Sendable {
+package struct LeaseUpdate: Equatable, Sendable {
     package var range: RangeID
     /// Zero for a lease that is void.
     package var until: Instant

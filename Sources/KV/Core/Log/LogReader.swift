@@ -14,7 +14,7 @@ struct LogReader {
     var sizes: [(number: UInt64, size: Int)] = []
     /// The newest segment, if it was never in use.
     var unused: UInt64?
-    private var places: [RangeID: [SegmentReader.Place]] = [:]
+    private var positions: [RangeID: [SegmentReader.Position]] = [:]
     /// A part was not read, so the table says nothing until the next summary.
     private var isLost = true
 
@@ -141,7 +141,7 @@ struct LogReader {
         }
         if !isLost { report(number, offset, "the summary contradicts the segments before") }
         table = summary
-        places = [:]
+        positions = [:]
         isLost = false
     }
 
@@ -155,18 +155,18 @@ struct LogReader {
             case .entries(let id, let first, let count, _, let body):
                 let kept = table.ranges[id]?.firstKept ?? 0
                 try table.apply(record, in: reader.number)
-                let added = try reader.places(bytes, body, count: count)
+                let added = try reader.positions(bytes, body, count: count)
                 let stay = first > kept ? Int(first - kept) : 0
-                places[id, default: []].replaceSubrange(stay..., with: added)
+                positions[id, default: []].replaceSubrange(stay..., with: added)
             case .compacted(let id, _):
                 let kept = table.ranges[id]?.firstKept ?? 0
                 try table.apply(record, in: reader.number)
                 let dropped = Int((table.ranges[id]?.firstKept ?? 0) - kept)
-                let left = places[id, default: []].dropFirst(dropped)
-                places[id] = Array(left)
+                let left = positions[id, default: []].dropFirst(dropped)
+                positions[id] = Array(left)
             case .reset(let id, _), .removed(let id, _, _):
                 try table.apply(record, in: reader.number)
-                places[id] = nil
+                positions[id] = nil
             case .vote: try table.apply(record, in: reader.number)
             case .summary: throw .init(problem: "a summary stands in the middle of a segment")
             }
@@ -200,20 +200,20 @@ struct LogReader {
                 .init(
                     id: id, vote: range.vote, compacted: range.compacted,
                     firstIndex: range.firstKept, entries: [], isDamaged: range.isDamaged))
-            ranges[ranges.count - 1].entries.reserveCapacity(places[id]?.count ?? 0)
+            ranges[ranges.count - 1].entries.reserveCapacity(positions[id]?.count ?? 0)
         }
-        let needed = Set(places.values.lazy.flatMap { $0.lazy.map(\.segment) })
+        let needed = Set(positions.values.lazy.flatMap { $0.lazy.map(\.segment) })
         for segment in needed.sorted() {
             let bytes = try disk.read(segment)
             for (position, id) in ids.enumerated() {
-                let places = places[id] ?? []
-                while ranges[position].entries.count < places.count {
-                    let place = places[ranges[position].entries.count]
-                    guard place.segment == segment else { break }
+                let positions = positions[id] ?? []
+                while ranges[position].entries.count < positions.count {
+                    let slot = positions[ranges[position].entries.count]
+                    guard slot.segment == segment else { break }
                     ranges[position].entries.append(
                         .init(
-                            term: place.term, kind: place.kind,
-                            bytes: [UInt8](bytes[place.bytes.range])))
+                            term: slot.term, kind: slot.kind,
+                            bytes: [UInt8](bytes[slot.bytes.range])))
                 }
             }
         }

@@ -34,8 +34,8 @@ package struct LogRecovery: Sendable {
         /// Whether the log goes on from an entry that the state store contains.
         func reaches(_ covered: CoveredEntries) -> Bool {
             if covered.index < firstIndex { return covered.index == compacted.index }
-            let place = covered.index - firstIndex
-            return place < UInt64(entries.count) && entries[Int(place)].term == covered.term
+            let position = covered.index - firstIndex
+            return position < UInt64(entries.count) && entries[Int(position)].term == covered.term
         }
     }
 

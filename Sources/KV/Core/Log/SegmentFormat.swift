@@ -141,10 +141,10 @@ struct GroupHead: Equatable {
     private static func sum(
         _ fields: UnsafeRawBufferPointer, at offset: Int, _ seed: UInt32
     ) -> UInt32 {
-        let place = withUnsafeBytes(of: UInt64(offset).bigEndian) {
+        let position = withUnsafeBytes(of: UInt64(offset).bigEndian) {
             Checksum.crc32c($0, from: seed)
         }
-        return Checksum.crc32c(fields, from: place)
+        return Checksum.crc32c(fields, from: position)
     }
 
     private static func word(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> UInt32 {

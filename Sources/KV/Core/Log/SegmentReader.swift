@@ -3,7 +3,7 @@ import Base
 /// Reads one segment back, group by group, and tells a write that a crash cut short from damage.
 struct SegmentReader {
     /// Where an entry lies.
-    struct Place {
+    struct Position {
         var segment: UInt64
         var bytes: ByteRange
         var term: UInt64
@@ -56,20 +56,20 @@ struct SegmentReader {
     }
 
     /// Where the entries of a record lie.
-    func places(
+    func positions(
         _ bytes: RawSpan, _ body: ByteRange, count: Int
-    ) throws(LogTable.Contradiction) -> [Place] {
+    ) throws(LogTable.Contradiction) -> [Position] {
         var reader = ByteReader(offset: Int(body.offset), end: body.end)
-        var places: [Place] = []
-        places.reserveCapacity(min(count, reader.remaining / 13))
+        var positions: [Position] = []
+        positions.reserveCapacity(min(count, reader.remaining / 13))
         do throws(ByteShortage) {
             while !reader.isAtEnd {
                 let term = try reader.readUInt64(bytes)
                 let kind = try reader.readUInt8(bytes)
                 let entry = try reader.takeLengthPrefixed32(bytes)
-                places.append(Place(segment: number, bytes: entry, term: term, kind: kind))
+                positions.append(Position(segment: number, bytes: entry, term: term, kind: kind))
             }
-            if places.count == count { return places }
+            if positions.count == count { return positions }
         } catch {}
         throw .init(problem: "a record does not hold the \(count) entries that it names")
     }
@@ -97,14 +97,14 @@ struct SegmentReader {
     /// Whether a later group knows that this place had been synced.
     private func isSynced(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> Bool {
         let first = UInt8(truncatingIfNeeded: GroupHead.magic >> 24)
-        var place = offset + 1
-        while place + GroupHead.byteCount <= bytes.count {
-            if bytes[place] == first, let head = GroupHead(bytes, at: place, seed: seed),
+        var position = offset + 1
+        while position + GroupHead.byteCount <= bytes.count {
+            if bytes[position] == first, let head = GroupHead(bytes, at: position, seed: seed),
                 head.synced > offset
             {
                 return true
             }
-            place += 1
+            position += 1
         }
         return false
     }

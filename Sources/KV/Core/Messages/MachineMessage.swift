@@ -32,7 +32,7 @@ package struct MachineMessage: Equatable, Sendable {
 
     package var hops: UInt8
     /// Who wrote it, if another host has passed it on.
-    package var author: Place?
+    package var author: WorkerAddress?
     package var serial: Serial
     package var range: RangeID
     package var boundaryVersion: UInt64
@@ -41,11 +41,11 @@ package struct MachineMessage: Equatable, Sendable {
 
     package static func encodeHead(
         range: RangeID, boundaryVersion: UInt64, key: RawSpan, serial: Serial = .none,
-        passedOn: (hops: UInt8, author: Place)? = nil, into writer: inout ByteWriter
+        passedOn: (hops: UInt8, author: WorkerAddress)? = nil, into writer: inout ByteWriter
     ) {
         writer.append(formatVersion)
         writer.append(passedOn?.hops ?? 0)
-        if let passedOn { writer.append(place: passedOn.author) }
+        if let passedOn { writer.append(address: passedOn.author) }
         writer.append(bigEndian: serial.epoch.rawValue)
         writer.append(bigEndian: serial.number)
         writer.append(rangeID: range)
@@ -56,7 +56,7 @@ package struct MachineMessage: Equatable, Sendable {
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
         hops = try reader.readUInt8(bytes)
-        author = hops > 0 ? try reader.readPlace(bytes) : nil
+        author = hops > 0 ? try reader.readWorkerAddress(bytes) : nil
         serial = Serial(
             epoch: LivenessEpoch(try reader.readUInt64(bytes)),
             number: try reader.readUInt64(bytes))
@@ -94,7 +94,7 @@ package struct LeaseRequest: Equatable, Sendable {
 
     package var range: RangeID
     package var boundaryVersion: UInt64
-    package var holder: Place
+    package var holder: WorkerAddress
     package var epoch: LivenessEpoch
     /// Rises with every request of the holder; a grant names the request it answers.
     package var number: UInt64
@@ -102,7 +102,7 @@ package struct LeaseRequest: Equatable, Sendable {
     package var appliedIndex: UInt64
 
     package init(
-        range: RangeID, boundaryVersion: UInt64, holder: Place, epoch: LivenessEpoch,
+        range: RangeID, boundaryVersion: UInt64, holder: WorkerAddress, epoch: LivenessEpoch,
         number: UInt64, appliedIndex: UInt64
     ) {
         self.range = range
@@ -117,7 +117,7 @@ package struct LeaseRequest: Equatable, Sendable {
         writer.append(Self.formatVersion)
         writer.append(rangeID: range)
         writer.append(bigEndian: boundaryVersion)
-        writer.append(place: holder)
+        writer.append(address: holder)
         writer.append(bigEndian: epoch.rawValue)
         writer.append(bigEndian: number)
         writer.append(bigEndian: appliedIndex)
@@ -127,7 +127,7 @@ package struct LeaseRequest: Equatable, Sendable {
         guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
         range = try reader.readRangeID(bytes)
         boundaryVersion = try reader.readUInt64(bytes)
-        holder = try reader.readPlace(bytes)
+        holder = try reader.readWorkerAddress(bytes)
         epoch = LivenessEpoch(try reader.readUInt64(bytes))
         number = try reader.readUInt64(bytes)
         appliedIndex = try reader.readUInt64(bytes)

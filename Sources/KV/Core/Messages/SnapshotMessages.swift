@@ -55,13 +55,13 @@ package struct SnapshotPartMessage: Equatable, Sendable {
     }
 }
 
-/// What becomes of a snapshot, back to the node that sends it (`snapshotNews`).
+/// What becomes of a snapshot, back to the node that sends it (`snapshotStatus`).
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | receiving replica u64 | transfer's number u64
 ///  kind u8 | offset u64
 /// ```
-package struct SnapshotNews: Equatable, Sendable {
+package struct SnapshotStatus: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
 
     /// Numbers are part of the format.
@@ -113,7 +113,7 @@ package struct SnapshotNews: Equatable, Sendable {
 }
 
 /// A replica that hears of no leader asks the others whether it is still a member
-/// (`replicaQuestion`). Back, or said unasked (`replicaGone`): that replica of the range is no
+/// (`replicaQuery`). Back, or said unasked (`replicaGone`): that replica of the range is no
 /// more, whoever has it is to let go of it.
 ///
 /// ```
@@ -155,12 +155,13 @@ package struct ReplicaName: Equatable, Sendable {
     }
 }
 
-/// Who is to replicate a range (`membersWish`), from the leader's home: never leaves the node.
+/// Who is to replicate a range (`reconfigureRequest`), from the leader's home: never leaves the
+/// node.
 ///
 /// ```
 ///  store u8 | range number u64 | leader u64 (0: any) | voters, learners: count u16, node u64 each
 /// ```
-package struct MembersWish: Equatable, Sendable {
+package struct ReconfigureRequest: Equatable, Sendable {
     package var range: RangeID
     package var voters: [NodeID]
     package var learners: [NodeID]

@@ -10,9 +10,9 @@ import Base
 /// | store | nodes with a replica |
 /// |---|---|
 /// | system | all |
-/// | dist | `Roster.copiesMax`, the same ones for each range: those match topics by themselves |
-/// | retain | `Roster.copiesMax` |
-/// | inbox | `Roster.votersMax`: every stored message is written to each of them |
+/// | dist | `NodeRegistry.copiesMax`, the same ones for each range: those match topics by themselves |
+/// | retain | `NodeRegistry.copiesMax` |
+/// | inbox | `NodeRegistry.votersMax`: every stored message is written to each of them |
 ///
 /// An odd number votes. Who has been away for long loses its votes to those who are there, if there
 /// are enough of them; else it keeps them.
@@ -35,53 +35,56 @@ package enum Placement {
     }
 
     /// Who is to lead: a drained node only if no other can. Nil if none of them lives.
-    package static func leader(among voters: [NodeID], _ roster: Roster) -> NodeID? {
-        let living = voters.filter { roster[$0]?.isOver == false }
-        return living.first { roster[$0]?.isDrained == false } ?? living.first
+    package static func leader(among voters: [NodeID], _ nodeRegistry: NodeRegistry) -> NodeID? {
+        let alive = voters.filter { nodeRegistry[$0]?.isOver == false }
+        return alive.first { nodeRegistry[$0]?.isDrained == false } ?? alive.first
     }
 
     /// Whether there are, or were, more nodes than replicas of a store's ranges.
-    package static func isPartial(_ store: StoreKind, _ roster: Roster) -> Bool {
-        roster.votersMax > 0 && roster.nodes.count > copies(of: store, roster)
+    package static func isPartial(_ store: StoreKind, _ nodeRegistry: NodeRegistry) -> Bool {
+        nodeRegistry.votersMax > 0 && nodeRegistry.nodes.count > copies(of: store, nodeRegistry)
     }
 
     /// A sole voter has a learner, from which its range can be recovered.
-    private static func copies(of store: StoreKind, _ roster: Roster) -> Int {
+    private static func copies(of store: StoreKind, _ nodeRegistry: NodeRegistry) -> Int {
         switch store {
         case .system: RangeLimits.replicasMax
-        case .dist, .retain: max(roster.copiesMax, roster.votersMax, 2)
-        case .inbox: max(roster.votersMax, 2)
+        case .dist, .retain: max(nodeRegistry.copiesMax, nodeRegistry.votersMax, 2)
+        case .inbox: max(nodeRegistry.votersMax, 2)
         }
     }
 
     /// The nodes that stay and are to have a replica, in the order in which the range prefers them.
     private static func holders(
-        of range: RangeID, _ roster: Roster, _ away: Set<NodeID>, _ voting: [NodeID]
+        of range: RangeID, _ nodeRegistry: NodeRegistry, _ away: Set<NodeID>, _ voting: [NodeID]
     ) -> [NodeID] {
-        let nodes = roster.all(.stays)
+        let nodes = nodeRegistry.all(.stays)
         let ranked = range.store == .dist ? nodes : order(nodes, for: range)
         let absent = ranked.filter(away.contains)
         let candidates =
             ranked.filter { !away.contains($0) } + absent.filter(voting.contains)
             + absent.filter { !voting.contains($0) }
-        let chosen = ranked.filter(Set(candidates.prefix(copies(of: range.store, roster))).contains)
+        let chosen = ranked.filter(
+            Set(candidates.prefix(copies(of: range.store, nodeRegistry))).contains)
         return range.store == .dist ? order(chosen, for: range) : chosen
     }
 
     /// `voting`, `following`: the voters and learners that there are now.
     package static func members(
-        of range: RangeID, roster: Roster, away: Set<NodeID>, voting: [NodeID], following: [NodeID]
+        of range: RangeID, nodeRegistry: NodeRegistry, away: Set<NodeID>, voting: [NodeID],
+        following: [NodeID]
     ) -> (voters: [NodeID], learners: [NodeID]) {
         var away = away
-        if isPartial(range.store, roster) {
+        if isPartial(range.store, nodeRegistry) {
             // No replica moves to a node that has died, however short a time ago.
-            let dead = roster.nodes.filter { $0.value.isOver && $0.value.epoch.rawValue > 0 }.keys
+            let dead = nodeRegistry.nodes.filter { $0.value.isOver && $0.value.epoch.rawValue > 0 }
+                .keys
             away.formUnion(Set(dead).subtracting(voting + following))
         }
-        let order = holders(of: range, roster, away, voting)
+        let order = holders(of: range, nodeRegistry, away, voting)
         // Who leaves keeps what it has while its clients go.
-        let leaving = (roster.all(.leaves) + roster.all(.left)).filter {
-            !isPartial(range.store, roster) || voting.contains($0) || following.contains($0)
+        let leaving = (nodeRegistry.all(.leaves) + nodeRegistry.all(.left)).filter {
+            !isPartial(range.store, nodeRegistry) || voting.contains($0) || following.contains($0)
         }
         let others = order + leaving
         if order.count == 2,
@@ -89,7 +92,7 @@ package enum Placement {
         {
             return ([keeper], others.filter { $0 != keeper })
         }
-        let count = voterCount(order.count, votersMax: roster.votersMax)
+        let count = voterCount(order.count, votersMax: nodeRegistry.votersMax)
         var voters = Array(order.filter { !away.contains($0) }.prefix(count))
         for node in order where voters.count < count && away.contains(node) {
             if voting.contains(node) { voters.append(node) }

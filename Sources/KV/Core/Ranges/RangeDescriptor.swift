@@ -15,13 +15,13 @@ package struct RangeDescriptor: Equatable, Sendable {
     /// Term of the leader named here.
     package var leaderTerm: UInt64
     /// Node and home worker of the leader; nil while there is none.
-    package var leader: Place?
+    package var leader: WorkerAddress?
     package var voters: [NodeID]
     package var learners: [NodeID]
 
     package init(
         id: RangeID, bounds: KeyBounds, boundaryVersion: UInt64 = 1,
-        configurationVersion: UInt64 = 1, leaderTerm: UInt64 = 1, leader: Place?,
+        configurationVersion: UInt64 = 1, leaderTerm: UInt64 = 1, leader: WorkerAddress?,
         voters: [NodeID], learners: [NodeID] = []
     ) {
         self.id = id
@@ -61,7 +61,7 @@ extension RangeDescriptor {
         writer.append((bounds.end == nil ? 0 : 1) | (leader == nil ? 0 : 2))
         writer.append(lengthPrefixed32: bounds.start.span.bytes)
         if let end = bounds.end { writer.append(lengthPrefixed32: end.span.bytes) }
-        if let leader { writer.append(place: leader) }
+        if let leader { writer.append(address: leader) }
         for nodes in [voters, learners] {
             writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
             for node in nodes { writer.append(bigEndian: node.rawValue) }
@@ -78,7 +78,7 @@ extension RangeDescriptor {
         bounds = .all
         bounds.start = bytes.array(try reader.takeLengthPrefixed32(bytes))
         if flags & 1 != 0 { bounds.end = bytes.array(try reader.takeLengthPrefixed32(bytes)) }
-        leader = flags & 2 != 0 ? try reader.readPlace(bytes) : nil
+        leader = flags & 2 != 0 ? try reader.readWorkerAddress(bytes) : nil
         voters = try Self.readNodes(bytes, reader: &reader)
         learners = try Self.readNodes(bytes, reader: &reader)
     }
@@ -125,9 +125,9 @@ extension ByteWriter {
     }
 
     /// Place: node u64, worker u16.
-    package mutating func append(place: Place) {
-        append(bigEndian: place.node.rawValue)
-        append(bigEndian: place.worker.rawValue)
+    package mutating func append(address: WorkerAddress) {
+        append(bigEndian: address.node.rawValue)
+        append(bigEndian: address.worker.rawValue)
     }
 }
 
@@ -137,8 +137,9 @@ extension ByteReader {
         return RangeID(store: store, number: try readUInt64(bytes))
     }
 
-    package mutating func readPlace(_ bytes: RawSpan) throws(ByteShortage) -> Place {
+    package mutating func readWorkerAddress(_ bytes: RawSpan) throws(ByteShortage) -> WorkerAddress
+    {
         let node = NodeID(try readUInt64(bytes))
-        return Place(node: node, worker: WorkerIndex(try readUInt16(bytes)))
+        return WorkerAddress(node: node, worker: WorkerIndex(try readUInt16(bytes)))
     }
 }

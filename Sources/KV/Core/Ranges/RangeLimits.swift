@@ -26,7 +26,7 @@ package enum RangeLimits {
     /// Bytes of those commands; a range always takes one command, however large.
     package static let waitingBytesMax = 64 << 20
     /// Questions of one client that are not yet answered.
-    package static let openQuestionsMax = 65_536
+    package static let openQueriesMax = 65_536
 
     /// A log entry takes no further item beyond this; a larger item travels alone.
     package static let entryBytesMax = 1 << 20
@@ -53,9 +53,9 @@ package enum RangeLimits {
     /// A buffer that has grown beyond this gives its memory back once it is empty.
     package static let keptBytesMax = 1 << 20
     /// Answers of one range that wait for a release; further ones are left to the next repeat.
-    package static let heldAnswersMax = 65_536
+    package static let heldResponsesMax = 65_536
     /// Descriptors in one answer `stale boundary`.
-    package static let descriptorsPerAnswer = 16
+    package static let descriptorsPerResponse = 16
     /// Descriptors in one message of the range map.
     package static let descriptorsPerMessage = 4_096
     /// Hosts that a message to a machine may pass before it is dropped.
@@ -81,11 +81,11 @@ package enum RangeLimits {
     /// Leaders move to where they are to be when all lives have gone on for so long, one at a time.
     package static let leadersSettle: Duration = .seconds(10)
     /// When a new leader asks again for the owners of client ids; the pause doubles each time.
-    package static let rollCallRepeat: Duration = .milliseconds(200)
-    package static let rollCallRepeatMax: Duration = .seconds(2)
+    package static let ownerResyncRepeat: Duration = .milliseconds(200)
+    package static let ownerResyncRepeatMax: Duration = .seconds(2)
     /// When it gives way to another leader, if none has told it anything for so long: whoever is
     /// dead, or stands still, is known to be by then.
-    package static let rollCallMax: Duration = .seconds(10)
+    package static let ownerResyncMax: Duration = .seconds(10)
     /// How often a leader reports to nodes without a replica, and when they take its range for one
     /// without a leader.
     package static let reportRepeat: Duration = .seconds(1)
@@ -114,5 +114,5 @@ package enum RangeLimits {
     /// A proposed command whose answer has not come by then completes with unknown outcome.
     package static let outcomeTimeMax: Duration = .seconds(60)
     /// A question that has no answer by then completes without one.
-    package static let questionTimeMax: Duration = .seconds(10)
+    package static let queryTimeMax: Duration = .seconds(10)
 }

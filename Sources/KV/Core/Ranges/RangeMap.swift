@@ -83,7 +83,7 @@ package struct RangeMap: Sendable {
     /// whether anything changed.
     @discardableResult
     package mutating func insert(
-        _ descriptors: [RangeDescriptor], saidBy speaker: Place? = nil
+        _ descriptors: [RangeDescriptor], saidBy speaker: WorkerAddress? = nil
     ) -> Bool {
         var changed = false
         for descriptor in descriptors.sorted(by: { $0.boundaryVersion < $1.boundaryVersion })
@@ -102,10 +102,10 @@ package struct RangeMap: Sendable {
         let store = Int(descriptor.id.store.rawValue)
         for known in stores[store] {
             if known.id == descriptor.id {
-                let isNews =
+                let isNew =
                     isExact && known.leader != descriptor.leader
                     ? !known.isNewer(than: descriptor) : descriptor.isNewer(than: known)
-                if !isNews { return false }
+                if !isNew { return false }
             } else if known.bounds.overlaps(descriptor.bounds),
                 known.boundaryVersion >= descriptor.boundaryVersion
             {
@@ -153,7 +153,8 @@ package struct RangeMap: Sendable {
                 bounds: KeyBounds(
                     start: start,
                     end: index + 1 < boundaries.count ? boundaries[index + 1] : nil),
-                leader: Place(node: node, worker: WorkerIndex(UInt16(index % max(workers, 1)))),
+                leader: WorkerAddress(
+                    node: node, worker: WorkerIndex(UInt16(index % max(workers, 1)))),
                 voters: [node])
         }
     }

@@ -4,7 +4,8 @@ import Raft
 /// What a consensus machine knows of recoveries: one of each part at most.
 struct RecoveryState {
     /// A request that is not answered yet.
-    var survey: (run: RecoveryRun, request: RecoveryRequest, asker: Place, ticket: UInt64)?
+    var survey:
+        (run: RecoveryRun, request: RecoveryRequest, requester: WorkerAddress, ticket: UInt64)?
     /// The accepted recovery that this node directs.
     var run: RecoveryRun?
     /// Tick of the last poll of the recovery in which this node takes part.
@@ -12,7 +13,7 @@ struct RecoveryState {
     /// Nothing is taken from these nodes meanwhile.
     var shunned: Set<NodeID> = []
     /// Some range, here or elsewhere, may have forgotten what this life of the node was told.
-    var hasImposed = false
+    var hasForced = false
     /// What each worker said last, and the tick in which it was asked.
     var coverage: [WorkerIndex: (askedAt: Int, part: Coverage)] = [:]
     /// The nodes of the last roster that was told; nil before the first.
@@ -20,9 +21,9 @@ struct RecoveryState {
     /// Those of them that have gone, by that roster or an earlier one: they come in any order.
     private(set) var gone: Set<NodeID> = []
 
-    mutating func note(_ roster: Roster) {
-        members = Set(roster.nodes.keys)
-        gone = gone.intersection(roster.nodes.keys).union(roster.all(.gone))
+    mutating func note(_ nodeRegistry: NodeRegistry) {
+        members = Set(nodeRegistry.nodes.keys)
+        gone = gone.intersection(nodeRegistry.nodes.keys).union(nodeRegistry.all(.gone))
     }
 }
 
@@ -39,7 +40,7 @@ struct RecoveryState {
 /// lasting effects are entries of logs and whole ranges, so one that was cut short is simply asked
 /// for again.
 extension ConsensusMachine {
-    func receive(_ message: RecoveryMessage, from sender: Place) {
+    func receive(_ message: RecoveryMessage, from sender: WorkerAddress) {
         switch message {
         case .request(let ticket, let request): begin(request, ticket, for: sender)
         case .poll(let poll): takePart(in: poll, of: sender)
@@ -47,14 +48,14 @@ extension ConsensusMachine {
             recovery.survey?.run.receive(report, from: sender.node)
             recovery.run?.receive(report, from: sender.node)
         case .coverage(let tick, let part):
-            guard sender.node == place.node else { return noteDamage() }
+            guard sender.node == address.node else { return recordDamage() }
             recovery.coverage[sender.worker] = (Int(clamping: tick), part)
-        case .answer, .expel, .inquiry, .create, .begun, .recovered, .ended: noteDamage()
+        case .response, .expel, .inquiry, .create, .begun, .recovered, .ended: recordDamage()
         }
     }
 
     func tickRecovery() {
-        guard neighbours.ticks % (2 * options.heartbeatTicks) == 0 else { return }
+        guard peers.ticks % (2 * options.heartbeatTicks) == 0 else { return }
         // Without a leader of `system` nobody tells a restarted node who belongs to its cluster.
         if recovery.members == nil, hasListened, let group = groups[.system] {
             tell(.expel([]), to: group.home)
@@ -67,42 +68,43 @@ extension ConsensusMachine {
     }
 
     private func hasPassed(_ timeouts: Int, _ since: Int) -> Bool {
-        neighbours.ticks - since >= timeouts * options.electionTicks
+        peers.ticks - since >= timeouts * options.electionTicks
     }
 
     /// It has run for long enough to tell who is silent.
     private var hasListened: Bool { hasPassed(RecoveryLimits.silenceTimeouts, 0) }
 
-    private func tell(_ message: RecoveryMessage, to other: Place) {
-        if other == place { return receive(message, from: place) }
-        outbox.send(.recovery, to: other) { message.encode(into: &$0) }
+    private func tell(_ message: RecoveryMessage, to other: WorkerAddress) {
+        if other == address { return receive(message, from: address) }
+        sendBuffer.send(.recovery, to: other) { message.encode(into: &$0) }
     }
 
     // MARK: The node that was asked
 
-    private func begin(_ request: RecoveryRequest, _ ticket: UInt64, for asker: Place) {
-        if request.lost.contains(place.node) {
-            return tell(.answer(ticket, RecoveryAnswer(.heard, nodes: [place.node])), to: asker)
+    private func begin(_ request: RecoveryRequest, _ ticket: UInt64, for requester: WorkerAddress) {
+        if request.lost.contains(address.node) {
+            return tell(
+                .response(ticket, RecoveryResponse(.heard, nodes: [address.node])), to: requester)
         }
         guard recovery.survey == nil else {
-            return tell(.answer(ticket, RecoveryAnswer(.busy)), to: asker)
+            return tell(.response(ticket, RecoveryResponse(.busy)), to: requester)
         }
         let run = RecoveryRun(
-            lost: request.lost, on: place.node, round: random.next(), at: neighbours.ticks)
-        recovery.survey = (run, request, asker, ticket)
+            lost: request.lost, on: address.node, round: random.next(), at: peers.ticks)
+        recovery.survey = (run, request, requester, ticket)
     }
 
     private func tickSurvey() {
         guard var survey = recovery.survey else { return }
-        let answer = survey.run.answer
-        if answer.verdict == .silent,
+        let response = survey.run.response
+        if response.verdict == .silent,
             !hasPassed(RecoveryLimits.surveyTimeouts, survey.run.startedAt)
         {
             return poll(survey.run)
         }
         recovery.survey = nil
-        tell(.answer(survey.ticket, answer), to: survey.asker)
-        guard answer.verdict == .possible, survey.request.acceptsDataLoss else { return }
+        tell(.response(survey.ticket, response), to: survey.requester)
+        guard response.verdict == .possible, survey.request.acceptsDataLoss else { return }
         survey.run.beginRound(.repair)
         recovery.run = survey.run
     }
@@ -110,7 +112,7 @@ extension ConsensusMachine {
     private func tickRun() {
         guard var run = recovery.run else { return }
         if run.silent.isEmpty {
-            run.conclude(at: neighbours.ticks, electionTicks: options.electionTicks)
+            run.conclude(at: peers.ticks, electionTicks: options.electionTicks)
         }
         let isOver = run.poll.stage == .end || hasPassed(RecoveryLimits.runTimeouts, run.startedAt)
         recovery.run = isOver ? nil : run
@@ -119,15 +121,17 @@ extension ConsensusMachine {
 
     private func poll(_ run: RecoveryRun) {
         for node in run.survivors {
-            tell(.poll(run.poll), to: Place(node: node, worker: .consensus))
+            tell(.poll(run.poll), to: WorkerAddress(node: node, worker: .consensus))
         }
     }
 
     // MARK: Every survivor
 
-    private var firstWorker: Place { Place(node: place.node, worker: WorkerIndex(0)) }
+    private var firstWorker: WorkerAddress {
+        WorkerAddress(node: address.node, worker: WorkerIndex(0))
+    }
 
-    private func takePart(in poll: RecoveryPoll, of sender: Place) {
+    private func takePart(in poll: RecoveryPoll, of sender: WorkerAddress) {
         switch poll.stage {
         case .survey: break
         case .repair: repair(poll)
@@ -148,8 +152,8 @@ extension ConsensusMachine {
     private func inquire() -> Coverage? {
         let workers = (0..<options.workers).map { WorkerIndex(UInt16($0)) }
         for worker in workers {
-            let home = Place(node: place.node, worker: worker)
-            tell(.inquiry(tick: UInt64(neighbours.ticks)), to: home)
+            let home = WorkerAddress(node: address.node, worker: worker)
+            tell(.inquiry(tick: UInt64(peers.ticks)), to: home)
         }
         let fresh = workers.compactMap { recovery.coverage[$0] }
             .filter { !hasPassed(RecoveryLimits.coverageTimeouts, $0.askedAt) }
@@ -157,15 +161,15 @@ extension ConsensusMachine {
     }
 
     private func report(to poll: RecoveryPoll, _ coverage: Coverage) -> RecoveryReport {
-        let views = groups.values.map { ReplicaView($0, on: place.node) }
+        let views = groups.values.map { ReplicaView($0, on: address.node) }
         let members = recovery.members ?? []
         let silence = RecoveryLimits.silenceTimeouts * options.electionTicks
         return RecoveryReport(
             round: poll.round,
             known: members.union(views.flatMap { $0.members.nodes.map(\.node) }),
             gone: recovery.gone,
-            heard: poll.lost.intersection(neighbours.nodes).filter {
-                neighbours.silence(of: $0) < silence
+            heard: poll.lost.intersection(peers.nodes).filter {
+                peers.silence(of: $0) < silence
             },
             hasExpelled: hasExpelled(poll.lost), views: views.sorted { $0.range < $1.range },
             coverage: coverage)
@@ -176,10 +180,10 @@ extension ConsensusMachine {
     }
 
     private func repair(_ poll: RecoveryPoll) {
-        recovery.polledAt = neighbours.ticks
+        recovery.polledAt = peers.ticks
         recovery.shunned = poll.lost
-        if poll.hasImposed, !recovery.hasImposed {
-            recovery.hasImposed = true
+        if poll.hasForced, !recovery.hasForced {
+            recovery.hasForced = true
             tell(.begun, to: firstWorker)
         }
         let lost = poll.lost.union(recovery.gone)
@@ -187,11 +191,11 @@ extension ConsensusMachine {
         for group in groups.values where !group.members.hasMajority(without: lost) {
             group.node.wake()
         }
-        for order in poll.orders { impose(order, without: lost) }
+        for order in poll.orders { force(order, without: lost) }
         for group in poll.superseded.compactMap({ groups[$0] }) { retire(group) }
         // A late order may find that the range has been here, and has moved on.
         for range in poll.successors
-        where range.voters == [place.node] && awaited.isEmpty && groups[range.id] == nil
+        where range.voters == [address.node] && awaited.isEmpty && groups[range.id] == nil
             && removed[range.id] == nil
         {
             tell(.create(range), to: firstWorker)
@@ -202,19 +206,20 @@ extension ConsensusMachine {
     }
 
     /// Only if the replica is still exactly what was chosen: orders come twice, and late.
-    private func impose(_ order: RecoveryOrder, without lost: Set<NodeID>) {
-        guard order.heir.node == place.node, let group = groups[order.heir.range],
-            ReplicaView(group, on: place.node) == order.heir
+    private func force(_ order: RecoveryOrder, without lost: Set<NodeID>) {
+        guard order.transferee.node == address.node, let group = groups[order.transferee.range],
+            ReplicaView(group, on: address.node) == order.transferee
         else { return }
-        let imposed = ImposedChange(replica: group.node.id, node: place.node, lost: lost)
-        group.node.impose(imposed.change, term: order.term)
-        group.imposedIndex = group.node.lastEntry.index
+        let forced = ForcedConfigurationChange(
+            replica: group.node.id, node: address.node, lost: lost)
+        group.node.force(forced.change, term: order.term)
+        group.forcedIndex = group.node.lastEntry.index
         markDirty(group)
-        tell(.recovered(group.range, lastIndex: order.heir.last.index), to: firstWorker)
+        tell(.recovered(group.range, lastIndex: order.transferee.last.index), to: firstWorker)
     }
 
     private func endPart() {
         recovery.polledAt = nil
-        if recovery.hasImposed { tell(.ended, to: firstWorker) } else { recovery.shunned = [] }
+        if recovery.hasForced { tell(.ended, to: firstWorker) } else { recovery.shunned = [] }
     }
 }

@@ -8,9 +8,9 @@ extension RangeHost {
         case .inquiry(let tick):
             guard let consensus else { return }
             let message = RecoveryMessage.coverage(tick: tick, coverage)
-            outbox.send(.recovery, to: consensus) { message.encode(into: &$0) }
+            sendBuffer.send(.recovery, to: consensus) { message.encode(into: &$0) }
         case .create(let range): create(range)
-        case .request, .answer, .poll, .report, .coverage, .begun, .recovered, .ended: break
+        case .request, .response, .poll, .report, .coverage, .begun, .recovered, .ended: break
         }
     }
 
@@ -18,15 +18,15 @@ extension RangeHost {
     /// recovered range remembers.
     private func expel(_ nodes: Set<NodeID>) {
         guard let replica = replicaByID[.system] else { return }
-        (replica.machine as? RosterMachine)?.tell(output)
+        (replica.machine as? NodeRegistryMachine)?.tell(output)
         guard replica.isLeading else { return }
-        for node in nodes.sorted() { fence(node, through: Roster.allLives, in: replica) }
+        for node in nodes.sorted() { fence(node, through: NodeRegistry.allLives, in: replica) }
     }
 
     private var coverage: Coverage {
         let held = replicas.map { replica in
             var range = replica.descriptor
-            range.leader = replica.isLeading ? place : nil
+            range.leader = replica.isLeading ? address : nil
             return range
         }
         let highest = (held + map.all).map { max($0.boundaryVersion, $0.leaderTerm) }.max()
@@ -50,7 +50,7 @@ extension RangeHost {
         take(replica)
         machine.rangeChanged(replica.descriptor)
         requestCheckpoint()
-        outbox.send(.recovery, to: place) {
+        sendBuffer.send(.recovery, to: address) {
             RecoveryMessage.recovered(range.id, lastIndex: 0).encode(into: &$0)
         }
     }

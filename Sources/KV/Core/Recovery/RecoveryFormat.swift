@@ -6,7 +6,7 @@ extension RecoveryMessage {
     package static let formatVersion: UInt8 = 1
 
     private enum Kind: UInt8 {
-        case request = 1, answer, poll, report, expel, begun, recovered, ended, inquiry, coverage,
+        case request = 1, response, poll, report, expel, begun, recovered, ended, inquiry, coverage,
             create
     }
 
@@ -17,10 +17,10 @@ extension RecoveryMessage {
             writer.append(Kind.request.rawValue)
             writer.append(bigEndian: ticket)
             request.encode(into: &writer)
-        case .answer(let ticket, let answer):
-            writer.append(Kind.answer.rawValue)
+        case .response(let ticket, let response):
+            writer.append(Kind.response.rawValue)
             writer.append(bigEndian: ticket)
-            answer.encode(into: &writer)
+            response.encode(into: &writer)
         case .poll(let poll):
             writer.append(Kind.poll.rawValue)
             poll.encode(into: &writer)
@@ -55,8 +55,8 @@ extension RecoveryMessage {
         switch try reader.readCase(bytes) as Kind {
         case .request:
             self = .request(try reader.readUInt64(bytes), try RecoveryRequest(bytes, &reader))
-        case .answer:
-            self = .answer(try reader.readUInt64(bytes), try RecoveryAnswer(bytes, &reader))
+        case .response:
+            self = .response(try reader.readUInt64(bytes), try RecoveryResponse(bytes, &reader))
         case .poll: self = .poll(try RecoveryPoll(bytes, &reader))
         case .report: self = .report(try RecoveryReport(bytes, &reader))
         case .expel: self = .expel(try reader.readNodes(bytes))
@@ -85,7 +85,7 @@ extension RecoveryRequest {
     }
 }
 
-extension RecoveryAnswer {
+extension RecoveryResponse {
     package func encode(into writer: inout ByteWriter) {
         writer.append(verdict.rawValue)
         writer.append(nodes: nodes)
@@ -121,10 +121,10 @@ extension RecoveryPoll {
         writer.append(bigEndian: round)
         writer.append(stage.rawValue)
         writer.append(nodes: lost)
-        writer.append(hasImposed ? 1 : 0)
+        writer.append(hasForced ? 1 : 0)
         writer.append(bigEndian: UInt32(orders.count))
         for order in orders {
-            order.heir.encode(into: &writer)
+            order.transferee.encode(into: &writer)
             writer.append(bigEndian: order.term)
         }
         writer.append(bigEndian: UInt32(superseded.count))
@@ -137,12 +137,12 @@ extension RecoveryPoll {
         round = try reader.readUInt64(bytes)
         stage = try reader.readCase(bytes)
         lost = try reader.readNodes(bytes)
-        hasImposed = try reader.readUInt8(bytes) == 1
+        hasForced = try reader.readUInt8(bytes) == 1
         for _ in 0..<(try reader.readUInt32(bytes)) {
-            let heir = try ReplicaView(bytes, &reader)
+            let transferee = try ReplicaView(bytes, &reader)
             let term = try reader.readTerm(bytes)
-            guard term > heir.term else { throw ByteShortage() }
-            orders.append(RecoveryOrder(heir: heir, term: term))
+            guard term > transferee.term else { throw ByteShortage() }
+            orders.append(RecoveryOrder(transferee: transferee, term: term))
         }
         for _ in 0..<(try reader.readUInt32(bytes)) {
             superseded.append(try reader.readRangeID(bytes))

@@ -5,7 +5,7 @@ import Raft
 package enum RecoveryMessage: Equatable, Sendable {
     /// A worker to its cluster loop and back, with a ticket.
     case request(UInt64, RecoveryRequest)
-    case answer(UInt64, RecoveryAnswer)
+    case response(UInt64, RecoveryResponse)
     /// That cluster loop to those of all survivors, and back.
     case poll(RecoveryPoll)
     case report(RecoveryReport)
@@ -36,7 +36,7 @@ package struct RecoveryRequest: Equatable, Sendable {
 }
 
 /// Whether a recovery can be made, and of which ranges.
-package struct RecoveryAnswer: Equatable, Sendable {
+package struct RecoveryResponse: Equatable, Sendable {
     /// What is to be said of `nodes`.
     package enum Verdict: UInt8, Sendable {
         case possible
@@ -73,7 +73,7 @@ package struct RecoveryPoll: Equatable, Sendable {
     var stage: Stage
     var lost: Set<NodeID>
     /// There were orders, in this round or before.
-    var hasImposed = false
+    var hasForced = false
     var orders: [RecoveryOrder] = []
     /// Ranges whose replicas are to end, and empty ones that their voter is to begin.
     var superseded: [RangeID] = []
@@ -82,7 +82,7 @@ package struct RecoveryPoll: Equatable, Sendable {
 
 /// A replica is to impose an entry in this term, which is above its own.
 struct RecoveryOrder: Equatable {
-    var heir: ReplicaView
+    var transferee: ReplicaView
     var term: UInt64
 }
 

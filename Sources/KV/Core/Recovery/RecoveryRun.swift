@@ -45,17 +45,17 @@ struct RecoveryRun {
     }
 
     /// What the reports so far say to the request.
-    var answer: RecoveryAnswer {
+    var response: RecoveryResponse {
         let heard = Set(reports.values.flatMap(\.heard))
-        if !heard.isEmpty { return RecoveryAnswer(.heard, nodes: heard) }
-        if !silent.isEmpty { return RecoveryAnswer(.silent, nodes: Set(silent)) }
+        if !heard.isEmpty { return RecoveryResponse(.heard, nodes: heard) }
+        if !silent.isEmpty { return RecoveryResponse(.silent, nodes: Set(silent)) }
         let unknown = poll.lost.subtracting(known).subtracting(gone)
-        if !unknown.isEmpty { return RecoveryAnswer(.unknown, nodes: unknown) }
-        var answer = RecoveryAnswer(
+        if !unknown.isEmpty { return RecoveryResponse(.unknown, nodes: unknown) }
+        var response = RecoveryResponse(
             .possible, nodes: poll.lost,
             ranges: ranges.filter { $0.value.lacksMajority || $0.value.isStuck }.map(\.key))
-        answer.lostSpans = coverage.gaps
-        return answer
+        response.lostSpans = coverage.gaps
+        return response
     }
 
     mutating func beginRound(_ stage: RecoveryPoll.Stage) {
@@ -80,7 +80,7 @@ struct RecoveryRun {
         }
         if !poll.orders.isEmpty {
             orderedAt = tick
-            poll.hasImposed = true
+            poll.hasForced = true
         }
         let led = Set(ranges.filter(\.value.isLed).map(\.key))
         let isLed = led.count == ranges.count && led.isSuperset(of: coverage.replicas.map(\.id))
@@ -105,7 +105,7 @@ struct RecoveryRun {
         if let before, before.gaps == gaps, before.superseded == superseded { since = before.since }
         flaws = (gaps, superseded, since)
         guard tick >= since + RecoveryLimits.gapTimeouts * electionTicks else { return false }
-        poll.hasImposed = true
+        poll.hasForced = true
         poll.superseded = superseded
         // Their rows lie in the gaps, and must go first.
         guard superseded.isEmpty else { return false }

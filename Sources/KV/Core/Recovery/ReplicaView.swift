@@ -112,13 +112,13 @@ package struct RangeSurvivors: Equatable {
 
     /// The replica whose log goes on: the most up-to-date one of those that have all that any has
     /// applied. The last term alone does not say that: it may be one that never had a majority.
-    package var heir: ReplicaView? {
+    package var transferee: ReplicaView? {
         guard let applied = furthest?.applied else { return nil }
         return views.filter { $0.contains(applied) }.max { !$0.isUpToDate(with: $1) }
     }
 
     var order: RecoveryOrder? {
         let term = (views.map(\.term).max() ?? 0) + RecoveryLimits.termLeap
-        return heir.map { RecoveryOrder(heir: $0, term: term) }
+        return transferee.map { RecoveryOrder(transferee: $0, term: term) }
     }
 }

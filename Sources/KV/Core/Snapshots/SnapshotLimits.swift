@@ -16,5 +16,5 @@ package enum SnapshotLimits {
     package static let retryTimeouts = 1
     package static let silenceTimeouts = 8
     /// Ranges of which a node hears and has nothing, remembered until they are here.
-    package static let strangersMax = 1_024
+    package static let uninitializedReplicasMax = 1_024
 }

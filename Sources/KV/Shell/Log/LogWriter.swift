@@ -149,12 +149,12 @@ package final class LogWriter: @unchecked Sendable {
 
     private func write(_ group: [Waiting]) throws(StoreError) {
         try log.append(group.map(\.batch))
-        metrics.noteGroup(group.count, bytes: group.reduce(0) { $0 + $1.byteCount })
+        metrics.recordGroup(group.count, bytes: group.reduce(0) { $0 + $1.byteCount })
         complete(group, isDurable: false)
         if group.contains(where: \.isDurable) {
             if syncInterval > .zero { nextSync = now() + syncInterval }
             try log.sync()
-            metrics.noteSync()
+            metrics.recordSync()
             complete(group, isDurable: true)
         }
         if log.hasCompacted {
@@ -190,11 +190,11 @@ package struct LogMetrics: ~Copyable, Sendable {
     package var groups: UInt64 { cells.load(2) }
     package var syncs: UInt64 { cells.load(3) }
 
-    fileprivate func noteGroup(_ count: Int, bytes: Int) {
+    fileprivate func recordGroup(_ count: Int, bytes: Int) {
         cells.add(0, UInt64(bytes))
         cells.add(1, UInt64(count))
         cells.add(2, 1)
     }
 
-    fileprivate func noteSync() { cells.add(3, 1) }
+    fileprivate func recordSync() { cells.add(3, 1) }
 }

@@ -8,7 +8,7 @@ import EventLoops
 /// the machine and the log's writer, and tells the machine the time; decides nothing.
 package final class ConsensusShell: LoopHandler, LinkOwner {
     /// Hands finished batches to the writer's thread; keeps what it has no room for.
-    private final class Door: LogDoor {
+    private final class LogSubmitter: LogPort {
         let log: LogWriter
         var waiting: [LogBatch] = []
 
@@ -32,14 +32,14 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private unowned(unsafe) let loop: EventLoop
     private let node: NodeID
     private let store: NodeStore
-    private let door: Door
-    private let stage: StageDoor
-    private let outbox = Outbox()
+    private let logPort: LogSubmitter
+    private let stage: SnapshotStageClient
+    private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
     private let cluster: ClusterLinks?
     /// To the other nodes, if there are any.
-    private var links: LinkDesk?
-    private var rosterLinks = RosterLinks()
+    private var links: LinkEndpoint?
+    private var nodeRegistryLinks = NodeRegistryLinks()
     private let gossipPart: GossipPart?
     /// Lives on this loop, too.
     private var gossip: Gossip?
@@ -53,10 +53,11 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         self.loop = loop
         self.node = node
         self.store = store
-        door = Door(store.log)
-        stage = StageDoor(store, worker: loop.worker)
+        logPort = LogSubmitter(store.log)
+        stage = SnapshotStageClient(store, worker: loop.worker)
         machine = ConsensusMachine(
-            place: Place(node: node, worker: .consensus), outbox: outbox, door: door,
+            address: WorkerAddress(node: node, worker: .consensus), sendBuffer: sendBuffer,
+            logPort: logPort,
             snapshots: stage, recovery: store.recovery,
             awaited: Set(store.states.map(\.descriptor.id)), options: options)
     }
@@ -78,13 +79,13 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     package func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
         guard worker != .outside else { return }
-        let sender = Place(node: node, worker: worker)
+        let sender = WorkerAddress(node: node, worker: worker)
         guard let links else { return receive(bytes, from: sender) }
         links.takeMail(bytes) { receive($0, from: sender) }
     }
 
-    private func receive(_ bytes: UnsafeRawBufferPointer, from sender: Place) {
-        let isWhole = Outbox.forEachFrame(in: bytes) { kind, body in
+    private func receive(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
+        let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             if sender.node == node { follow(kind, body) }
             if kind == .gossipAddress { hearOfGossip(body) }
             machine.receive(kind, body, from: sender)
@@ -96,21 +97,21 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// Who belongs to the cluster, and where it is.
     private func follow(_ kind: MessageKind, _ body: RawSpan) {
         guard let links else { return }
-        if kind == .roster, let roster = try? Roster(body) {
-            rosterLinks.follow(roster, links, besides: node)
+        if kind == .nodeRegistry, let nodeRegistry = try? NodeRegistry(body) {
+            nodeRegistryLinks.follow(nodeRegistry, links, besides: node)
         } else if kind == .nodeMoved, let moved = try? MovedNode(body) {
-            rosterLinks.follow(moved, links)
+            nodeRegistryLinks.follow(moved, links)
         }
     }
 
-    package func linkReceived(_ block: UnsafeRawBufferPointer, from place: Place) {
-        receive(block, from: place)
+    package func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
+        receive(block, from: address)
     }
 
     /// Consensus tries again by itself whatever is lost.
     package func linkEvent(_ event: LinkEvent) {
         guard case .reachable(let other, _) = event, let gossip else { return }
-        outbox.send(.gossipAddress, to: Place(node: other, worker: .consensus)) {
+        sendBuffer.send(.gossipAddress, to: WorkerAddress(node: other, worker: .consensus)) {
             gossip.advertised.encode(into: &$0)
         }
     }
@@ -120,7 +121,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     }
 
     package func fired(_ token: UInt64) {
-        if token == LinkDesk.timerToken {
+        if token == LinkEndpoint.timerToken {
             links?.fired()
             return
         }
@@ -139,13 +140,13 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     package func turnEnding() {
         for (_, batch) in store.written.take(loop.worker) { machine.complete(batch) }
         stage.deliver(to: machine)
-        door.retry()
+        logPort.retry()
         machine.endTurn()
-        for block in outbox.blocks where !block.bytes.isEmpty {
-            if block.place.node == node {
-                loop.appendMail(block.bytes.bytes, to: block.place.worker)
+        for block in sendBuffer.blocks where !block.bytes.isEmpty {
+            if block.address.node == node {
+                loop.appendMail(block.bytes.bytes, to: block.address.worker)
             } else {
-                _ = links?.send(block.bytes.bytes, to: block.place, .passing)
+                _ = links?.send(block.bytes.bytes, to: block.address, .passing)
             }
             block.empty()
         }
@@ -156,7 +157,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// The workers need it until they have ended; they stop it then. Others lead from now on, and
     /// send no clients here any more.
     package func draining() {
-        machine.beginEnd()
+        machine.beginShutdown()
         gossip?.leave()
     }
 

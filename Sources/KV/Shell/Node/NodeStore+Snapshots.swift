@@ -2,7 +2,7 @@ import Base
 import EventLoops
 
 /// What the snapshots' thread says to the cluster loop.
-enum SnapshotAnswer: Sendable {
+enum SnapshotResponse: Sendable {
     case read(SnapshotPart?)
     case taken(RangeID, end: UInt64, SnapshotIntake.Verdict)
 }
@@ -10,29 +10,29 @@ enum SnapshotAnswer: Sendable {
 /// Ranges on their way between nodes, for the workers that they replace a replica of.
 extension NodeStore {
     func install(_ range: RangeID, replacing bounds: KeyBounds?, for worker: WorkerIndex) {
-        snapshots.run { [answers] stage throws(StoreError) in
+        snapshots.run { [responses] stage throws(StoreError) in
             let state = try stage.install(range, replacing: bounds)
-            answers.put(.installed(range, state), worker: worker, token: 0)
+            responses.put(.installed(range, state), worker: worker, token: 0)
         }
     }
 
     func remove(_ range: RangeID, _ bounds: KeyBounds, for worker: WorkerIndex) {
-        snapshots.run { [answers] stage throws(StoreError) in
+        snapshots.run { [responses] stage throws(StoreError) in
             try stage.remove(range, bounds)
-            answers.put(.removed(range), worker: worker, token: 0)
+            responses.put(.removed(range), worker: worker, token: 0)
         }
     }
 
     func load(_ bounds: KeyBounds, for worker: WorkerIndex) {
-        snapshots.run { [answers] stage throws(StoreError) in
+        snapshots.run { [responses] stage throws(StoreError) in
             let rows = try stage.rows(in: bounds)
-            answers.put(.rows(rows), worker: worker, token: 0)
+            responses.put(.rows(rows), worker: worker, token: 0)
         }
     }
 }
 
 /// The cluster loop's way to the snapshots' thread.
-final class StageDoor: SnapshotDoor {
+final class SnapshotStageClient: SnapshotPort {
     private let store: NodeStore
     private let worker: WorkerIndex
 
@@ -43,9 +43,9 @@ final class StageDoor: SnapshotDoor {
 
     func read(_ range: RangeID, number: UInt64, at offset: UInt64) {
         let worker = worker
-        store.snapshots.run { [answers = store.snapshotAnswers] stage throws(StoreError) in
+        store.snapshots.run { [responses = store.snapshotResponses] stage throws(StoreError) in
             let part = try stage.read(range, number: number, at: offset)
-            answers.put(.read(part), worker: worker, token: number)
+            responses.put(.read(part), worker: worker, token: number)
         }
     }
 
@@ -54,18 +54,18 @@ final class StageDoor: SnapshotDoor {
     func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {
         let worker = worker
         let directory = store.directory
-        store.snapshots.run { [answers = store.snapshotAnswers] stage throws(StoreError) in
+        store.snapshots.run { [responses = store.snapshotResponses] stage throws(StoreError) in
             let free = (try? directory.space())?.available ?? .max
             let verdict = try stage.take(part, of: range, number: number, freeBytes: free)
-            answers.put(.taken(range, end: part.end, verdict), worker: worker, token: number)
+            responses.put(.taken(range, end: part.end, verdict), worker: worker, token: number)
         }
     }
 
     func drop(_ range: RangeID) { store.snapshots.run { stage in stage.drop(range) } }
 
     func deliver(to machine: ConsensusMachine) {
-        for (number, answer) in store.snapshotAnswers.take(worker) {
-            switch answer {
+        for (number, response) in store.snapshotResponses.take(worker) {
+            switch response {
             case .read(let part): machine.completeRead(number, part)
             case .taken(let range, let end, let verdict):
                 machine.completeTake(range, number: number, end: end, verdict)

@@ -33,7 +33,7 @@ package struct NodeStoreOptions: Sendable {
 ///  workers -- reads ---------> readers
 /// ```
 /// Opened before the loops start, stopped after they have ended. Its answers reach the loops by
-/// `LateAnswers`. What cannot be written ends the process: nothing more may be acknowledged.
+/// `CompletionQueue`. What cannot be written ends the process: nothing more may be acknowledged.
 package final class NodeStore: RangeSource, Sendable {
     package let directory: DataDirectory
     /// Ranges as they lie in the state store; empty at the first start.
@@ -50,10 +50,10 @@ package final class NodeStore: RangeSource, Sendable {
     private let options: NodeStoreOptions
     /// The loops that have ranges: all but the cluster loop.
     private let workerCount: Int
-    let answers: LateAnswers<WorkerDoor.Answer>
+    let responses: CompletionQueue<StateStoreClient.Response>
     /// Batches of the log that are as safe as they were to be, for the cluster loop.
-    package let written: LateAnswers<LogBatch>
-    let snapshotAnswers: LateAnswers<SnapshotAnswer>
+    package let written: CompletionQueue<LogBatch>
+    let snapshotResponses: CompletionQueue<SnapshotResponse>
     /// Where the nodes of the cluster are, while a job waits that writes it down.
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
     /// Counts the calls of `makeRoom` that asked a worker.
@@ -81,9 +81,9 @@ package final class NodeStore: RangeSource, Sendable {
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
         checkpoints = StateReader(state, threadCount: 1, queueLimit: 4 * loops)
         snapshots = SnapshotThread(state)
-        snapshotAnswers = LateAnswers(loops: loops)
-        answers = LateAnswers(loops: loops)
-        let written = LateAnswers<LogBatch>(loops: loops)
+        snapshotResponses = CompletionQueue(loops: loops)
+        responses = CompletionQueue(loops: loops)
+        let written = CompletionQueue<LogBatch>(loops: loops)
         self.written = written
         let opened = try EntryLog.open(
             disk,
@@ -121,13 +121,13 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// The loops' handles, once they run.
     package func connect(_ loops: [LoopHandle]) {
-        answers.connect(loops)
+        responses.connect(loops)
         written.connect(loops)
-        snapshotAnswers.connect(loops)
+        snapshotResponses.connect(loops)
     }
 
-    package func door(of worker: WorkerIndex) -> WorkerDoor {
-        WorkerDoor(store: self, worker: worker)
+    package func storePort(of worker: WorkerIndex) -> StateStoreClient {
+        StateStoreClient(store: self, worker: worker)
     }
 
     /// Gives a machine what the state store has of its range. Waits for the disk: only before the
@@ -156,9 +156,9 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// False if too much waits.
     func read(_ keys: [[UInt8]], for worker: WorkerIndex, ticket: UInt64) -> Bool {
-        reader.get(keys) { [answers] result in
+        reader.get(keys) { [responses] result in
             switch result {
-            case .success(let values): answers.put(.values(values), worker: worker, token: ticket)
+            case .success(let values): responses.put(.values(values), worker: worker, token: ticket)
             // To answer that nothing is there would lose it.
             case .failure(let error): endProcess(because: "stored state cannot be read: \(error)")
             }
@@ -166,7 +166,7 @@ package final class NodeStore: RangeSource, Sendable {
     }
 
     func write(_ checkpoint: Checkpoint, for worker: WorkerIndex) {
-        let isTaken = checkpoints.run { [answers] store in
+        let isTaken = checkpoints.run { [responses] store in
             do throws(StoreError) {
                 try store.ingest { writer in
                     checkpoint.forEachRow { key, value in
@@ -180,7 +180,7 @@ package final class NodeStore: RangeSource, Sendable {
             } catch {
                 endProcess(because: "a checkpoint cannot be written: \(error)")
             }
-            answers.put(.checkpointWritten, worker: worker, token: 0)
+            responses.put(.checkpointWritten, worker: worker, token: 0)
         }
         invariant(isTaken, "more checkpoints than loops")
     }
@@ -215,7 +215,7 @@ package final class NodeStore: RangeSource, Sendable {
     package func limitLog() {
         guard excessLog != nil else { return }
         for worker in 0..<workerCount {
-            answers.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
+            responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
         }
     }
 
@@ -225,7 +225,7 @@ package final class NodeStore: RangeSource, Sendable {
     package func makeRoom(free: UInt64) {
         guard free > UInt64(RangeLimits.layerBytesMax) else { return }
         let worker = requests.add(0, 1) % UInt64(workerCount)
-        answers.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
+        responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
     }
 
     /// What there is of the log, where that is more than `logBytesMax`. Any thread.

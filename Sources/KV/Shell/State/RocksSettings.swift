@@ -87,11 +87,11 @@ struct RocksSettings: ~Copyable {
 
 /// What RocksDB says went wrong: a text that begins with a kind.
 enum RocksProblem {
-    typealias Place = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>
+    typealias ErrorPointer = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>
 
     /// Runs a call that reports through a text, and throws what it reports.
     @discardableResult
-    static func check<R>(_ path: String, _ body: (Place) -> R) throws(StoreError) -> R {
+    static func check<R>(_ path: String, _ body: (ErrorPointer) -> R) throws(StoreError) -> R {
         var problem: UnsafeMutablePointer<CChar>?
         let result = body(&problem)
         guard let problem else { return result }

@@ -88,7 +88,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     private func get(
         _ keys: [[UInt8]], _ reading: OpaquePointer
     ) throws(StoreError) -> [[UInt8]?] {
-        if Self.areNeighbours(keys) { return try walk(keys, reading) }
+        if Self.areAdjacent(keys) { return try walk(keys, reading) }
         var values: [[UInt8]?] = []
         values.reserveCapacity(keys.count)
         for key in keys {
@@ -110,7 +110,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     }
 
     /// Whether keys differ in their last number alone and rise, as those of one queue do.
-    private static func areNeighbours(_ keys: [[UInt8]]) -> Bool {
+    private static func areAdjacent(_ keys: [[UInt8]]) -> Bool {
         guard keys.count >= 8, let first = keys.first, let last = keys.last,
             first.count == last.count, first.count > 8, first.dropLast(8) == last.dropLast(8)
         else { return false }
@@ -177,9 +177,9 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         while true {
             let start = writer.count
             var read = apus_rocks_rows()
-            writer.append(count: room) { place in
+            writer.append(count: room) { destination in
                 read = apus_rocks_read_rows(
-                    iterator, place.assumingMemoryBound(to: UInt8.self), UInt64(room),
+                    iterator, destination.assumingMemoryBound(to: UInt8.self), UInt64(room),
                     UInt64(limits.rowsMax - count))
             }
             writer.truncate(to: start + Int(read.bytes))
@@ -333,7 +333,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
             try store.take(file)
         }
 
-        private func attempt(_ body: (RocksProblem.Place) -> Void) {
+        private func attempt(_ body: (RocksProblem.ErrorPointer) -> Void) {
             guard error == nil else { return }
             isEmpty = false
             do throws(StoreError) {

@@ -13,22 +13,23 @@ package final class StateReader: Sendable {
         pool = BlockingPool(threadCount: threadCount, queueLimit: queueLimit)
     }
 
-    /// False if too much waits: `onAnswer` will not be called.
+    /// False if too much waits: `onResponse` will not be called.
     package func get(
-        _ keys: [[UInt8]], _ onAnswer: @escaping @Sendable (Result<[[UInt8]?], StoreError>) -> Void
+        _ keys: [[UInt8]],
+        _ onResponse: @escaping @Sendable (Result<[[UInt8]?], StoreError>) -> Void
     ) -> Bool {
         pool.submit { [store] in
-            onAnswer(Result { () throws(StoreError) in try store.get(keys) })
+            onResponse(Result { () throws(StoreError) in try store.get(keys) })
         }
     }
 
-    /// False if too much waits: `onAnswer` will not be called.
+    /// False if too much waits: `onResponse` will not be called.
     package func scan(
         _ bounds: KeyBounds, _ limits: ScanLimits,
-        _ onAnswer: @escaping @Sendable (Result<StateRows, StoreError>) -> Void
+        _ onResponse: @escaping @Sendable (Result<StateRows, StoreError>) -> Void
     ) -> Bool {
         pool.submit { [store] in
-            onAnswer(Result { () throws(StoreError) in try store.scan(bounds, limits) })
+            onResponse(Result { () throws(StoreError) in try store.scan(bounds, limits) })
         }
     }
 

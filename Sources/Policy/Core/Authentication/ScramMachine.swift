@@ -75,8 +75,8 @@ package struct ScramMachine: Sendable {
         guard !serverKey.isEmpty, ConstantTime.equals(Digest.sha256(clientKey), storedKey) else {
             return .failure(.badUserOrPassword("unknown user or wrong password"))
         }
-        let answer = KeyedDigest.hmacSHA256(key: serverKey, message)
-        return .success(Array("v=".utf8) + Base64.encode(answer))
+        let response = KeyedDigest.hmacSHA256(key: serverKey, message)
+        return .success(Array("v=".utf8) + Base64.encode(response))
     }
 
     private mutating func takeKeys(_ entry: PasswordEntry?) -> (salt: [UInt8], iterations: Int) {

@@ -62,10 +62,10 @@ public final class CompiledPermissions: Sendable {
     /// mosquitto's format grants every subscription and checks each delivery. The exception is a
     /// shared subscription that can deliver nothing: its member would only take messages away from
     /// the group's other members.
-    package func judgeSubscribe(
+    package func authorizeSubscribe(
         _ filter: RawSpan, qos: UInt8, isShared: Bool = false, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
-        let verdict = judgeWholeFilter(filter, qos: qos, client)
+        let verdict = authorizeWholeFilter(filter, qos: qos, client)
         guard format == .mosquitto, case .denied = verdict else { return verdict }
         return isShared && !mayDeliver(filter, client)
             ? verdict : .allowed(needsDeliveryCheck: true)
@@ -88,7 +88,7 @@ public final class CompiledPermissions: Sendable {
 
     /// Allows the filter only if one allowing rule covers all of it. An earlier denying rule that
     /// covers all of it refuses; one that covers a part makes every delivery be checked.
-    private func judgeWholeFilter(
+    private func authorizeWholeFilter(
         _ filter: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
         var isPartlyDenied = false
@@ -131,7 +131,7 @@ public final class CompiledPermissions: Sendable {
                 }
             case .subscribe(let filter, let qos):
                 return Array(filter.utf8).withRawSpan {
-                    judgeSubscribe($0, qos: qos, identity)
+                    authorizeSubscribe($0, qos: qos, identity)
                 }
             }
         }

@@ -87,9 +87,9 @@ package struct FilterPattern: Equatable, Sendable {
         _ pattern: RawSpan, _ topic: RawSpan, _ client: borrowing AccessIdentity, _ gap: Gap
     ) -> Bool {
         var at = 0
-        var place = 0
-        while place < pattern.byteCount {
-            let wanted = byte(pattern, place)
+        var position = 0
+        while position < pattern.byteCount {
+            let wanted = byte(pattern, position)
             switch wanted {
             case UInt8(ascii: "#"): return true
             case UInt8(ascii: "+"):
@@ -102,13 +102,13 @@ package struct FilterPattern: Equatable, Sendable {
             default:
                 guard at < topic.byteCount else {
                     // `a/#` also matches `a`.
-                    return wanted == UInt8(ascii: "/") && place &+ 2 == pattern.byteCount
-                        && byte(pattern, place &+ 1) == UInt8(ascii: "#")
+                    return wanted == UInt8(ascii: "/") && position &+ 2 == pattern.byteCount
+                        && byte(pattern, position &+ 1) == UInt8(ascii: "#")
                 }
                 guard byte(topic, at) == wanted else { return false }
                 at &+= 1
             }
-            place &+= 1
+            position &+= 1
         }
         return at == topic.byteCount
     }

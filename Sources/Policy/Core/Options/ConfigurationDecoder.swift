@@ -219,23 +219,23 @@ extension ConfigurationDecoder {
 extension ConfigurationDecoder {
     private mutating func assignListener(_ assignment: OptionAssignment) {
         let name = assignment.path[1]
-        let place: Int
+        let position: Int
         if let known = listeners.firstIndex(where: { $0.name == name }) {
-            place = known
+            position = known
         } else {
             guard !name.isEmpty, name.utf8.count <= 64, name.utf8.allSatisfy(TenantName.isAllowed)
             else {
                 return fail(assignment.mark, "'\(name)' is no name for a listener")
             }
-            place = listeners.count
+            position = listeners.count
             listeners.append(ListenerDraft(name: name, mark: assignment.mark))
         }
         if assignment.path.count == 2 {
             if case .scalar(let text) = assignment.value, Units.flag(text) == false {
-                listeners[place].isOff = true
+                listeners[position].isOff = true
             } else {
-                listeners[place].isOff = false
-                listeners[place].values.append(("address", assignment))
+                listeners[position].isOff = false
+                listeners[position].values.append(("address", assignment))
             }
             return
         }
@@ -245,8 +245,8 @@ extension ConfigurationDecoder {
             return fail(
                 assignment.mark, "listeners.\(name): " + Self.unknown(option, among: names))
         }
-        listeners[place].isOff = false
-        listeners[place].values.append((option, assignment))
+        listeners[position].isOff = false
+        listeners[position].values.append((option, assignment))
     }
 
     /// The standard listeners are there until one for clients is named. Until then each of them

@@ -110,11 +110,11 @@ package struct AddressTable: ~Copyable {
         if count * 2 >= slotCount || count >= Self.entriesMax {
             guard makeRoom(now: now) else { return nil }
         }
-        return place(
+        return insertEntry(
             Entry(address: address, bucket: TokenBucket(), connections: 0, isUsed: true))
     }
 
-    private mutating func place(_ entry: Entry) -> Int {
+    private mutating func insertEntry(_ entry: Entry) -> Int {
         var slot = home(of: entry.address)
         while slots[slot].isUsed { slot = (slot + 1) & (slotCount - 1) }
         slots[slot] = entry
@@ -134,7 +134,7 @@ package struct AddressTable: ~Copyable {
         while kept.count * 4 > slotCount, slotCount < Self.entriesMax * 2 { slotCount *= 2 }
         slots = Self.allocate(slotCount)
         count = 0
-        for index in kept { _ = place(old[index]) }
+        for index in kept { _ = insertEntry(old[index]) }
         old.deallocate()
         return count < Self.entriesMax
     }

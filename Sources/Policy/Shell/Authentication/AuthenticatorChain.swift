@@ -18,12 +18,12 @@ package struct AuthenticatorChain: Authenticator {
         _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
         for index in links.indices.dropFirst(start) {
-            let answer = links[index].authenticate(request) { result in
+            let response = links[index].authenticate(request) { result in
                 guard case .notMine = result else { return completion(result) }
                 if let next = ask(from: index + 1, request, completion) { completion(next) }
             }
-            guard let answer else { return nil }
-            guard case .notMine = answer else { return answer }
+            guard let response else { return nil }
+            guard case .notMine = response else { return response }
         }
         if let method = request.method {
             return .refused(.badMethod("no authenticator speaks the method '\(method)'"))

@@ -16,7 +16,7 @@ struct BanningAuthenticator: Authenticator {
         if bansRequest(request) { return .refused(.banned("banned by client id or address")) }
         let check = BanCheck(
             clientID: request.clientID, address: request.address, bans: bansClient)
-        return inner.authenticate(request) { completion(check.judge($0)) }.map(check.judge)
+        return inner.authenticate(request) { completion(check.applyBans($0)) }.map(check.applyBans)
     }
 }
 
@@ -27,7 +27,7 @@ private struct BanCheck: Sendable {
     let bans: @Sendable (ClientIdentity) -> Bool
 
     @Sendable
-    func judge(_ result: AuthenticationResult) -> AuthenticationResult {
+    func applyBans(_ result: AuthenticationResult) -> AuthenticationResult {
         switch result {
         case .accepted(let principal, _):
             let identity = ClientIdentity(
@@ -46,7 +46,7 @@ private struct BanCheck: Sendable {
         func receive(
             _ data: [UInt8], _ completion: @escaping AuthenticationCompletion
         ) -> AuthenticationResult? {
-            inner.receive(data) { completion(check.judge($0)) }.map(check.judge)
+            inner.receive(data) { completion(check.applyBans($0)) }.map(check.applyBans)
         }
     }
 }

@@ -36,7 +36,8 @@ package final class FileAuthoriser: Authoriser {
         _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
         client.isSuperuser
-            ? .allowed(needsDeliveryCheck: false) : compiled(for: client).judge(action, of: client)
+            ? .allowed(needsDeliveryCheck: false)
+            : compiled(for: client).judge(action, of: client)
     }
 
     private func compiled(for client: ClientIdentity) -> CompiledPermissions {

@@ -36,11 +36,11 @@ package final class GossipNet {
     package private(set) var datagramCount = 0
     package private(set) var sentBytes = 0
     /// What a datagram has besides the message: headers of IP and UDP, and the seal.
-    private static let datagramOverhead = 28 + SealFormat.overhead
+    private static let datagramOverhead = 28 + CipherFormat.overhead
 
     package var random: SeededRandom
     private var queue = EventQueue<Event>()
-    private var places: [MemberAddress: Int] = [:]
+    private var addresses: [MemberAddress: Int] = [:]
     private var nextAddress: UInt32 = 0x0A00_0001
     private let configure: (inout MembershipOptions) -> Void
 
@@ -64,10 +64,10 @@ package final class GossipNet {
     /// Starts a node, at a new address, as a restarted process in a new place would.
     package func start(_ index: Int, seeds: [Int]) {
         let member = members[index]
-        if member.address != .unknown { places[member.address] = nil }
+        if member.address != .unknown { addresses[member.address] = nil }
         member.address = MemberAddress(IPAddress(v4: nextAddress), port: 7946)
         nextAddress += 1
-        places[member.address] = index
+        addresses[member.address] = index
         member.epoch.rawValue += 1
         member.life += 1
         member.pausedUntil = nil
@@ -79,8 +79,8 @@ package final class GossipNet {
         var machine = MembershipMachine(options: options, now: now, seed: random.next())
         member.seeds = seeds
         member.nextLookup = now
-        for name in member.facts.keys.sorted() {
-            _ = machine.setFact(name, member.facts[name], wallTime(of: index))
+        for name in member.metadata.keys.sorted() {
+            _ = machine.setMetadataEntry(name, member.metadata[name], wallTime(of: index))
         }
         member.machine = machine
         let phase = Duration.milliseconds(Int64(random.below(100)))
@@ -103,10 +103,10 @@ package final class GossipNet {
         carryOut(index)
     }
 
-    package func setFact(_ index: Int, _ name: String, _ value: [UInt8]?) {
-        members[index].facts[name] = value
+    package func setMetadataEntry(_ index: Int, _ name: String, _ value: [UInt8]?) {
+        members[index].metadata[name] = value
         let wallTime = wallTime(of: index)
-        _ = members[index].machine?.setFact(name, value, wallTime)
+        _ = members[index].machine?.setMetadataEntry(name, value, wallTime)
     }
 
     // MARK: Time
@@ -145,7 +145,7 @@ package final class GossipNet {
             carryOut(index)
             queue.insert(.tick(index, life: life), at: now + .milliseconds(100))
         case .datagram(let bytes, let from, let to):
-            guard let index = places[to] else { return }
+            guard let index = addresses[to] else { return }
             deliver(bytes, from, to: index)
         case .exchange(let bytes, let opener, let other, let toOpener, let lives):
             deliver(bytes, opener, other, toOpener: toOpener, lives)
@@ -195,7 +195,7 @@ package final class GossipNet {
     private func send(_ bytes: [UInt8], from index: Int, to address: MemberAddress) {
         datagramCount += 1
         sentBytes += bytes.count + Self.datagramOverhead
-        guard let target = places[address], !isCut(index, target),
+        guard let target = addresses[address], !isCut(index, target),
             random.below(1_000) >= lossPermille
         else {
             datagramsLost += 1
@@ -207,7 +207,7 @@ package final class GossipNet {
 
     /// A stream needs both ways; loss only delays it.
     private func open(_ index: Int, with address: MemberAddress) {
-        guard let other = places[address], members[other].isRunning, !isCut(index, other),
+        guard let other = addresses[address], members[other].isRunning, !isCut(index, other),
             !isCut(other, index), let message = members[index].machine?.openExchange()
         else { return }
         sentBytes += message.count
@@ -236,10 +236,10 @@ package final class GossipNet {
                 $0, from: members[from].address, isOpener: toOpener, now, wallTime)
         }
         carryOut(to)
-        guard case .answer(let answer, _) = step else { return }
-        sentBytes += answer.count
+        guard case .response(let response, _) = step else { return }
+        sentBytes += response.count
         queue.insert(
-            .exchange(answer, opener: opener, other: other, toOpener: !toOpener, lives: lives),
+            .exchange(response, opener: opener, other: other, toOpener: !toOpener, lives: lives),
             at: now + delay())
     }
 }

@@ -7,7 +7,7 @@ import Cluster
 package struct GossipRun {
     /// What may happen to a net.
     enum Disturbance: Int, CaseIterable {
-        case kill, restart, pause, leave, cutInTwo, cutOneWay, bridge, heal, loss, fact
+        case kill, restart, pause, leave, cutInTwo, cutOneWay, bridge, heal, loss, metadataEntry
     }
 
     package let seed: UInt64
@@ -37,7 +37,7 @@ package struct GossipRun {
     package mutating func run() -> Self {
         for index in 0..<count {
             net.members[index].clockOffset = Int64(net.random.below(1_200_000)) - 600_000
-            net.setFact(index, "place", [UInt8(index & 255)])
+            net.setMetadataEntry(index, "place", [UInt8(index & 255)])
             start(index)
             net.run(for: .milliseconds(Int64(net.random.below(300))))
         }
@@ -73,7 +73,7 @@ package struct GossipRun {
         case .bridge: net.isCut = { ($0 < border) != ($1 < border) && $0 != index && $1 != index }
         case .heal: net.isCut = { _, _ in false }
         case .loss: net.lossPermille = net.random.below(200)
-        case .fact: net.setFact(index, "load", [UInt8(net.random.below(256))])
+        case .metadataEntry: net.setMetadataEntry(index, "load", [UInt8(net.random.below(256))])
         }
     }
 
@@ -112,7 +112,7 @@ extension GossipNet {
                 guard let member = machine.member(truth.node), member.state == .alive,
                     member.address == truth.address, member.epoch == truth.epoch
                 else { return "node \(observer) is wrong about node \(index)" }
-                for (name, value) in truth.facts where member.fact(name) != value {
+                for (name, value) in truth.metadata where member.metadataEntry(name) != value {
                     return "node \(observer) does not know \(name) of node \(index)"
                 }
             }

@@ -21,7 +21,7 @@ package final class SimulatedMember {
     var seeds: [Int] = []
     var nextLookup = Instant.zero
     /// Facts that the node has said, by name.
-    package internal(set) var facts: [String: [UInt8]] = [:]
+    package internal(set) var metadata: [String: [UInt8]] = [:]
 
     init(node: NodeID) { self.node = node }
 

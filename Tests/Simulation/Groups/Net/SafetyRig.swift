@@ -113,9 +113,9 @@ struct SafetyRig {
 extension SafetyRig {
     private mutating func deliverAny() {
         guard !messages.isEmpty else { return }
-        let place = random.below(messages.count)
-        let message = messages[place]
-        if !random.chance(percent: 5) { messages.remove(at: place) }
+        let position = random.below(messages.count)
+        let message = messages[position]
+        if !random.chance(percent: 5) { messages.remove(at: position) }
         if !random.chance(percent: 10) { return deliver(message) }
         reportSnapshot(message, isDelivered: false)
     }

@@ -21,26 +21,26 @@ package final class ClusterNet {
         for node in nodes {
             var list = RangeMap.initialRanges(
                 store: Self.store, count: ranges, node: node.id, workers: workers)
-            for place in list.indices {
-                list[place].voters = (0..<voters).map { ids[(place + $0) % count] }.sorted()
+            for position in list.indices {
+                list[position].voters = (0..<voters).map { ids[(position + $0) % count] }.sorted()
             }
             node.format(list.filter { $0.voters.contains(node.id) })
         }
         for node in nodes { start(node) }
     }
 
-    var living: [SimulatedNode] { nodes.filter { $0.life != nil } }
+    var alive: [SimulatedNode] { nodes.filter { $0.life != nil } }
 
     func start(_ node: SimulatedNode) {
         if let fault = node.start() { faults.append(fault) }
-        fenceEndedLives()
+        fenceEndedEpochs()
     }
 
     /// Tells every range that what a node was before its last start is over. Those that have no
     /// leader now do not hear it.
-    func fenceEndedLives() {
+    func fenceEndedEpochs() {
         for node in nodes where node.epoch > 1 {
-            for worker in living.flatMap({ $0.life?.workers ?? [] }) {
+            for worker in alive.flatMap({ $0.life?.workers ?? [] }) {
                 worker.host.fence(node.id, through: LivenessEpoch(node.epoch - 1))
             }
         }
@@ -48,8 +48,8 @@ package final class ClusterNet {
 
     /// A node tells another which ranges it knows of, as gossip does.
     private func gossip() {
-        guard let speaker = living.randomElement(using: &random),
-            let listener = living.randomElement(using: &random), speaker !== listener,
+        guard let speaker = alive.randomElement(using: &random),
+            let listener = alive.randomElement(using: &random), speaker !== listener,
             !network.isParted(listener.id, from: speaker.id)
         else { return }
         let known = speaker.life?.workers.first?.host.map.all ?? []

@@ -24,12 +24,12 @@ package final class ClusterRun {
     /// Processes that ended since the last look.
     private var lives: [NodeID: NodeLife] = [:]
 
-    private var diary: ClusterDiary?
+    private var diary: ClusterTrace?
 
     /// `tell` is given a line for whatever happens to a replica.
     package init(_ plan: ClusterPlan, tell: ((String) -> Void)? = nil) {
         self.plan = plan
-        diary = tell.map { ClusterDiary(write: $0) }
+        diary = tell.map { ClusterTrace(write: $0) }
         var random = SeededRandom(seed: plan.seed ^ 0xFA17)
         net = ClusterNet(
             nodes: plan.nodes, voters: plan.voters, workers: plan.workers, ranges: plan.ranges,
@@ -117,7 +117,7 @@ package final class ClusterRun {
     }
 
     private func work() {
-        for node in net.living where node.pausedUntil <= net.step {
+        for node in net.alive where node.pausedUntil <= net.step {
             for worker in node.life?.workers ?? [] {
                 if random.below(100) < plan.load {
                     for _ in 0...random.below(4) { story.propose(node, worker) }
@@ -154,7 +154,7 @@ package final class ClusterRun {
 
     /// False if there is nobody whom it could befall.
     private func cause(_ fault: ClusterFault) -> Bool {
-        guard let node = net.living.randomElement(using: &random) else { return false }
+        guard let node = net.alive.randomElement(using: &random) else { return false }
         diary?.note(net.step, "\(fault.rawValue) \(node.id.rawValue)")
         switch fault {
         case .crash: stop(node, withPower: false)
@@ -194,7 +194,7 @@ package final class ClusterRun {
     /// Ends a process that has come to where it was to end.
     private func spring() {
         guard let trap = traps.first else { return }
-        for node in net.living where node.life?.snapshotMoments.contains(trap) == true {
+        for node in net.alive where node.life?.snapshotMoments.contains(trap) == true {
             traps.removeFirst()
             report.moments[trap, default: 0] += 1
             return stop(node, withPower: random.chance(percent: 50))
@@ -209,7 +209,7 @@ package final class ClusterRun {
     private func cutPower(of node: SimulatedNode) {
         // At once, or all nodes together, or in one of the next operations of the disk.
         switch random.below(4) {
-        case 0: for node in net.living { stop(node, withPower: true) }
+        case 0: for node in net.alive { stop(node, withPower: true) }
         case 1: stop(node, withPower: true)
         default:
             node.disk.operationsUntilCrash = 1 + random.below(6)
@@ -252,9 +252,9 @@ package final class ClusterRun {
 
     /// Counted when it is applied.
     private func split() -> Bool {
-        for node in net.living {
+        for node in net.alive {
             for worker in node.life?.workers ?? [] {
-                let led = worker.host.ranges.filter { $0.leader == worker.place }
+                let led = worker.host.ranges.filter { $0.leader == worker.address }
                 if let range = led.randomElement(using: &random),
                     worker.host.splitInMiddle(range.id)
                 {
@@ -280,7 +280,7 @@ package final class ClusterRun {
 
     /// A node forgets for good what it promised: only where the others are enough without it.
     private func damage(_ node: SimulatedNode) -> Bool {
-        guard net.living.count == plan.nodes, members.canSpare(node, net) else { return false }
+        guard net.alive.count == plan.nodes, members.canSpare(node, net) else { return false }
         node.stop(withPower: false)
         let isDone = node.damageLog(&random)
         net.start(node)
@@ -313,19 +313,19 @@ package final class ClusterRun {
         let limit = begin + (hasFailed ? 0 : 20_000)
         while net.step < limit {
             for _ in 0..<50 { turn() }
-            if !isFenced { net.fenceEndedLives() }
+            if !isFenced { net.fenceEndedEpochs() }
             // The last ones may have been lost with their leader.
             if plan.faults.contains(.split), splitCount == 0 {
                 _ = split()
                 continue
             }
-            if isFenced, story.open.isEmpty, story.openQuestionCount == 0, isSettled { break }
+            if isFenced, story.open.isEmpty, story.openQueryCount == 0, isSettled { break }
         }
         report.healedAfter = net.step - begin
         if net.step >= limit {
             report.failures.append(
                 "after \(report.healedAfter) ms without faults: \(story.open.count) commands and "
-                    + "\(story.openQuestionCount) questions are open, "
+                    + "\(story.openQueryCount) questions are open, "
                     + (isSettled ? "replicas are equal" : "replicas differ")
                     + (isFenced ? "" : ", ended lives still have lanes"))
             report.failures += members.differences(net)
@@ -348,7 +348,7 @@ package final class ClusterRun {
 
     /// Commands that have no excuse.
     private func proposeLast() {
-        for node in net.living {
+        for node in net.alive {
             for worker in node.life?.workers ?? [] {
                 for key in 0..<8 {
                     if let token = story.propose(node, worker, key: key) { last.append(token) }
@@ -362,7 +362,7 @@ package final class ClusterRun {
             report.failures.append(
                 "command \(token) of the healed cluster was not applied: \(story.fate(of: token))")
         }
-        for node in net.living {
+        for node in net.alive {
             check.look(at: node)
             if let life = node.life { count(life) }
         }
@@ -383,7 +383,7 @@ package final class ClusterRun {
 
     private var lists: [[UInt8]: [UInt64]] {
         var all: [[UInt8]: [UInt64]] = [:]
-        for worker in net.living.flatMap({ $0.life?.workers ?? [] }) {
+        for worker in net.alive.flatMap({ $0.life?.workers ?? [] }) {
             for (_, machine) in ReplicaCheck.replicas(of: worker.host) {
                 all.merge(machine.lists) { first, _ in first }
             }

@@ -9,7 +9,7 @@ import KV
 final class ClusterStory {
     /// A worker in one life of its node.
     private struct Proposer: Hashable {
-        var place: Place
+        var address: WorkerAddress
         var epoch: UInt64
     }
 
@@ -21,7 +21,7 @@ final class ClusterStory {
         var isTimed: Bool
     }
 
-    private struct OpenQuestion {
+    private struct OpenQuery {
         var key: Int
         /// Length that somebody had been told of before it was asked.
         var least: Int
@@ -32,7 +32,7 @@ final class ClusterStory {
     private var random: SeededRandom
     private var lastToken: UInt64 = 0
     private var proposals: [UInt64: Proposal] = [:]
-    private var questions: [UInt64: OpenQuestion] = [:]
+    private var queries: [UInt64: OpenQuery] = [:]
     /// Commands without an end, by the process that proposed them.
     private(set) var open: [UInt64: ObjectIdentifier] = [:]
     /// Acknowledged: the place in the list.
@@ -53,7 +53,7 @@ final class ClusterStory {
         seen = Array(repeating: [], count: keys)
     }
 
-    var openQuestionCount: Int { questions.count }
+    var openQueryCount: Int { queries.count }
 
     // MARK: Workload
 
@@ -74,7 +74,7 @@ final class ClusterStory {
         }
         if refusal != nil { return nil }
         proposals[token] = Proposal(
-            key: number, proposer: Proposer(place: worker.place, epoch: node.epoch),
+            key: number, proposer: Proposer(address: worker.address, epoch: node.epoch),
             isTimed: isTimed)
         open[token] = ObjectIdentifier(life)
         return token
@@ -94,7 +94,7 @@ final class ClusterStory {
             writer.append(lengthPrefixed16: bytes)
         }
         guard refusal == nil else { return }
-        questions[lastToken] = OpenQuestion(
+        queries[lastToken] = OpenQuery(
             key: number, least: lengths[number], life: ObjectIdentifier(life),
             isByRows: kind == 2)
     }
@@ -103,8 +103,8 @@ final class ClusterStory {
 
     func take(from worker: NodeLife.Worker) {
         worker.completions.forEach { completion, bytes in
-            if let question = questions.removeValue(forKey: completion.token) {
-                if completion.status == .done { check(bytes, question) }
+            if let query = queries.removeValue(forKey: completion.token) {
+                if completion.status == .done { check(bytes, query) }
             } else {
                 end(completion, bytes)
             }
@@ -116,7 +116,7 @@ final class ClusterStory {
     func forget(_ life: NodeLife) {
         let id = ObjectIdentifier(life)
         open = open.filter { $0.value != id }
-        questions = questions.filter { $0.value.life != id }
+        queries = queries.filter { $0.value.life != id }
     }
 
     private func end(_ completion: Completion, _ bytes: RawSpan) {
@@ -127,9 +127,9 @@ final class ClusterStory {
         switch completion.status {
         case .done:
             var reader = ByteReader(bytes)
-            let place = proposal.isTimed ? -1 : Int((try? reader.readUInt32(bytes)) ?? .max)
-            done[token] = place
-            lengths[proposal.key] = max(lengths[proposal.key], place + 1)
+            let position = proposal.isTimed ? -1 : Int((try? reader.readUInt32(bytes)) ?? .max)
+            done[token] = position
+            lengths[proposal.key] = max(lengths[proposal.key], position + 1)
         case .unavailable: unavailable.insert(token)
         case .unknown: unknownCount += 1
         }
@@ -139,22 +139,22 @@ final class ClusterStory {
     func fate(of token: UInt64) -> String {
         guard let proposal = proposals[token] else { return "never proposed" }
         let end = open[token] != nil ? "open" : unavailable.contains(token) ? "refused" : "unknown"
-        return "\(end), key \(proposal.key), proposed by \(proposal.proposer.place) "
+        return "\(end), key \(proposal.key), proposed by \(proposal.proposer.address) "
             + "in life \(proposal.proposer.epoch)"
     }
 
-    private func check(_ bytes: RawSpan, _ question: OpenQuestion) {
+    private func check(_ bytes: RawSpan, _ query: OpenQuery) {
         var reader = ByteReader(bytes)
         var list: [UInt64] = []
         while let number = try? reader.readUInt64(bytes) { list.append(number) }
         answeredCount += 1
-        if list.count < question.least {
+        if list.count < query.least {
             faults.append(
-                "key \(question.key) was read with \(list.count) of \(question.least) entries"
-                    + (question.isByRows ? " in its row" : ""))
+                "key \(query.key) was read with \(list.count) of \(query.least) entries"
+                    + (query.isByRows ? " in its row" : ""))
         }
-        note(list, question.key, "an answer")
-        lengths[question.key] = max(lengths[question.key], list.count)
+        note(list, query.key, "an answer")
+        lengths[query.key] = max(lengths[query.key], list.count)
     }
 
     private func note(_ list: [UInt64], _ key: Int, _ what: String) {
@@ -183,7 +183,7 @@ final class ClusterStory {
 
     private func check(_ list: [UInt64], of key: Int, _ found: inout Set<UInt64>) {
         var last: [Proposer: UInt64] = [:]
-        for (place, token) in list.enumerated() {
+        for (position, token) in list.enumerated() {
             guard let proposal = proposals[token], proposal.key == key else {
                 faults.append("\(token) stands under the foreign key \(key)")
                 continue
@@ -193,8 +193,8 @@ final class ClusterStory {
                 faults.append("command \(token) was applied, and its client told that it was not")
             }
             if proposal.isTimed { continue }
-            if let told = done[token], told != place {
-                faults.append("command \(token) is at \(place), its client was told \(told)")
+            if let told = done[token], told != position {
+                faults.append("command \(token) is at \(position), its client was told \(told)")
             }
             if last[proposal.proposer] ?? 0 > token {
                 faults.append("command \(token) was overtaken by one of its own proposer")

@@ -103,7 +103,7 @@ package final class JournalMachine: RangeMachine {
                 output.writes.put(key: timer.row, value: [])
                 return
             }
-            if kind == 1 { output.holdAnswerUntil = try reader.readUInt64(command) }
+            if kind == 1 { output.holdResponseUntil = try reader.readUInt64(command) }
             output.result.append(bigEndian: UInt32(lists[key]?.count ?? 0))
             add(number, to: key, output)
         } catch {
@@ -132,12 +132,12 @@ package final class JournalMachine: RangeMachine {
         timers.map(\.at).min().map { WallTime(milliseconds: $0) } ?? .distantFuture
     }
 
-    package func query(_ question: RawSpan, ticket: QueryTicket, output: MachineOutput) {
-        var reader = ByteReader(question)
+    package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
+        var reader = ByteReader(query)
         do throws(ByteShortage) {
-            let kind = try reader.readUInt8(question)
+            let kind = try reader.readUInt8(query)
             if kind == 1 {
-                output.answer(ticket) { writer in
+                output.respond(ticket) { writer in
                     for (key, list) in lists {
                         writer.append(lengthPrefixed16: key)
                         writer.append(bigEndian: UInt32(list.count))
@@ -145,23 +145,23 @@ package final class JournalMachine: RangeMachine {
                 }
                 return
             }
-            let key = question.array(try reader.takeLengthPrefixed16(question))
+            let key = query.array(try reader.takeLengthPrefixed16(query))
             if kind == 2 {
                 pending[nextToken] = ticket
                 output.read(nextToken, keys: [key])
                 nextToken += 1
                 return
             }
-            output.answer(ticket) { writer in
+            output.respond(ticket) { writer in
                 for number in lists[key] ?? [] { writer.append(bigEndian: number) }
             }
         } catch {
-            output.answer(ticket) { $0.append(0xFF) }
+            output.respond(ticket) { $0.append(0xFF) }
         }
     }
 
     package func receive(
-        _ kind: MessageKind, _ body: RawSpan, from place: Place, output: MachineOutput
+        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
     ) {
         messages += 1
         var reader = ByteReader(body)
@@ -170,7 +170,7 @@ package final class JournalMachine: RangeMachine {
 
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
         guard let ticket = pending.removeValue(forKey: token) else { return }
-        output.answer(ticket) { $0.append(values[0] ?? []) }
+        output.respond(ticket) { $0.append(values[0] ?? []) }
     }
 
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {}

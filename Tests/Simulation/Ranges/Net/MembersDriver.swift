@@ -8,7 +8,7 @@ struct MembersDriver {
     private let nodes: [NodeID]
     private var random: SeededRandom
     /// The last word on each range; others stay as they are.
-    private var wishes: [RangeID: [NodeID]] = [:]
+    private var requests: [RangeID: [NodeID]] = [:]
     /// What a leader was told last: unless that is the wish, it may still go after an older one.
     private var told: [RangeID: [NodeID]] = [:]
     private var isSettling = false
@@ -30,7 +30,7 @@ struct MembersDriver {
 
     private func replicas(_ net: ClusterNet) -> [RangeID: [Replica]] {
         var found: [RangeID: [Replica]] = [:]
-        for node in net.living {
+        for node in net.alive {
             for worker in node.life?.workers ?? [] {
                 for (state, machine) in ReplicaCheck.replicas(of: worker.host) {
                     found[state.descriptor.id, default: []].append(
@@ -46,7 +46,7 @@ struct MembersDriver {
         let ranges = replicas(net).keys.sorted()
         guard let range = ranges.randomElement(using: &random) else { return false }
         let count = voterCountMin + random.below(nodes.count + 1 - voterCountMin)
-        wishes[range] = Array(nodes.shuffled(using: &random).prefix(count)).sorted()
+        requests[range] = Array(nodes.shuffled(using: &random).prefix(count)).sorted()
         return true
     }
 
@@ -55,7 +55,7 @@ struct MembersDriver {
         isSettling = nodes.count > 2
         for range in replicas(net).keys.sorted() where nodes.count > 2 {
             let count = nodes.count == 3 ? 3 : 3 + random.below(nodes.count - 2)
-            wishes[range] = Array(nodes.shuffled(using: &random).prefix(count)).sorted()
+            requests[range] = Array(nodes.shuffled(using: &random).prefix(count)).sorted()
         }
     }
 
@@ -70,23 +70,25 @@ struct MembersDriver {
     }
 
     mutating func drive(_ net: ClusterNet) {
-        for worker in net.living.flatMap({ $0.life?.workers ?? [] }) {
-            for range in worker.host.ranges where range.leader == worker.place {
+        for worker in net.alive.flatMap({ $0.life?.workers ?? [] }) {
+            for range in worker.host.ranges where range.leader == worker.address {
                 // Cut off since, perhaps in the middle of a change.
-                if isSettling, wishes[range.id] == nil { wishes[range.id] = Array(nodes.prefix(3)) }
-                guard let wish = wishes[range.id],
-                    wish != range.voters.sorted() || !range.learners.isEmpty
-                        || told[range.id] != wish
+                if isSettling, requests[range.id] == nil {
+                    requests[range.id] = Array(nodes.prefix(3))
+                }
+                guard let request = requests[range.id],
+                    request != range.voters.sorted() || !range.learners.isEmpty
+                        || told[range.id] != request
                 else { continue }
-                told[range.id] = wish
-                _ = worker.host.replicate(range.id, on: wish)
+                told[range.id] = request
+                _ = worker.host.replicate(range.id, on: request)
             }
         }
     }
 
     /// What is not yet as it is to be on the nodes that live.
     func differences(_ net: ClusterNet) -> [String] {
-        let living = Set(net.living.map(\.id))
+        let alive = Set(net.alive.map(\.id))
         var found: [String] = []
         let all = replicas(net)
         for range in all.keys.sorted() {
@@ -94,21 +96,21 @@ struct MembersDriver {
             guard let last = replicas.max(by: { $0.state.logIndex < $1.state.logIndex })
             else { continue }
             let members = last.state.members
-            let expected = Set(wishes[range] ?? members.voters)
-            let isAsWished =
+            let expected = Set(requests[range] ?? members.voters)
+            let matchesRequest =
                 Set(members.voters) == expected && members.learners.isEmpty
                 && !members.configuration.voters.isJoint
-            let areAllThere = Set(replicas.map(\.node)) == expected.intersection(living)
+            let areAllThere = Set(replicas.map(\.node)) == expected.intersection(alive)
             let areEqual = replicas.allSatisfy {
                 $0.state.logIndex == last.state.logIndex && !$0.hasTimers
             }
-            if isAsWished, areAllThere, areEqual { continue }
-            let places = replicas.map {
+            if matchesRequest, areAllThere, areEqual { continue }
+            let addresses = replicas.map {
                 "\($0.node) at \($0.state.logIndex)\($0.hasTimers ? " with timers" : "")"
             }
             found.append(
                 "\(range), wished on \(expected.sorted()), is \(members.configuration), with "
-                    + places.joined(separator: ", "))
+                    + addresses.joined(separator: ", "))
         }
         return found
     }

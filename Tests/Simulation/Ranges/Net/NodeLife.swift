@@ -6,27 +6,29 @@ import KV
 /// Every loop does in a turn what its shell does, in the same order.
 package final class NodeLife {
     package final class Worker {
-        package let place: Place
+        package let address: WorkerAddress
         package let client: RangeClient
         package let host: RangeHost
         package let completions = CompletionList()
-        let outbox = Outbox()
-        let door: SimulatedStateDoor
-        var mail: [(from: Place, bytes: [UInt8])] = []
+        let sendBuffer = SendBuffer()
+        let storePort: SimulatedStateStorePort
+        var mail: [(from: WorkerAddress, bytes: [UInt8])] = []
         /// What the broker would act on.
-        var recoveryNews: [RecoveryMessage] = []
+        var recoveryUpdate: [RecoveryMessage] = []
 
         init(
-            _ place: Place, workers: Int, map: RangeMap, node: SimulatedNode,
+            _ address: WorkerAddress, workers: Int, map: RangeMap, node: SimulatedNode,
             _ stage: SnapshotStage, seed: UInt64
         ) {
-            self.place = place
-            door = SimulatedStateDoor(node.store, stage, seed: seed ^ 0xD00D)
+            self.address = address
+            storePort = SimulatedStateStorePort(node.store, stage, seed: seed ^ 0xD00D)
             client = RangeClient(
-                place: place, epoch: LivenessEpoch(node.epoch), map: map, seed: seed)
+                address: address, epoch: LivenessEpoch(node.epoch), map: map, seed: seed)
             host = RangeHost(
-                place: place, workers: workers, outbox: outbox, map: map, seed: seed ^ 0x4057,
-                consensus: Place(node: place.node, worker: .consensus), door: door)
+                address: address, workers: workers, sendBuffer: sendBuffer, map: map,
+                seed: seed ^ 0x4057,
+                consensus: WorkerAddress(node: address.node, worker: .consensus),
+                storePort: storePort)
             host.epoch = LivenessEpoch(node.epoch)
             host.makeMachine = { _ in JournalMachine() }
             if node.epoch > 1 { host.endedEpoch = LivenessEpoch(node.epoch - 1) }
@@ -36,11 +38,11 @@ package final class NodeLife {
     private unowned let node: SimulatedNode
     package private(set) var workers: [Worker] = []
     let consensus: ConsensusMachine
-    private let snapshots: SimulatedSnapshotDoor
+    private let snapshots: SimulatedSnapshotPort
     private var step = 0
-    private let consensusOutbox = Outbox()
-    private var consensusMail: [(from: Place, bytes: [UInt8])] = []
-    private let log: SimulatedLogDoor
+    private let consensusSendBuffer = SendBuffer()
+    private var consensusMail: [(from: WorkerAddress, bytes: [UInt8])] = []
+    private let log: SimulatedLogPort
     private let options: ConsensusOptions
     private var nextTick: Instant
 
@@ -49,7 +51,7 @@ package final class NodeLife {
         states: [AppliedState], workers count: Int, seed: UInt64
     ) {
         self.node = node
-        self.log = SimulatedLogDoor(log)
+        self.log = SimulatedLogPort(log)
         var options = ConsensusOptions()
         options.tick = .milliseconds(10)
         options.electionTicks = 10
@@ -60,21 +62,22 @@ package final class NodeLife {
         options.seed = seed
         options.epoch = LivenessEpoch(node.epoch)
         let stage = SnapshotStage(node.store)
-        snapshots = SimulatedSnapshotDoor(stage, seed: seed ^ 0x5A4E)
+        snapshots = SimulatedSnapshotPort(stage, seed: seed ^ 0x5A4E)
         self.options = options
         nextTick = node.now + options.tick
         consensus = ConsensusMachine(
-            place: Place(node: node.id, worker: .consensus), outbox: consensusOutbox,
-            door: self.log, snapshots: snapshots, recovery: recovery,
+            address: WorkerAddress(node: node.id, worker: .consensus),
+            sendBuffer: consensusSendBuffer,
+            storePort: self.log, snapshots: snapshots, recovery: recovery,
             awaited: Set(states.map(\.descriptor.id)), options: options)
         let map = RangeMap(homes: states.map(\.descriptor))
         for index in 0..<count {
-            let place = Place(node: node.id, worker: WorkerIndex(UInt16(index)))
+            let address = WorkerAddress(node: node.id, worker: WorkerIndex(UInt16(index)))
             var source = SeededRandom(seed: seed ^ UInt64(index) << 32)
             let worker = Worker(
-                place, workers: count, map: map, node: node, stage, seed: source.next())
+                address, workers: count, map: map, node: node, stage, seed: source.next())
             workers.append(worker)
-            for state in states where state.descriptor.leader == place {
+            for state in states where state.descriptor.leader == address {
                 let machine = JournalMachine()
                 node.load(state, into: machine)
                 worker.host.open(state, machine: machine)
@@ -86,15 +89,17 @@ package final class NodeLife {
 
     /// News of ranges from another node, for every worker.
     func hear(_ ranges: [RangeDescriptor]) {
-        let place = Place(node: node.id, worker: .outside)
-        let outbox = Outbox()
+        let address = WorkerAddress(node: node.id, worker: .outside)
+        let sendBuffer = SendBuffer()
         for worker in workers {
-            outbox.send(.rangeMap, to: worker.place) { RangeMapMessage.encode(ranges, into: &$0) }
-            post(outbox.block(to: worker.place).bytes.array, place, worker.place)
+            sendBuffer.send(.rangeMap, to: worker.address) {
+                RangeMapMessage.encode(ranges, into: &$0)
+            }
+            post(sendBuffer.block(to: worker.address).bytes.array, address, worker.address)
         }
     }
 
-    private func post(_ bytes: [UInt8], _ from: Place, _ to: Place) {
+    private func post(_ bytes: [UInt8], _ from: WorkerAddress, _ to: WorkerAddress) {
         if to.worker == .consensus {
             consensusMail.append((from, bytes))
         } else if Int(to.worker.rawValue) < workers.count {
@@ -108,12 +113,12 @@ package final class NodeLife {
     func turn(at step: Int, _ network: SimulatedNetwork, _ random: inout SeededRandom) {
         for worker in workers where !random.chance(percent: 15) {
             turn(worker, step)
-            carry(worker.outbox, from: worker.place, step, network)
+            carry(worker.sendBuffer, from: worker.address, step, network)
         }
         if random.chance(percent: 15) { return }
         self.step = step
         turnConsensus()
-        carry(consensusOutbox, from: consensus.place, step, network)
+        carry(consensusSendBuffer, from: consensus.address, step, network)
     }
 
     /// The log's thread; throws when the power fails.
@@ -125,27 +130,27 @@ package final class NodeLife {
         let mail = worker.mail
         worker.mail = []
         for (from, bytes) in mail { receive(bytes, from, worker) }
-        worker.door.deliver(to: worker.host, at: step)
+        worker.storePort.deliver(to: worker.host, at: step)
         if worker.client.nextDeadline <= node.now {
             worker.client.tick(now: node.now, completions: worker.completions)
         }
         worker.host.layerBytesMax = node.layerBytesMax
         _ = worker.host.turn(now: node.now, wallTime: node.wallTime)
-        worker.client.flush(worker.outbox, now: node.now)
+        worker.client.flush(worker.sendBuffer, now: node.now)
     }
 
-    private func receive(_ bytes: [UInt8], _ from: Place, _ worker: Worker) {
+    private func receive(_ bytes: [UInt8], _ from: WorkerAddress, _ worker: Worker) {
         let isWhole = bytes.withUnsafeBytes { block in
-            Outbox.forEachFrame(in: block) { kind, body in
-                if kind == .recovery, let news = try? RecoveryMessage(body) {
-                    worker.recoveryNews.append(news)
+            SendBuffer.forEachFrame(in: block) { kind, body in
+                if kind == .recovery, let update = try? RecoveryMessage(body) {
+                    worker.recoveryUpdate.append(update)
                 }
                 // News of the map goes to both: hosts pass messages on by it.
-                if kind == .proposalAnswer || kind == .queryAnswer || kind == .rangeMap {
+                if kind == .proposalResponse || kind == .queryResponse || kind == .rangeMap {
                     worker.client.receive(
                         kind, body, from: from, now: node.now, completions: worker.completions)
                 }
-                if kind != .proposalAnswer, kind != .queryAnswer {
+                if kind != .proposalResponse, kind != .queryResponse {
                     worker.host.receive(kind, body, from: from, now: node.now)
                 }
             }
@@ -158,7 +163,7 @@ package final class NodeLife {
         consensusMail = []
         for (from, bytes) in mail {
             let isWhole = bytes.withUnsafeBytes { block in
-                Outbox.forEachFrame(in: block) { consensus.receive($0, $1, from: from) }
+                SendBuffer.forEachFrame(in: block) { consensus.receive($0, $1, from: from) }
             }
             precondition(isWhole, "a damaged block")
         }
@@ -173,13 +178,13 @@ package final class NodeLife {
     }
 
     private func carry(
-        _ outbox: Outbox, from: Place, _ step: Int, _ network: SimulatedNetwork
+        _ sendBuffer: SendBuffer, from: WorkerAddress, _ step: Int, _ network: SimulatedNetwork
     ) {
-        for block in outbox.blocks where !block.bytes.isEmpty {
-            if block.place.node == node.id {
-                post(block.bytes.array, from, block.place)
+        for block in sendBuffer.blocks where !block.bytes.isEmpty {
+            if block.address.node == node.id {
+                post(block.bytes.array, from, block.address)
             } else {
-                network.send(block.bytes, from: from, to: block.place, at: step)
+                network.send(block.bytes, from: from, to: block.address, at: step)
             }
             block.bytes.removeAll()
         }

@@ -14,7 +14,7 @@ package final class RecoveryStory {
     private var check = ReplicaCheck()
     private let lost: Set<NodeID>
     private let strands: Bool
-    private var answer: RecoveryAnswer?
+    private var response: RecoveryResponse?
     private var failures: [String] = []
     /// As the nodes have told of them.
     package private(set) var recovered: [RangeID] = []
@@ -101,7 +101,7 @@ package final class RecoveryStory {
         pass(10)
         net.network.joinAll()
         net.calm()
-        for node in net.living where random.chance(percent: 30) { restart(node) }
+        for node in net.alive where random.chance(percent: 30) { restart(node) }
         pass(600)
     }
 
@@ -128,11 +128,11 @@ package final class RecoveryStory {
             let count = recovered.count
             for _ in 0..<random.below(600) where recovered.count == count { pass(1) }
             pass(random.below(random.chance(percent: 50) ? 4 : 250))
-            for node in net.living where random.chance(percent: 50) { restart(node) }
+            for node in net.alive where random.chance(percent: 50) { restart(node) }
         }
         net.network.lossPercent = 0
         // An earlier request may still restart the node that is asked.
-        for _ in 0..<3 where answer?.verdict != .possible || !isWell {
+        for _ in 0..<3 where response?.verdict != .possible || !isWell {
             _ = ask(lost, accepts: true)
             for _ in 0..<60 where !isWell { pass(100) }
         }
@@ -146,7 +146,7 @@ package final class RecoveryStory {
 
     private func goOn() {
         var tokens: [UInt64] = []
-        for node in net.living {
+        for node in net.alive {
             for key in 0..<Self.keyCount {
                 guard let worker = node.life?.workers.last else { continue }
                 tokens.append(story.propose(node, worker, key: key) ?? 0)
@@ -155,27 +155,29 @@ package final class RecoveryStory {
         var isDone: Bool { tokens.allSatisfy { story.done[$0] != nil } && isWell }
         for _ in 0..<150 where !isDone { pass(100) }
         expect(isDone, "commands are not taken after the recovery")
-        for node in net.living { check.look(at: node) }
+        for node in net.alive { check.look(at: node) }
     }
 
-    private func ask(_ nodes: Set<NodeID>, accepts: Bool) -> RecoveryAnswer? {
-        let asked = net.living.filter { !lost.contains($0.id) }.randomElement(using: &random)
+    private func ask(_ nodes: Set<NodeID>, accepts: Bool) -> RecoveryResponse? {
+        let asked = net.alive.filter { !lost.contains($0.id) }.randomElement(using: &random)
         guard let life = asked?.life, let worker = life.workers.first else { return nil }
         let request = RecoveryRequest(lost: nodes, acceptsDataLoss: accepts)
-        tellRoster(life, worker)
-        worker.outbox.send(.recovery, to: life.consensus.place) {
+        sendNodeRegistry(life, worker)
+        worker.sendBuffer.send(.recovery, to: life.consensus.address) {
             RecoveryMessage.request(1, request).encode(into: &$0)
         }
-        answer = nil
-        for _ in 0..<1_000 where answer == nil { pass(1) }
-        return answer
+        response = nil
+        for _ in 0..<1_000 where response == nil { pass(1) }
+        return response
     }
 
     /// In the place of `system`, which these nodes do not have.
-    private func tellRoster(_ life: NodeLife, _ worker: NodeLife.Worker) {
-        var roster = Roster()
-        for node in net.nodes { roster.restore(node.id, Roster.Node()) }
-        worker.outbox.send(.roster, to: life.consensus.place) { roster.encode(into: &$0) }
+    private func sendNodeRegistry(_ life: NodeLife, _ worker: NodeLife.Worker) {
+        var nodeRegistry = NodeRegistry()
+        for node in net.nodes { nodeRegistry.restore(node.id, NodeRegistry.Node()) }
+        worker.sendBuffer.send(.nodeRegistry, to: life.consensus.address) {
+            nodeRegistry.encode(into: &$0)
+        }
     }
 
     // MARK: The nodes
@@ -183,21 +185,21 @@ package final class RecoveryStory {
     private func pass(_ steps: Int) {
         for _ in 0..<steps {
             net.turn()
-            for node in net.living {
+            for node in net.alive {
                 if net.step % 25 == 0, !lost.contains(node.id) { check.look(at: node) }
                 for worker in node.life?.workers ?? [] {
                     story.take(from: worker)
-                    for news in worker.recoveryNews { take(news, node) }
-                    worker.recoveryNews = []
+                    for update in worker.recoveryUpdate { take(update, node) }
+                    worker.recoveryUpdate = []
                 }
             }
         }
     }
 
-    private func take(_ news: RecoveryMessage, _ node: SimulatedNode) {
-        if case .answer(_, let found) = news { answer = found }
-        if case .recovered(let range, _) = news { recovered.append(range) }
-        if news == .ended { restart(node) }
+    private func take(_ update: RecoveryMessage, _ node: SimulatedNode) {
+        if case .response(_, let found) = update { response = found }
+        if case .recovered(let range, _) = update { recovered.append(range) }
+        if update == .ended { restart(node) }
     }
 
     private func restart(_ node: SimulatedNode) {
@@ -206,7 +208,7 @@ package final class RecoveryStory {
         net.start(node)
     }
 
-    private var workers: [NodeLife.Worker] { net.living.flatMap { $0.life?.workers ?? [] } }
+    private var workers: [NodeLife.Worker] { net.alive.flatMap { $0.life?.workers ?? [] } }
 
     private var replicas: [(state: AppliedState, machine: JournalMachine)] {
         workers.flatMap { ReplicaCheck.replicas(of: $0.host) }
@@ -224,7 +226,7 @@ package final class RecoveryStory {
     /// It has a leader and a majority, and its surviving members have everything.
     private func isSound(_ range: RangeID) -> Bool {
         let states = workers.flatMap { worker in
-            worker.host.states.filter { $0.descriptor.id == range }.map { (worker.place, $0) }
+            worker.host.states.filter { $0.descriptor.id == range }.map { (worker.address, $0) }
         }
         guard let led = states.first(where: { $1.descriptor.leader == $0 })?.1 else { return false }
         let level = states.filter { $1.logIndex == led.logIndex }.map(\.0.node)

@@ -36,7 +36,7 @@ struct ReplicaCheck {
                 let position = Position(range: state.descriptor.id, index: state.logIndex)
                 let sight = Sight(position: position, node: node.id, epoch: node.epoch)
                 if sights.insert(sight).inserted { compare(state, machine, position, node.id) }
-                if state.descriptor.leader == worker.place { crown(state.descriptor, node.id) }
+                if state.descriptor.leader == worker.address { crown(state.descriptor, node.id) }
             }
         }
     }

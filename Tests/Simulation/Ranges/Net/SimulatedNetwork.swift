@@ -10,14 +10,14 @@ import KV
 /// Time is counted in steps of a millisecond. Everything happens by the seed.
 final class SimulatedNetwork {
     struct Flight {
-        var from: Place
-        var to: Place
+        var from: WorkerAddress
+        var to: WorkerAddress
         var bytes: [UInt8]
     }
 
     private struct Pair: Hashable {
-        var from: Place
-        var to: Place
+        var from: WorkerAddress
+        var to: WorkerAddress
     }
 
     private var flights: [Int: [Flight]] = [:]
@@ -45,16 +45,16 @@ final class SimulatedNetwork {
         parted.contains([deaf, speaker])
     }
 
-    private func isCut(_ from: Place, _ to: Place) -> Bool {
+    private func isCut(_ from: WorkerAddress, _ to: WorkerAddress) -> Bool {
         isParted(to.node, from: from.node)
     }
 
     /// Takes what a loop has for a place on another node.
-    func send(_ block: borrowing ByteWriter, from: Place, to: Place, at step: Int) {
+    func send(_ block: borrowing ByteWriter, from: WorkerAddress, to: WorkerAddress, at step: Int) {
         guard to.worker == .consensus else {
             return sendStream(Flight(from: from, to: to, bytes: block.array), step)
         }
-        let isWhole = Outbox.forEachFrame(in: block.bytes) { kind, body in
+        let isWhole = SendBuffer.forEachFrame(in: block.bytes) { kind, body in
             var frame = ByteWriter()
             frame.append(bigEndian: UInt32(body.byteCount + 1))
             frame.append(kind.rawValue)

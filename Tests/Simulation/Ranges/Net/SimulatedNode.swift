@@ -122,7 +122,7 @@ package final class SimulatedNode {
         var found = store.states
         found.sort { $0.descriptor.id < $1.descriptor.id }
         for number in found.indices {
-            found[number].descriptor.leader = Place(
+            found[number].descriptor.leader = WorkerAddress(
                 node: id, worker: WorkerIndex(UInt16(number % workerCount)))
         }
         return found

@@ -1,0 +1,147 @@
+import Base
+import Broker
+import NIOCore
+import Policy
+
+/// Asks a node's query door from asynchronous code, with a time limit.
+struct AdminClient: Sendable {
+    let adminGateway: AdminGateway
+    let eventLoop: any EventLoop
+    /// When the request must be answered.
+    let deadline: NIODeadline
+    /// How long a worker may take to say how it is.
+    let healthTime: Duration
+
+    /// The answer; `unknown` if none came in time.
+    func ask(
+        _ request: NodeRequest, _ target: AdminGateway.Target, within limit: Duration? = nil
+    ) async -> AdminResponse {
+        let wait = AdminWait()
+        return await withCheckedContinuation { continuation in
+            wait.begin(continuation)
+            let end = limit.map { .now() + .nanoseconds($0.nanoseconds) } ?? deadline
+            let ticket = Guarded<UInt64?>(nil)
+            let timer = eventLoop.scheduleTask(deadline: min(end, deadline)) { [adminGateway] in
+                if let ticket = ticket.withLock({ $0 }) { adminGateway.giveUp(ticket) }
+                wait.end(.refused(.unknown))
+            }
+            let asked = adminGateway.ask(request, target) { response in
+                timer.cancel()
+                wait.end(response)
+            }
+            ticket.withLock { $0 = asked }
+        }
+    }
+
+    /// Asks, and throws what was refused as a problem.
+    func demand(
+        _ request: NodeRequest, _ target: AdminGateway.Target = .any(0)
+    ) async throws(Problem) -> AdminResponse {
+        let response = await ask(request, target)
+        if case .refused(let refusal) = response { throw Problem(refusal, of: request) }
+        return response
+    }
+
+    /// Asks every worker at once how it is; answers in their order.
+    func askAll(_ request: NodeRequest) async -> [(address: WorkerAddress, response: AdminResponse)]
+    {
+        let addresses = adminGateway.addresses
+        let responses = await withTaskGroup(of: (Int, AdminResponse).self) { group in
+            for (index, address) in addresses.enumerated() {
+                group.addTask { (index, await ask(request, .address(address), within: healthTime)) }
+            }
+            var responses = [AdminResponse](repeating: .refused(.unknown), count: addresses.count)
+            for await (index, response) in group { responses[index] = response }
+            return responses
+        }
+        return Array(zip(addresses, responses)).map { ($0, $1) }
+    }
+}
+
+/// A continuation that is resumed once, by whoever comes first.
+private final class AdminWait: Sendable {
+    private let continuation = Guarded<CheckedContinuation<AdminResponse, Never>?>(nil)
+
+    func begin(_ continuation: CheckedContinuation<AdminResponse, Never>) {
+        self.continuation.withLock { $0 = continuation }
+    }
+
+    func end(_ response: AdminResponse) {
+        let waiting = continuation.withLock { waiting in
+            defer { waiting = nil }
+            return waiting
+        }
+        waiting?.resume(returning: response)
+    }
+}
+
+extension Problem {
+    /// What a refusal of the door is in HTTP.
+    init(_ refusal: AdminFailure) {
+        let code = "\(refusal)"
+        switch refusal {
+        case .malformed:
+            self.init(.badRequest, code, "the request or its cursor could not be understood")
+        case .notFound: self.init(.notFound, code, "not found")
+        case .moved:
+            self.init(.conflict, code, "the session's connection has changed meanwhile: try again")
+        case .busy: self = .busy
+        case .unavailable:
+            self =
+                Problem(.serviceUnavailable, code, "a part of the store does not answer")
+                .retryAfterOneSecond
+        case .unknown:
+            self.init(
+                .gatewayTimeout, code,
+                "no answer came in time: whether anything was done is not known")
+        case .stopped: self.init(.serviceUnavailable, code, "the node is stopping")
+        case .starting: self.init(.serviceUnavailable, code, "the node is starting")
+        case .nodeAlive:
+            self.init(.conflict, code, "the node is alive; use `node leave`, not `node evict`")
+        case .nodeDead:
+            self.init(
+                .conflict, code, "the node is down; use `node evict`, not `node leave`")
+        case .nodeLast: self.init(.conflict, code, "no other living node would be left to serve")
+        case .clusterExists:
+            self.init(
+                .conflict, code,
+                "the node belongs to a cluster already, or founds one with cluster.nodes")
+        case .nodeNeeded:
+            self.init(
+                .conflict, code,
+                "a range has no majority without the node: start it again, or, if its disk is "
+                    + "lost, give up what only it had with POST /api/v1/cluster/recover")
+        case .tenantUnknown:
+            self.init(
+                .notFound, code, "the tenant is not configured, and tenancy.unknown is refuse")
+        case .topicInvalid:
+            self.init(
+                .unprocessableContent, code,
+                "the topic is empty, too long, has wildcards, or is below $SYS, $share or $oshare")
+        case .filterInvalid:
+            self.init(.unprocessableContent, code, "the topic filter is not allowed")
+        case .propertyInvalid:
+            self.init(.unprocessableContent, code, "a property of the message is not allowed")
+        case .payloadFormatInvalid:
+            self.init(.unprocessableContent, code, "the payload is not UTF-8")
+        case .qosNotSupported: self = .forbidden(code, by: "MaximumQoS")
+        case .retainNotSupported: self = .forbidden(code, by: "RetainEnabled")
+        case .wildcardsNotSupported: self = .forbidden(code, by: "WildcardSubscriptionEnabled")
+        case .sharesNotSupported: self = .forbidden(code, by: "SharedSubscriptionEnabled")
+        case .subscriptionIDsNotSupported:
+            self = .forbidden(code, by: "SubscriptionIdentifierEnabled")
+        case .quotaExceeded: self = .quota("a quota of the tenant or the session is used up")
+        case .sessionFiltersFull:
+            self = .quota("the session has as many subscriptions as MaxTopicFiltersPerInbox allows")
+        case .groupFull:
+            self = .quota("the shared group has as many members as MaxSharedGroupMembers allows")
+        case .storageFull:
+            self = .quota("too little storage is left (limits.diskReserve or limits.memory)")
+        case .tooLarge: self.init(.contentTooLarge, code, "the message is too large")
+        }
+    }
+
+    private static func forbidden(_ code: String, by setting: String) -> Problem {
+        Problem(.unprocessableContent, code, "the tenant's setting \(setting) does not allow it")
+    }
+}

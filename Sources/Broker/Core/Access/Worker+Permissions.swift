@@ -1,0 +1,332 @@
+import Base
+import MQTT
+import Policy
+
+/// What a connection may do, where that is not simply everything.
+final class AccessState {
+    /// Nil where no rule is evaluated here: everything is allowed, or asked.
+    let permissions: CompiledPermissions?
+    /// Every single action is a question to the authoriser.
+    let isAsked: Bool
+    let identity: ClientIdentity
+    /// The name that `%u` stands for.
+    let user: [UInt8]
+    let safe: UInt8
+
+    init(
+        _ permissions: CompiledPermissions?, isAsked: Bool, identity: ClientIdentity,
+        user: [UInt8], safe: UInt8
+    ) {
+        self.permissions = permissions
+        self.isAsked = isAsked
+        self.identity = identity
+        self.user = user
+        self.safe = safe
+    }
+}
+
+/// Permission checks: none where everything is allowed, by bytes where rules are compiled, by
+/// questions (`Worker+AccessChecks`) where the authoriser wants to be asked.
+///
+/// Rules may change under live sessions. The worker then walks through its sessions, some in each
+/// turn; one that acts or receives before its turn comes is judged at that moment.
+extension Worker {
+    // MARK: What a client may do
+
+    /// Fetches what a client may do. False if it may not connect; where that is asked, true.
+    func loadPermissions(
+        _ identity: ClientIdentity, _ session: UnsafeMutablePointer<Session>
+    ) -> Bool {
+        switch port.permissions(for: identity) {
+        case .everything:
+            // Kept only if it could not be told again from the session alone.
+            session.pointee.access = identity.isPlain ? nil : state(nil, false, identity, session)
+            return true
+        case .compiled(let permissions):
+            session.pointee.access = state(permissions, false, identity, session)
+            return permissions.allowsConnect
+        case .ask:
+            session.pointee.access = state(nil, true, identity, session)
+            return true
+        }
+    }
+
+    private func state(
+        _ permissions: CompiledPermissions?, _ isAsked: Bool, _ identity: ClientIdentity,
+        _ session: UnsafeMutablePointer<Session>
+    ) -> AccessState {
+        let format = permissions?.format ?? .apus
+        // Without rules the name is never put into a filter.
+        let user = permissions == nil ? [] : Array(format.userName(of: identity).utf8)
+        let safe = user.withUnsafeBytes { user in
+            tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes { tenant in
+                AccessIdentity.safeMask(
+                    client: session.pointee.names.clientID, user: user, tenant: tenant,
+                    format: format)
+            }
+        }
+        return AccessState(
+            permissions, isAsked: isAsked, identity: identity, user: user, safe: safe)
+    }
+
+    /// Who asks, for an authoriser; made anew where nothing of it was kept.
+    func identity(_ session: UnsafeMutablePointer<Session>) -> ClientIdentity {
+        if let access = session.pointee.access { return access.identity }
+        let principal = Principal(
+            tenant: tenants[session.pointee.tenant].pointee.name,
+            user: String(decoding: session.pointee.principal, as: UTF8.self))
+        return identity(principal, session)
+    }
+
+    func identity(
+        _ principal: Principal, _ session: UnsafeMutablePointer<Session>
+    ) -> ClientIdentity {
+        ClientIdentity(
+            principal, clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
+            address: session.pointee.peerAddress)
+    }
+
+    private func withIdentity<R>(
+        _ access: AccessState, _ session: UnsafeMutablePointer<Session>,
+        _ body: (borrowing AccessIdentity) -> R
+    ) -> R {
+        access.user.withUnsafeBytes { user in
+            tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes { tenant in
+                body(
+                    AccessIdentity(
+                        client: session.pointee.names.clientID, user: user, tenant: tenant,
+                        safe: access.safe))
+            }
+        }
+    }
+
+    // MARK: Checks
+
+    /// Nil if the client may publish this.
+    @inline(__always)
+    func accessRefusal(
+        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> PublishRefusal? {
+        if session.pointee.access == nil, !isReauthorizing { return nil }
+        return authorizePublish(topic, packet, session, index)
+    }
+
+    private func authorizePublish(
+        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> PublishRefusal? {
+        guard isUpToDate(session, index) else { return .notAuthorized }
+        guard let access = session.pointee.access else { return nil }
+        let name = UnsafeRawBufferPointer(rebasing: topic[2...])
+        if access.isAsked { return askPublish(name, packet, session, index) }
+        guard let permissions = access.permissions, !permissions.allowsEveryPublish else {
+            return nil
+        }
+        let isAllowed = withIdentity(access, session) {
+            permissions.allowsPublish(
+                RawSpan(_unsafeBytes: name), qos: packet.qos.rawValue, retain: packet.retain, $0)
+        }
+        return isAllowed ? nil : .notAuthorized
+    }
+
+    /// Whether a denied PUBLISH is dropped without ending the connection, as mosquitto does.
+    func dropsDeniedPublish(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.access?.permissions?.format == .mosquitto
+    }
+
+    /// Whether the rules let the client subscribe; where that is asked, true.
+    func permitsSubscribe(
+        _ filter: RawSpan, _ qos: QoS, isShared: Bool = false,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        guard isUpToDate(session, index) else { return false }
+        guard let access = session.pointee.access, let permissions = access.permissions else {
+            return true
+        }
+        return withIdentity(access, session) {
+            switch permissions.authorizeSubscribe(filter, qos: qos.rawValue, isShared: isShared, $0)
+            {
+            case .allowed(let needsDeliveryCheck):
+                if needsDeliveryCheck { session.pointee.flags.insert(.checksDelivery) }
+                return true
+            case .denied, .failed: return false
+            }
+        }
+    }
+
+    /// Whether a message may still go to this client: asked where a rule denies part of what it
+    /// subscribed to, and where rules have changed.
+    @inline(__always)
+    func permitsDelivery(
+        _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>,
+        _ index: Int32
+    ) -> Bool {
+        if !session.pointee.flags.contains(.checksDelivery), !isReauthorizing { return true }
+        if authorizeDelivery(message, qos, session, index) { return true }
+        drop(.noSubPermission, message, session)
+        return false
+    }
+
+    private func authorizeDelivery(
+        _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>,
+        _ index: Int32
+    ) -> Bool {
+        guard isUpToDate(session, index) else { return false }
+        guard session.pointee.flags.contains(.checksDelivery),
+            let access = session.pointee.access
+        else { return true }
+        if access.isAsked { return asksDelivery(message.topicText, qos, access, session) }
+        guard let permissions = access.permissions else { return true }
+        let topic = RawSpan(_unsafeBytes: message.topicName)
+        return withIdentity(access, session) {
+            permissions.allowsReceive(topic, qos: qos.rawValue, $0)
+        }
+    }
+
+    /// Whether the client's will may be published, asked when it is due.
+    func permitsWill(
+        _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
+    ) -> Bool {
+        guard let access = session.pointee.access else { return true }
+        if access.isAsked { return asksWill(will, access, session) }
+        guard let permissions = access.permissions else { return true }
+        return will.topic.withRawSpan { topic in
+            withIdentity(access, session) {
+                permissions.allowsPublish(topic, qos: will.qos.rawValue, retain: will.retain, $0)
+            }
+        }
+    }
+
+    // MARK: Rules that change
+
+    func noticeChangedRules() {
+        let epoch = withPort { $0.authoriserEpoch }
+        guard epoch != accessEpoch else { return }
+        accessEpoch = epoch
+        nextToReauthorize = 0
+        isReauthorizing = true
+    }
+
+    /// Judges sessions again after the rules have changed, some in each turn. True if there is more
+    /// to do at once.
+    func refreshPermissions() -> Bool {
+        noticeChangedRules()
+        guard isReauthorizing else { return false }
+        var budget = WorkerLimits.reauthorizedPerTurn
+        while Int(nextToReauthorize) < liveGenerations.count, budget > 0 {
+            let index = nextToReauthorize
+            nextToReauthorize += 1
+            guard liveGenerations[Int(index)] != 0 else { continue }
+            let session = sessions[pointer: index]
+            budget -= 1 + min(session.pointee.filters.count, WorkerLimits.reauthorizedFiltersMax)
+            reauthorize(session, index)
+        }
+        isReauthorizing = Int(nextToReauthorize) < liveGenerations.count
+        return isReauthorizing
+    }
+
+    private func reauthorize(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        switch session.pointee.phase {
+        case .awaitsConnect, .authenticating, .closing: return
+        case .claiming, .attaching, .live: break
+        }
+        guard refetch(session, index) else {
+            withdraw(session, index)
+            return
+        }
+        if session.pointee.access?.isAsked == true { askAgain(session, index) }
+        // What waited while rules held that did not let it be connected.
+        if session.pointee.phase == .live { sendQueued(session, index) }
+    }
+
+    /// D07: the client may not be connected any more.
+    func withdraw(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        disconnect(
+            session, index, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
+            because: session.pointee.access?.permissions?.disconnectCause)
+    }
+
+    /// True if by the rules that hold now the client may not be connected any more, and its turn in
+    /// the walk has not come. It gets nothing more: what others, or its next connection, may have
+    /// instead must not count as delivered.
+    @inline(__always)
+    func awaitsWithdrawal(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        isReauthorizing && !isUpToDate(session, index)
+    }
+
+    /// True if the session is judged by the rules that hold now; false if by them it may not even
+    /// be connected, which its turn in the walk will end.
+    private func isUpToDate(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        guard isReauthorizing, index >= nextToReauthorize else { return true }
+        return refetch(session, index)
+    }
+
+    /// Takes over the rules that hold now; false if by them the client may not connect.
+    private func refetch(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+        let before = session.pointee.access
+        guard loadPermissions(identity(session), session) else { return false }
+        let access = session.pointee.access
+        if let permissions = access?.permissions, permissions === before?.permissions {
+            return true
+        }
+        // Retained messages of a wide subscription may still arrive after it has been removed.
+        if access?.permissions?.format != .mosquitto {
+            session.pointee.flags.remove(.checksDelivery)
+        }
+        if let access, let permissions = access.permissions,
+            mustCheckDeliveries(permissions, access, session, index)
+        {
+            session.pointee.flags.insert(.checksDelivery)
+        }
+        return true
+    }
+
+    /// A stored session that comes back has subscriptions of earlier connections, which were
+    /// judged by the rules of their time.
+    func checkResumedDeliveries(_ session: UnsafeMutablePointer<Session>) {
+        guard let permissions = session.pointee.access?.permissions,
+            !permissions.allowsEveryReceive
+        else { return }
+        session.pointee.flags.insert(.checksDelivery)
+    }
+
+    /// False only if every subscription lies wholly within what the rules allow.
+    private func mustCheckDeliveries(
+        _ permissions: CompiledPermissions, _ access: AccessState,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        if permissions.allowsEveryReceive { return false }
+        // What a stored session subscribes to is known to its inbox alone.
+        let count = session.pointee.filters.count
+        if session.pointee.machine.isStored || count > WorkerLimits.reauthorizedFiltersMax {
+            return true
+        }
+        return !session.pointee.filters.array.allSatisfy {
+            isWhollyPermitted($0, permissions, access, session, index)
+        }
+    }
+
+    private func isWhollyPermitted(
+        _ slot: UInt32, _ permissions: CompiledPermissions, _ access: AccessState,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Bool {
+        guard let whole = filters.filter(slot: slot).map({ [UInt8]($0.filter) }),
+            let subscriber = filters.subscriber(session: index, slot: slot)
+        else { return false }
+        let filter = SharedName(whole)?.filter ?? whole
+        let granted = SubscriptionOptions(rawValue: subscriber.options).maximumQoS
+        return filter.withRawSpan { filter in
+            (0...granted.rawValue).allSatisfy { qos in
+                withIdentity(access, session) {
+                    permissions.authorizeSubscribe(filter, qos: qos, $0)
+                        == .allowed(needsDeliveryCheck: false)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,56 @@
+import Base
+
+/// Where a list of stored sessions goes on: at a position that is also the key of its range.
+///
+/// ```
+///  position s16
+/// ```
+struct AdminCursor: Equatable {
+    var position: [UInt8] = []
+
+    init(position: [UInt8]) { self.position = position }
+
+    /// Empty bytes are the beginning. Nil for bytes that are no cursor.
+    init?(_ bytes: [UInt8]) {
+        if bytes.isEmpty { return }
+        position = Array(bytes.dropFirst(2))
+        guard position.count <= UInt16.max, encoded == bytes else { return nil }
+    }
+
+    var encoded: [UInt8] {
+        var writer = ByteWriter(capacity: 2 + position.count)
+        writer.append(lengthPrefixed16: position)
+        return writer.array
+    }
+}
+
+/// Where a list of a node's connected sessions goes on: with which worker, and at which of its
+/// cells.
+///
+/// ```
+///  worker u16 | cell u32
+/// ```
+package struct AdminWorkerCursor: Equatable {
+    package var worker: WorkerIndex
+    var cell: UInt32
+
+    init(worker: WorkerIndex, cell: UInt32) {
+        self.worker = worker
+        self.cell = cell
+    }
+
+    /// Empty bytes are the beginning. Nil for bytes that are no cursor.
+    package init?(_ bytes: [UInt8]) {
+        guard bytes.isEmpty || bytes.count == 6 else { return nil }
+        let value = bytes.reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+        worker = WorkerIndex(UInt16(value >> 32))
+        cell = UInt32(truncatingIfNeeded: value)
+    }
+
+    var bytes: [UInt8] {
+        var writer = ByteWriter(capacity: 6)
+        writer.append(bigEndian: worker.rawValue)
+        writer.append(bigEndian: cell)
+        return writer.array
+    }
+}

@@ -1,0 +1,114 @@
+import Base
+import KV
+import MQTT
+import Policy
+import Retain
+
+/// Retained messages through the door.
+extension Worker {
+    func listRetained(_ list: AdminList, _ ticket: UInt64) {
+        guard let isWildcard = Self.hasWildcard(list.pattern) else {
+            return sendAdminResponse(ticket, .refused(.filterInvalid))
+        }
+        guard var position = list.cursor.withRawSpan({ RetainPosition($0) }) else {
+            return sendAdminResponse(ticket, .refused(.malformed))
+        }
+        if !isWildcard {
+            position = RetainPosition(
+                key: RetainKeys.routingKey(tenant: list.tenant.bytes, topic: list.pattern))
+        }
+        var query = ByteWriter(capacity: 64)
+        RetainQuery.writeList(
+            tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
+            messagesMax: UInt32(min(list.limit, NodeRequestLimits.pageMax)), into: &query)
+        let task = AdminTask(ticket: ticket, step: .retainedList(position, isWildcard: isWildcard))
+        if !ask(.retain, position.key, .admin(task), query.array) {
+            sendAdminResponse(ticket, .refused(.busy))
+        }
+    }
+
+    /// Nil if it is no filter of retained messages.
+    private static func hasWildcard(_ filter: [UInt8]) -> Bool? {
+        let parsed = filter.withRawSpan {
+            try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)
+        }
+        guard let parsed, parsed.share == .none else { return nil }
+        return parsed.hasWildcard
+    }
+
+    func retainedListed(
+        _ asked: RetainPosition, isWildcard: Bool, _ ticket: UInt64, _ result: RawSpan
+    ) {
+        guard let response = RetainResponse(result) else {
+            return sendAdminResponse(ticket, .refused(.unavailable))
+        }
+        if response.isBusy { return sendAdminResponse(ticket, .refused(.busy)) }
+        var page = AdminRetainedPage()
+        page.items = response.items.map {
+            AdminRetainedPage.Item(
+                topic: result.array($0.topic), byteCount: $0.recordBytes,
+                expiresAt: Self.milliseconds($0.expiry))
+        }
+        var position = asked
+        let cursor = response.hasMore ? response.cursor : nil
+        if isWildcard, position.advance(to: cursor, rangeEnd: response.rangeEnd) {
+            page.cursor = position.encoded
+        }
+        sendAdminResponse(ticket, .retainedPage(page))
+    }
+
+    /// 0 for never.
+    private static func milliseconds(_ time: WallTime) -> UInt64 {
+        time == .distantFuture ? 0 : time.milliseconds
+    }
+
+    func showRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
+        guard Self.hasWildcard(topic) == false else {
+            return sendAdminResponse(ticket, .refused(.topicInvalid))
+        }
+        var query = ByteWriter(capacity: 64)
+        RetainQuery.writeMatch(
+            tenant: tenant.bytes, filter: topic, messagesMax: 1, into: &query)
+        let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
+        let task = AdminTask(ticket: ticket, step: .retainedShow)
+        if !ask(.retain, key, .admin(task), query.array) {
+            sendAdminResponse(ticket, .refused(.busy))
+        }
+    }
+
+    func retainedShown(_ ticket: UInt64, _ result: RawSpan) {
+        guard let response = RetainResponse(result) else {
+            return sendAdminResponse(ticket, .refused(.unavailable))
+        }
+        if response.isBusy { return sendAdminResponse(ticket, .refused(.busy)) }
+        guard let item = response.items.first else {
+            return sendAdminResponse(ticket, .refused(.notFound))
+        }
+        guard let message = AdminMessage(record: result.extracting(item.record.range)) else {
+            return sendAdminResponse(ticket, .refused(.unavailable))
+        }
+        sendAdminResponse(ticket, .message(message, expiresAt: Self.milliseconds(item.expiry)))
+    }
+
+    /// Forgets a retained message; subscribers hear nothing of it.
+    func clearRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
+        guard Self.hasWildcard(topic) == false else {
+            return sendAdminResponse(ticket, .refused(.topicInvalid))
+        }
+        var command = RetainCommandEncoder()
+        command.clear(tenant: tenant.bytes, topic: topic)
+        let bytes = command.writer.array
+        let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
+        let task = AdminTask(ticket: ticket, step: .retainedClear)
+        if !propose(.retain, key, .admin(task), { $0.append(bytes) }) {
+            sendAdminResponse(ticket, .refused(.busy))
+        }
+    }
+
+    func retainedCleared(_ ticket: UInt64, _ result: RawSpan) {
+        let code = RetainResultDecoder.results(result)?.first?.code ?? .malformed
+        sendAdminResponse(
+            ticket,
+            code == .cleared ? .done : .refused(code == .absent ? .notFound : .unavailable))
+    }
+}

@@ -1,0 +1,243 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Sessions through the door: lists, details, and their end.
+///
+/// Stored sessions are listed by their ranges, connected transient ones by the workers that serve
+/// them. The leader of a client id's range knows who owns it.
+extension Worker {
+    // MARK: Lists
+
+    func listStored(_ list: AdminList, _ ticket: UInt64) {
+        guard let cursor = AdminCursor(list.cursor) else {
+            return sendAdminResponse(ticket, .refused(.malformed))
+        }
+        let query = InboxQuery.list(
+            ListQuery(
+                tenant: list.tenant.bytes, cursor: cursor.position,
+                limit: UInt32(min(list.limit, NodeRequestLimits.pageMax))))
+        let task = AdminTask(ticket: ticket, step: .storedSessions(list))
+        if !ask(.inbox, cursor.position, .admin(task), query.encoded) {
+            sendAdminResponse(ticket, .refused(.busy))
+        }
+    }
+
+    func storedListed(_ list: AdminList, _ ticket: UInt64, _ result: RawSpan) {
+        guard let response = ListResponse.decode(result.array) else {
+            return sendAdminResponse(ticket, .refused(.unavailable))
+        }
+        var page = AdminSessionPage()
+        for summary in response.sessions where summary.isStored {
+            let session = AdminSession(summary)
+            if list.admits(session.clientID, isOnline: session.isOnline) {
+                page.sessions.append(session)
+            }
+        }
+        if !response.cursor.isEmpty {
+            page.cursor = AdminCursor(position: response.cursor).encoded
+        }
+        sendAdminResponse(ticket, .sessionPage(page))
+    }
+
+    /// Transient sessions of this worker, in the order of their cells.
+    func listConnected(_ list: AdminList, _ ticket: UInt64) {
+        var page = AdminSessionPage()
+        guard let cursor = AdminWorkerCursor(list.cursor),
+            cursor.worker == address.worker || list.cursor.isEmpty
+        else { return sendAdminResponse(ticket, .refused(.malformed)) }
+        guard list.presence != .offline else {
+            return sendAdminResponse(ticket, .sessionPage(page))
+        }
+        let next = WorkerIndex(address.worker.rawValue + 1)
+        if Int(next.rawValue) < host.workers {
+            page.cursor = AdminWorkerCursor(worker: next, cell: 0).bytes
+        }
+        guard let tenant = tenants.slot(of: list.tenant) else {
+            return sendAdminResponse(ticket, .sessionPage(page))
+        }
+        var index = Int(cursor.cell)
+        let end = min(liveGenerations.count, index + NodeRequestLimits.scanMax)
+        while index < end, page.sessions.count < list.limit {
+            if liveGenerations[index] != 0 {
+                let session = sessions[pointer: Int32(index)]
+                if session.pointee.phase == .live, !session.pointee.machine.isStored,
+                    session.pointee.tenant == tenant,
+                    list.admits(session.pointee.clientID, isOnline: true)
+                {
+                    page.sessions.append(summary(session, Int32(index)))
+                }
+            }
+            index += 1
+        }
+        if index < liveGenerations.count {
+            page.cursor = AdminWorkerCursor(worker: address.worker, cell: UInt32(index)).bytes
+        }
+        sendAdminResponse(ticket, .sessionPage(page))
+    }
+
+    private func summary(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> AdminSession {
+        var summary = AdminSession(clientID: session.pointee.clientID)
+        summary.user = session.pointee.principal
+        summary.isOnline = true
+        summary.owner = AdminSession.Owner(
+            address: address, token: connectionToken(session, index))
+        summary.hasWill = session.pointee.cold?.will != nil
+        summary.subscriptionCount = UInt32(session.pointee.filters.count)
+        summary.queuedMessages = UInt32(session.pointee.machine.queue.count)
+        summary.queuedBytes = UInt64(session.pointee.machine.queue.byteCount)
+        return summary
+    }
+
+    // MARK: One session
+
+    func recordShown(_ name: AdminSessionName, _ ticket: UInt64, _ result: RawSpan) {
+        let summary = SessionSummary.decode(result.array)
+        let record = summary.flatMap { $0.isStored ? AdminSession($0) : nil }
+        askInbox(
+            .owner(name.inboxName), name,
+            AdminTask(ticket: ticket, step: .owner(record, clientID: name.clientID)))
+    }
+
+    func ownerShown(
+        _ record: AdminSession?, _ clientID: [UInt8], _ ticket: UInt64, _ result: RawSpan
+    ) {
+        var session = record ?? AdminSession(clientID: clientID)
+        if let owner = OwnerResponse.decode(result.array) {
+            session.isOnline = true
+            session.owner = AdminSession.Owner(address: owner.address, token: owner.connectionToken)
+            if record == nil { session.user = owner.principal }
+        } else if record == nil {
+            return sendAdminResponse(ticket, .refused(.notFound))
+        }
+        sendAdminResponse(ticket, .session(session))
+    }
+
+    func subscriptionsShown(_ ticket: UInt64, _ result: RawSpan) {
+        guard let response = SubscriptionsResponse.decode(result.array) else {
+            return sendAdminResponse(ticket, .refused(.notFound))
+        }
+        let items = response.subscriptions.map {
+            AdminSubscription(
+                filter: $0.filter, options: SubscriptionOptions(rawValue: $0.options),
+                subscriptionID: $0.subscriptionID)
+        }
+        sendAdminResponse(ticket, .subscriptionPage(items, hasMore: response.hasMore))
+    }
+
+    // MARK: Connections
+
+    /// Calls `body` with the session if it is the connection that was named.
+    func withConnection(
+        _ name: AdminConnectionName, _ ticket: UInt64,
+        _ body: (UnsafeMutablePointer<Session>, Int32) -> Void
+    ) {
+        let ref = sessionRef(ofToken: name.token)
+        guard let session = find(ref), session.pointee.phase == .live,
+            session.pointee.clientID == name.session.clientID,
+            tenantBytes(session.pointee.tenant) == name.session.tenant.bytes
+        else { return sendAdminResponse(ticket, .refused(.moved)) }
+        body(session, ref.index)
+    }
+
+    func describe(_ session: UnsafeMutablePointer<Session>) -> AdminConnection {
+        let outside = port.describe(
+            session.pointee.connection, listener: session.pointee.listener)
+        var connection = AdminConnection()
+        connection.peer = session.pointee.cold?.peer?.text ?? outside.peer
+        connection.listener = outside.listener
+        connection.isWebSocket = outside.isWebSocket
+        connection.version = session.pointee.machine.version
+        connection.keepAlive = session.pointee.keepAlive
+        connection.connectedAt = UInt64(session.pointee.connectedAtSeconds) * 1_000
+        connection.inFlight = UInt32(session.pointee.machine.outbound.inFlight)
+        connection.queuedMessages = UInt32(session.pointee.machine.queue.count)
+        connection.subscriptionCount = UInt32(session.pointee.filters.count)
+        connection.receiveMaximum = session.pointee.machine.receiveMaximum
+        return connection
+    }
+
+    func subscriptionPage(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32, skip: Int
+    ) -> AdminResponse {
+        let total = session.pointee.filters.count
+        let slots = session.pointee.filters.page(from: skip, limit: NodeRequestLimits.pageMax)
+        let items = slots.compactMap { slot -> AdminSubscription? in
+            guard let filter = filters.filter(slot: slot),
+                let subscriber = filters.subscriber(session: index, slot: slot)
+            else { return nil }
+            return AdminSubscription(
+                filter: [UInt8](filter.filter),
+                options: SubscriptionOptions(rawValue: subscriber.options),
+                subscriptionID: subscriber.subscriptionID)
+        }
+        return .subscriptionPage(items, hasMore: total - skip > NodeRequestLimits.pageMax)
+    }
+
+    // MARK: The end of a session
+
+    /// Whether there is a connection decides what is said if nothing is stored.
+    func ownerToEnd(
+        _ name: AdminSessionName, _ publishesWill: Bool, _ ticket: UInt64, _ result: RawSpan
+    ) {
+        let task = AdminTask(
+            ticket: ticket,
+            step: .terminate(name, owner: OwnerResponse.decode(result.array)))
+        let command = InboxCommand.terminate(
+            TerminateCommand(session: name.inboxName, publishesWill: publishesWill))
+        let key = InboxKeys.routingKey(name.inboxName)
+        if !propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+            sendAdminResponse(ticket, .refused(.busy))
+        }
+    }
+
+    /// The leader tells the owner to close as it carries the command out. If nobody led the range
+    /// just then nobody did, so we do, too.
+    func terminated(
+        _ name: AdminSessionName, _ owner: OwnerResponse?, _ ticket: UInt64, _ result: RawSpan
+    ) {
+        if let owner {
+            let message = OwnerEvictMessage(
+                session: name.inboxName, ownerEpoch: owner.ownerEpoch,
+                connectionToken: owner.connectionToken, reason: .terminated)
+            sendBuffer.send(.ownerEvict, to: owner.address) { message.encode(into: &$0) }
+        }
+        let isDone = owner != nil || InboxResult.status(of: result.array) == .ok
+        sendAdminResponse(ticket, isDone ? .done : .refused(.notFound))
+    }
+}
+
+extension AdminSessionName {
+    var inboxName: SessionName { SessionName(tenant: tenant.bytes, clientID: clientID) }
+}
+
+extension AdminList {
+    func admits(_ clientID: [UInt8], isOnline: Bool) -> Bool {
+        guard clientID.starts(with: pattern) else { return false }
+        switch presence {
+        case .any: return true
+        case .online: return isOnline
+        case .offline: return !isOnline
+        }
+    }
+}
+
+extension AdminSession {
+    init(_ summary: SessionSummary) {
+        self.init(clientID: summary.clientID)
+        user = summary.principal
+        isStored = summary.isStored
+        isOnline = summary.isAttached
+        expirySeconds = summary.expirySeconds
+        expiresAt = summary.expiresAt.milliseconds
+        hasWill = summary.hasWill
+        subscriptionCount = summary.subscriptionCount
+        queuedMessages = summary.queuedMessages
+        queuedBytes = summary.queuedBytes
+    }
+}

@@ -1,0 +1,284 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// A change of a stored session's subscriptions, made by an administrator.
+struct AdminStoredChange {
+    /// What is changed.
+    enum Kind {
+        /// Once the inbox is asked, with the options that it is granted.
+        case add(AdminSubscription)
+        case remove([UInt8])
+    }
+
+    let ticket: UInt64
+    let name: AdminSessionName
+    let kind: Kind
+    let membersMax: UInt32
+    /// Until then it is tried again while the filter is busy.
+    let deadline: Instant
+    // What the inbox has said.
+    var incarnation: UInt64 = 0
+    var intent: UInt64 = 0
+    var isNew = true
+
+    var filter: [UInt8] {
+        switch kind {
+        case .add(let subscription): subscription.filter
+        case .remove(let filter): filter
+        }
+    }
+
+    /// What the inbox has recorded.
+    var intents: IntentReadyMessage {
+        var subscription = StoredSubscription(filter: filter, options: 0)
+        if case .add(let wanted) = kind {
+            subscription.options = wanted.options.rawValue
+            subscription.subscriptionID = wanted.subscriptionID
+        }
+        return IntentReadyMessage(
+            session: name.inboxName,
+            intents: [
+                IntentReadyMessage.Intent(
+                    number: intent, isAddition: isAddition, incarnation: incarnation,
+                    subscription: subscription)
+            ])
+    }
+
+    private var isAddition: Bool { if case .add = kind { true } else { false } }
+}
+
+/// Subscribing and unsubscribing on behalf of a session. The tenant's limits hold. The client's
+/// access rules are not asked about the filter, but may hold back messages that they deny it.
+/// Retained messages are not sent.
+extension Worker {
+    // MARK: Stored sessions
+
+    /// The inbox records the change and the intent, dist gets the route, the intent is completed:
+    /// the same steps as for a SUBSCRIBE, whether the session is connected or not.
+    func changeStored(
+        _ name: AdminSessionName, _ kind: AdminStoredChange.Kind, _ ticket: UInt64,
+        deadline: Instant? = nil
+    ) {
+        // A stored session joins a group's inbox too, which is its worker's to do.
+        let filter =
+            switch kind {
+            case .add(let subscription): subscription.filter
+            case .remove(let filter): filter
+            }
+        guard SharedName(filter) == nil else {
+            return sendAdminResponse(ticket, .refused(.sharesNotSupported))
+        }
+        let settings = tenantStore.settings(for: name.tenant)
+        var kind = kind
+        let command: InboxCommand
+        switch kind {
+        case .add(var subscription):
+            switch Self.granted(subscription, settings) {
+            case .failure(let refusal): return sendAdminResponse(ticket, .refused(refusal))
+            case .success(let options): subscription.options = options
+            }
+            kind = .add(subscription)
+            command = .subscribe(
+                SubscribeCommand(
+                    session: name.inboxName, ownerEpoch: .none,
+                    // `noneNew` is another word.
+                    filtersMax: min(
+                        UInt32(clamping: settings.topicFiltersPerSessionMax),
+                        SubscribeCommand.noneNew - 1),
+                    subscriptions: [
+                        StoredSubscription(
+                            filter: subscription.filter, options: subscription.options.rawValue,
+                            subscriptionID: subscription.subscriptionID)
+                    ], carrier: IntentCarrier(node: address.node, epoch: epoch)))
+        case .remove(let filter):
+            command = .unsubscribe(
+                UnsubscribeCommand(
+                    session: name.inboxName, ownerEpoch: .none, filters: [filter],
+                    carrier: IntentCarrier(node: address.node, epoch: epoch)))
+        }
+        let change = AdminStoredChange(
+            ticket: ticket, name: name, kind: kind,
+            membersMax: UInt32(clamping: settings.sharedGroupMembersMax),
+            deadline: deadline ?? now + NodeRequestLimits.changeWaitsMax)
+        let task = AdminTask(ticket: ticket, step: .subscribe(change))
+        let key = InboxKeys.routingKey(name.inboxName)
+        if !propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+            sendAdminResponse(ticket, .refused(.busy))
+        }
+    }
+
+    /// The options that a subscription gets, within what the tenant allows.
+    private static func granted(
+        _ subscription: AdminSubscription, _ settings: TenantSettings
+    ) -> Result<SubscriptionOptions, AdminFailure> {
+        let parsed = subscription.filter.withRawSpan {
+            try? TopicFilter.parse($0, ByteRange(whole: $0), settings.topicLimits)
+        }
+        guard let filter = parsed else { return .failure(.filterInvalid) }
+        if filter.hasWildcard, !settings.wildcardSubscriptionEnabled {
+            return .failure(.wildcardsNotSupported)
+        }
+        if filter.share != .none, !settings.sharedSubscriptionEnabled {
+            return .failure(.sharesNotSupported)
+        }
+        // No Local in a shared subscription is a protocol error [MQTT-3.8.3-4].
+        if filter.share != .none, subscription.options.noLocal { return .failure(.filterInvalid) }
+        if subscription.subscriptionID != 0, !settings.subscriptionIdentifierEnabled {
+            return .failure(.subscriptionIDsNotSupported)
+        }
+        guard subscription.subscriptionID <= 268_435_455 else { return .failure(.propertyInvalid) }
+        let qos = min(
+            subscription.options.maximumQoS,
+            QoS(rawValue: UInt8(clamping: settings.maximumQoS)) ?? .exactlyOnce)
+        return .success(
+            SubscriptionOptions(rawValue: subscription.options.rawValue & 0xFC | qos.rawValue))
+    }
+
+    func storedChanged(_ change: AdminStoredChange, _ result: RawSpan) {
+        let bytes = result.array
+        guard let response = SubscriptionResult.decode(bytes), let item = response.items.first
+        else {
+            let isAbsent = InboxResult.status(of: bytes) == .noSession
+            return sendAdminResponse(change.ticket, .refused(isAbsent ? .notFound : .unavailable))
+        }
+        var change = change
+        change.incarnation = response.incarnation
+        change.intent = item.intent
+        switch item.outcome {
+        case .changed: break
+        case .replaced: change.isNew = false
+        case .quotaExceeded: return sendAdminResponse(change.ticket, .refused(.sessionFiltersFull))
+        case .absent: return sendAdminResponse(change.ticket, .refused(.notFound))
+        case .busy:
+            if now >= change.deadline || !isRetried(.storedChange(change)) {
+                sendAdminResponse(change.ticket, .refused(.busy))
+            }
+            return
+        }
+        guard change.intent != 0 else { return respondToChanged(change) }
+        proposeRoute(of: change)
+    }
+
+    private func proposeRoute(of change: AdminStoredChange) {
+        let task = AdminTask(ticket: change.ticket, step: .route(change))
+        let accepted: Bool
+        switch change.kind {
+        case .add(let subscription):
+            let route = storedRoute(
+                change.name.inboxName, change.incarnation, subscription.filter,
+                subscription.options.rawValue, subscription.subscriptionID)
+            accepted = changeRoute(route, .admin(task)) {
+                $0.add(route, membersMax: change.membersMax)
+            }
+        case .remove(let filter):
+            let route = storedRoute(change.name.inboxName, change.incarnation, filter, 0, 0)
+            accepted = changeRoute(route, .admin(task)) { $0.remove(route) }
+        }
+        if !accepted {
+            carryOutLater(change.intents)
+            sendAdminResponse(change.ticket, .refused(.unknown))
+        }
+    }
+
+    func storedRouteChanged(_ change: AdminStoredChange, _ result: RawSpan) {
+        let code = RouteResultDecoder.codes(result)?.first
+        guard code?.isDone == true else {
+            carryOutLater(change.intents)
+            return sendAdminResponse(
+                change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
+        }
+        complete(IntentTask(change.intents, isOwn: true))
+        respondToChanged(change)
+    }
+
+    private func respondToChanged(_ change: AdminStoredChange) {
+        switch change.kind {
+        case .add(let subscription):
+            sendAdminResponse(
+                change.ticket,
+                .subscribed(maximumQoS: subscription.options.maximumQoS, isNew: change.isNew))
+        case .remove: sendAdminResponse(change.ticket, .done)
+        }
+    }
+
+    // MARK: Transient sessions
+
+    func subscribeConnection(
+        _ name: AdminConnectionName, _ subscription: AdminSubscription, _ ticket: UInt64
+    ) {
+        withConnection(name, ticket) { session, index in
+            let settings = tenants[session.pointee.tenant].pointee.settings
+            guard !session.pointee.machine.isStored else {
+                return sendAdminResponse(ticket, .refused(.moved))
+            }
+            switch Self.granted(subscription, settings) {
+            case .failure(let refusal): sendAdminResponse(ticket, .refused(refusal))
+            case .success(let options):
+                let task = SubscribeTask(
+                    session: ref(session, index), packetID: 0, isSubscribe: true,
+                    subscriptionID: subscription.subscriptionID)
+                task.admin = ticket
+                task.entries = [
+                    SubscribeTask.Entry(
+                        filter: subscription.filter, options: options,
+                        code: .granted(options.maximumQoS))
+                ]
+                subscribeTransient(task, session, index)
+            }
+        }
+    }
+
+    func unsubscribeConnection(
+        _ name: AdminConnectionName, _ filter: [UInt8], _ ticket: UInt64
+    ) {
+        withConnection(name, ticket) { session, index in
+            guard !session.pointee.machine.isStored else {
+                return sendAdminResponse(ticket, .refused(.moved))
+            }
+            guard isFilter(filter) else {
+                return sendAdminResponse(ticket, .refused(.filterInvalid))
+            }
+            let task = SubscribeTask(
+                session: ref(session, index), packetID: 0, isSubscribe: false)
+            task.admin = ticket
+            task.entries = [
+                SubscribeTask.Entry(
+                    filter: filter, options: SubscriptionOptions(rawValue: 0), code: .success)
+            ]
+            cancelReplays(of: [filter], session)
+            unsubscribeTransient(task, session, index)
+        }
+    }
+
+    private func isFilter(_ filter: [UInt8]) -> Bool {
+        filter.withRawSpan {
+            (try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)) != nil
+        }
+    }
+
+    /// The routes of a task that an administrator began are there, or were refused.
+    func sendAdminResponse(_ ticket: UInt64, _ task: SubscribeTask) {
+        guard let entry = task.entries.first else { return }
+        if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
+            let qos = QoS(rawValue: entry.code.rawValue & 3) ?? .atMostOnce
+            sendAdminResponse(
+                ticket,
+                task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
+        } else if entry.code == .quotaExceeded {
+            let isFull = find(task.session).map {
+                $0.pointee.filters.count
+                    >= tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
+            }
+            sendAdminResponse(
+                ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
+        } else if entry.code == .noSubscriptionExisted {
+            sendAdminResponse(ticket, .refused(.notFound))
+        } else {
+            sendAdminResponse(ticket, .refused(.unavailable))
+        }
+    }
+}

@@ -1,0 +1,467 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// From a plan to its receivers, by place and never by subscriber: own sessions directly, another
+/// worker by one frame of the turn's mail, stored sessions by one command per range.
+extension Worker {
+    func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
+        recordDisted(message, plan)
+        guard !plan.isEmpty else {
+            if !ReservedTopics.isBrokerStatistic(message.topicName) { metrics.unmatched &+= 1 }
+            finish(origin, .noMatchingSubscribers)
+            if case .outbox(let task) = origin { outboxFannedOut(task) }
+            return
+        }
+        var groups = GroupCount(origin: origin, waits: message.qos != .atMostOnce)
+        if case .outbox = origin { groups.waits = true }
+        let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
+        let isDiskFull = mayStore && nodeLoad.isDiskFull
+        if isDiskFull, refusesToStore(&message, plan, origin) { return }
+        if !plan.stored.isEmpty, isDiskFull, isSpared(message, groups) {
+            dropBeforeReceivers(.diskFull, message, 1)
+        } else if !plan.stored.isEmpty {
+            var receivers = StoredReceivers(
+                plan, publisherHash: message.publisherHash, tenant: tenantBytes(message.tenant))
+            var list = receiverList
+            receiverList = []
+            while let receiver = receivers.next() { list.append(receiver) }
+            limitFanOut(&list, message)
+            metrics.storedOut &+= UInt64(list.count)
+            store(&message, list, source(of: origin), &groups)
+            if list.count <= WorkerLimits.keptReceiversMax {
+                list.removeAll(keepingCapacity: true)
+                receiverList = list
+            }
+        }
+        for address in plan.addresses { send(&message, plan, to: address, &groups) }
+        if !plan.ownTokens.isEmpty, isNew(origin),
+            deliverOwn(&message, plan.ownTokens) == .later, groups.waits
+        {
+            endNewestFanOut(.publish(track(&groups)))
+        }
+        if !plan.groups.isEmpty {
+            for index in 0..<servedGroups(plan.groups.count, message) {
+                share(&message, plan, index, origin, &groups)
+            }
+        }
+        if let delayed = takeDelayedAcknowledgement() { seal(delayed, .publish(track(&groups))) }
+        if groups.tracker == nil { finish(origin, .success) }
+        if case .outbox(let task) = origin {
+            // The groups' inboxes may be in different ranges, and a client may be in several.
+            task.holdsLane = groups.tracker != nil && plan.hasSeveralUnorderedGroups
+            if !task.holdsLane { outboxFannedOut(task) }
+        }
+    }
+
+    /// Whether own sessions have not had the message from another node's hands.
+    private func isNew(_ origin: PublishOrigin) -> Bool {
+        guard case .outbox(let task) = origin else { return true }
+        return seenSources.take(task.source)
+    }
+
+    // MARK: Own sessions
+
+    /// Sessions of this worker, by the tokens of their filters: at once, or many in slices.
+    @discardableResult
+    func deliverOwn(
+        _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
+    ) -> FanOutVerdict {
+        frames.removeAll()
+        recordDelivered(message.tenant, tokens.count)
+        if tokens.count == 1 {
+            let subscribers = filters.subscribers(FilterToken(tokens[0]))
+            if subscribers.count > sliceAbove {
+                let verdict = defers(&message, tokens, subscribers)
+                if verdict != .now { return verdict }
+            }
+            isFanOut = subscribers.count > 1
+            deliverAll(&message, subscribers)
+        } else {
+            let verdict = deliverMerged(&message, tokens)
+            if verdict != .now { return verdict }
+        }
+        isFanOut = false
+        return .now
+    }
+
+    /// `isFanOut` is set: whether there are more receivers than one.
+    @inline(__always)
+    func deliverAll(
+        _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
+    ) {
+        let isShared = isFanOut || message.original.variant >= 0
+        let isPlain = message.expirySeconds == nil && message.retainVersion == 0
+        if isShared, isPlain, !isReauthorizing, !isDebugging {
+            deliverCopies(&message, subscribers)
+        } else {
+            for subscriber in subscribers { deliver(&message, to: subscriber) }
+        }
+    }
+
+    /// The receivers of a message that nothing sets apart have its frame copied, one after the
+    /// other; the others go the long way.
+    private func deliverCopies(
+        _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
+    ) {
+        let isSmall = message.payload.count < WorkerLimits.sharedPayloadMin
+        var frame = PlacedFrame()
+        var copied = 0
+        var copiedBytes = 0
+        for subscriber in subscribers {
+            let session = sessions[pointer: subscriber.session]
+            let options = SubscriptionOptions(rawValue: subscriber.options)
+            let qos = min(message.qos, options.maximumQoS)
+            guard qos == .atMostOnce, isSmall, session.pointee.takesCopies, !options.noLocal,
+                subscriber.subscriptionID == 0
+            else {
+                deliver(&message, to: subscriber)
+                // It may have moved the frames.
+                frame.variant = -1
+                continue
+            }
+            let retain = options.retainAsPublished && message.retain
+            let variant = FrameCache.variant(session.pointee.machine.version, qos, retain: retain)
+            if variant != frame.variant {
+                let delivery = Delivery(
+                    qos: qos, retain: retain, subscriptionIDs: SubscriptionIDs())
+                frame = locateFrame(variant, message, delivery, nil, session)
+            }
+            guard frame.count <= Int(session.pointee.packetSizeMax) else {
+                dropOversize(message, session)
+                continue
+            }
+            frame.copy(to: reserve(frame.count, session))
+            wrote(frame.count, session)
+            copied &+= 1
+            copiedBytes &+= frame.count
+            checkOutput(session)
+        }
+        metrics.publishesOut &+= UInt64(copied)
+        metrics.bytesOut &+= UInt64(copiedBytes)
+        events.metrics.count(.qos0Pushed, message.tenant, by: copied)
+    }
+
+    @inline(__always)
+    private func deliver(_ message: inout Message, to subscriber: Subscriber) {
+        let options = SubscriptionOptions(rawValue: subscriber.options)
+        if options.noLocal,
+            sessions[pointer: subscriber.session].pointee.publisherHash == message.publisherHash
+        {
+            return
+        }
+        let delivery = Delivery(
+            qos: min(message.qos, options.maximumQoS),
+            retain: options.retainAsPublished && message.retain,
+            subscriptionIDs: SubscriptionIDs(one: subscriber.subscriptionID))
+        deliver(&message, delivery, to: subscriber.session)
+    }
+
+    /// Several filters match: a session that has more than one of them gets one copy, with the
+    /// highest QoS and all identifiers [MQTT-3.3.4-2] to [MQTT-3.3.4-4].
+    private func deliverMerged(
+        _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
+    ) -> FanOutVerdict {
+        merging.begin()
+        for token in tokens {
+            for subscriber in filters.subscribers(FilterToken(token)) {
+                let session = sessions[pointer: subscriber.session]
+                let options = SubscriptionOptions(rawValue: subscriber.options)
+                if options.noLocal, session.pointee.publisherHash == message.publisherHash {
+                    continue
+                }
+                merging.add(
+                    subscriber.session, &session.pointee.mergeStamp, &session.pointee.mergeIndex,
+                    options, subscriber.subscriptionID)
+            }
+        }
+        if merging.count > sliceAbove {
+            let verdict = defersMerged(&message, tokens)
+            if verdict != .now { return verdict }
+        }
+        isFanOut = merging.count > 1
+        for position in 0..<merging.count {
+            let entry = merging[position]
+            let delivery = Delivery(
+                qos: min(message.qos, entry.maximumQoS),
+                retain: entry.retainAsPublished && message.retain,
+                subscriptionIDs: merging.subscriptionIDs(entry))
+            deliver(&message, delivery, to: entry.session)
+            delivery.subscriptionIDs.free()
+        }
+        return .now
+    }
+
+    // MARK: Other workers
+
+    /// ```
+    ///  delivery:      flags u8 (`DeliveryFlags`) | tokens u16 | token u64 ... | record
+    ///  deliveryDone:  count u32: so many acknowledged deliveries, in the order of sending
+    /// ```
+    private func send(
+        _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
+        _ groups: inout GroupCount
+    ) {
+        if isLost(address.address.node) { return }
+        let tokens = plan.otherTokens
+        var first = Int(address.firstToken)
+        let end = first + Int(address.tokenCount)
+        while first < end {
+            let next = min(end, first + Int(UInt16.max))
+            // All frames of a message have one source: only the first is known by it.
+            sendTokens(
+                &message, UnsafeBufferPointer(rebasing: tokens[first..<next]), to: address.address,
+                isFirst: first == Int(address.firstToken), &groups)
+            first = next
+        }
+    }
+
+    private func sendTokens(
+        _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress,
+        isFirst: Bool, _ groups: inout GroupCount
+    ) {
+        if !groups.waits, isCrowded(address) {
+            dropBeforeReceivers(.mailboxFull, message, tokens.count)
+            return
+        }
+        var source: OutboxSource?
+        if isFirst, case .outbox(let task) = groups.origin { source = task.source }
+        sendDelivery(tokens, to: address, flags: source == nil ? [] : .hasSource, count: 1, &groups)
+        {
+            source?.encode(into: &$0)
+            message.appendRecord(into: &$0)
+        }
+    }
+
+    /// One frame of mail for `count` messages; `write` appends what follows the tokens.
+    /// `message`: what a shared group gets back if the place's node dies first.
+    @inline(__always)
+    func sendDelivery(
+        _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress, flags: DeliveryFlags,
+        count: Int,
+        _ groups: inout GroupCount, returning message: GroupReturn? = nil,
+        _ write: (inout ByteWriter) -> Void
+    ) {
+        metrics.deliveriesSent &+= UInt64(count)
+        let block = sendBuffer.block(to: address)
+        let start = block.bytes.count
+        block.bytes.append(bigEndian: UInt32(0))
+        block.bytes.append(MessageKind.delivery.rawValue)
+        block.bytes.append((groups.waits ? flags.union(.acknowledge) : flags).rawValue)
+        block.bytes.append(bigEndian: UInt16(truncatingIfNeeded: tokens.count))
+        for token in tokens { block.bytes.append(bigEndian: token) }
+        write(&block.bytes)
+        block.bytes.patch(bigEndian: UInt32(block.bytes.count - start - 4), at: start)
+        guard groups.waits else { return }
+        if let message {
+            awaited.append(track(&groups), to: address, returning: message)
+        } else {
+            awaited.append(track(&groups, count), to: address, count)
+        }
+    }
+
+    /// QoS 0 that a worker which does not keep up has no room for.
+    func dropBeforeReceivers(
+        _ reason: DropReason, _ message: borrowing Message, _ count: Int
+    ) {
+        let name = message.topicName
+        let qos = Int(message.qos.rawValue)
+        let publisher = message.publisher
+        let tenant = message.tenant
+        let client = message.publisherHash
+        events.drop(reason, kind: .messageDropped, tenant, count: count, client: client) {
+            let topic = String(decoding: name, as: UTF8.self)
+            return record(tenant, [UInt8](publisher)) {
+                .session(.messageDropped(topic: topic, qos: qos, reason: reason))
+            }
+        }
+    }
+
+    /// The tenant of filters in this worker's table; nil if none of them has a subscriber left.
+    func tenant(ofTokens tokens: UnsafeBufferPointer<UInt64>) -> TenantSlot? {
+        for token in tokens {
+            if let tenant = filters.tenant(of: FilterToken(token)) {
+                return TenantSlot(Int32(bitPattern: tenant))
+            }
+        }
+        return nil
+    }
+
+    func receiveDelivery(_ body: RawSpan, from sender: WorkerAddress) {
+        var reader = ByteReader(body)
+        do throws(ByteShortage) {
+            let flags = DeliveryFlags(rawValue: try reader.readUInt8(body))
+            let count = Int(try reader.readUInt16(body))
+            let tokens = try reader.take(count * 8)
+            metrics.deliveriesReceived &+= 1
+            if flags.contains(.groupMember), count == 1 {
+                let token = body.unsafeLoadUnaligned(
+                    fromByteOffset: Int(tokens.offset), as: UInt64.self)
+                try receiveSharedDelivery(
+                    body, &reader, UInt64(bigEndian: token),
+                    isAwaited: flags.contains(.acknowledge), from: sender)
+                return
+            }
+            var isNew = true
+            if flags.contains(.hasSource) {
+                isNew = seenSources.take(try OutboxSource(body, &reader))
+            }
+            if !isNew {
+                if flags.contains(.acknowledge) { awaited.countReceived(from: sender) }
+                return
+            }
+            if !flags.contains(.batch) {
+                try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
+            }
+            body.withUnsafeBytes { bytes in
+                let rest = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
+                withTokens(bytes, tokens, count) {
+                    receive(rest, flags, $0, from: sender)
+                }
+            }
+        } catch {
+            metrics.damagedFrames &+= 1
+        }
+    }
+
+    /// What this process has written needs no check.
+    func checkRecord(_ bytes: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
+        if sender.node != address.node, !Message.isRecord(bytes) { throw ByteShortage() }
+    }
+
+    private func receive(
+        _ rest: UnsafeRawBufferPointer, _ flags: DeliveryFlags,
+        _ tokens: UnsafeBufferPointer<UInt64>, from sender: WorkerAddress
+    ) {
+        let isAwaited = flags.contains(.acknowledge)
+        if flags.contains(.batch) {
+            let isOwn = sender.node == address.node
+            guard
+                let batch = isOwn ? EncodedPublishBatch(rest) : EncodedPublishBatch(foreign: rest),
+                !tokens.isEmpty
+            else {
+                metrics.damagedFrames &+= 1
+                return
+            }
+            return receiveBatch(batch, tokens, isAwaited: isAwaited, from: sender)
+        }
+        var verdict = FanOutVerdict.now
+        if let tenant = tenant(ofTokens: tokens) {
+            var message = Message(record: rest, tenant: tenant)
+            verdict = deliverOwn(&message, tokens)
+        }
+        if isAwaited { acknowledgeDelivery(verdict, to: sender) }
+    }
+
+    func acknowledgeDelivery(_ verdict: FanOutVerdict, to sender: WorkerAddress) {
+        if verdict == .later {
+            endNewestFanOut(deferResponse(to: sender))
+        } else if let delayed = takeDelayedAcknowledgement() {
+            seal(delayed, deferResponse(to: sender))
+        } else {
+            awaited.countReceived(from: sender)
+        }
+    }
+
+    private func withTokens(
+        _ bytes: UnsafeRawBufferPointer, _ range: ByteRange, _ count: Int,
+        _ body: (UnsafeBufferPointer<UInt64>) -> Void
+    ) {
+        withUnsafeTemporaryAllocation(of: UInt64.self, capacity: count) { tokens in
+            for index in 0..<count {
+                tokens[index] = UInt64(
+                    bigEndian: bytes.loadUnaligned(
+                        fromByteOffset: Int(range.offset) + index * 8, as: UInt64.self))
+            }
+            body(UnsafeBufferPointer(tokens))
+        }
+    }
+
+    /// End of turn: tells each sender how many of its deliveries are in their sessions' queues.
+    func sendDeliveryDone() {
+        awaited.forEachReceived { position, count in
+            sendBuffer.send(.deliveryDone, to: position) { $0.append(bigEndian: count) }
+        }
+    }
+
+    func receiveDeliveryDone(_ body: RawSpan, from sender: WorkerAddress) {
+        var reader = ByteReader(body)
+        guard let count = try? reader.readUInt32(body) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        for _ in 0..<count {
+            guard let tracker = awaited.removeFirst(from: sender) else { return }
+            fanOutLegDone(tracker)
+        }
+    }
+
+    // MARK: Counting down
+
+    /// One more group of receivers that will answer, `count` times.
+    func track(_ groups: inout GroupCount, _ count: Int = 1) -> TrackerRef {
+        if let tracker = groups.tracker {
+            trackers[pointer: tracker.index].pointee.remaining += UInt32(count)
+            return tracker
+        }
+        let generation = nextTracker
+        nextTracker = nextTracker == .max ? 1 : nextTracker + 1
+        let index = trackers.insert(
+            PublishTracker(
+                origin: groups.origin, remaining: UInt32(count), outcome: .success,
+                generation: generation))
+        let tracker = TrackerRef(index: index, generation: generation)
+        groups.tracker = tracker
+        return tracker
+    }
+
+    func fanOutLegDone(_ tracker: TrackerRef) {
+        let cell = trackers[pointer: tracker.index]
+        invariant(
+            cell.pointee.generation == tracker.generation && cell.pointee.remaining > 0,
+            "a group of publish \(tracker) answered twice")
+        cell.pointee.remaining -= 1
+        guard cell.pointee.remaining == 0 else { return }
+        let done = trackers.remove(tracker.index)
+        finish(done.origin, done.outcome)
+    }
+
+    /// A group could not take the message for good: no acknowledgement of success may follow.
+    func fanOutLegFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
+        let publish = trackers[pointer: tracker.index]
+        // MQTT 3.x acknowledges in spite of a full queue, which must not hide another failure.
+        if case .queueFull = outcome, publish.pointee.outcome.reasonCode.isFailure {
+            return fanOutLegDone(tracker)
+        }
+        publish.pointee.outcome = outcome
+        fanOutLegDone(tracker)
+    }
+}
+
+/// How the body of `MessageKind.delivery` is read.
+struct DeliveryFlags: OptionSet {
+    let rawValue: UInt8
+    static let acknowledge = DeliveryFlags(rawValue: 1)
+    /// To one member of a shared group: see Worker+Share.
+    static let groupMember = DeliveryFlags(rawValue: 2)
+    /// Several messages: see Worker+Burst.
+    static let batch = DeliveryFlags(rawValue: 4)
+    /// An `OutboxSource` stands before the record.
+    static let hasSource = DeliveryFlags(rawValue: 8)
+}
+
+/// Whether a publish waits for groups of receivers, and its tracker once one of them has to answer.
+struct GroupCount {
+    let origin: PublishOrigin
+    /// QoS 1 and 2: every group answers.
+    var waits: Bool
+    var tracker: TrackerRef?
+
+    init(origin: PublishOrigin, waits: Bool) {
+        self.origin = origin
+        self.waits = waits
+    }
+}

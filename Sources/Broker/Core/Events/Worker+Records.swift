@@ -1,0 +1,118 @@
+import Base
+import MQTT
+import Policy
+
+/// Builds event records: who is concerned, why, and under which limit.
+extension Worker {
+    /// Events and drops of this worker so far, by tenant.
+    package var eventTotals: EventTotals { events.metrics.snapshot(tenants) }
+
+    /// Counts an event of a session and builds it if a sink wants it.
+    @inline(__always)
+    func report(
+        _ kind: EventKind, _ session: UnsafeMutablePointer<Session>,
+        because cause: @autoclosure () -> EventCause? = nil, isRoutine: Bool = false,
+        _ event: () -> Event
+    ) {
+        let tenant = session.pointee.tenant
+        guard tenant.index >= 0 else { return }
+        let debug = isDebugged(tenant)
+        events.report(
+            kind, tenant, debugMode: debug, client: session.pointee.publisherHash,
+            isRoutine: isRoutine
+        ) { record(session, because: cause(), event) }
+    }
+
+    func isDebugged(_ tenant: TenantSlot) -> Bool {
+        Int(tenant.index) < tenants.count
+            && tenants[tenant].pointee.settings.debugModeEnabled
+    }
+
+    func record(
+        _ session: UnsafeMutablePointer<Session>, because cause: EventCause? = nil,
+        _ event: () -> Event
+    ) -> EventRecord {
+        let slot = session.pointee.tenant
+        var tenant = Int(slot.index) < tenants.count ? tenants[slot].pointee.name.text : ""
+        var subject = EventSubject(
+            user: String(decoding: session.pointee.principal, as: UTF8.self),
+            clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
+            peer: PeerName.text(session.pointee.peerAddress, session.pointee.peerPort))
+        subject.listener = port.listenerName(session.pointee.listener)
+        // A client that has not been admitted has only the names that it claims.
+        if subject.clientID.isEmpty, let cold = session.pointee.cold {
+            subject.clientID = String(decoding: cold.connect?.clientID ?? [], as: UTF8.self)
+            subject.user = String(decoding: cold.connect?.username ?? [], as: UTF8.self)
+            tenant = cold.peer?.tenant?.text ?? tenant
+        }
+        var record = EventRecord(
+            milliseconds: wallTime.milliseconds, tenant: tenant, subject: subject, event: event())
+        record.cause = cause
+        return record
+    }
+
+    /// A record for a client that may be offline or connected elsewhere, or for a shared group.
+    func record(
+        _ tenant: TenantSlot, _ clientID: [UInt8], user: [UInt8] = [],
+        because cause: EventCause? = nil, _ event: () -> Event
+    ) -> EventRecord {
+        if reading >= 0, !clientID.isEmpty {
+            let session = sessions[pointer: reading]
+            if session.pointee.tenant == tenant, session.pointee.clientID == clientID {
+                return record(session, because: cause, event)
+            }
+        }
+        // The name of a group's inbox begins with a zero byte.
+        let name = String(decoding: clientID.drop { $0 == 0 }, as: UTF8.self)
+        var record = EventRecord(
+            milliseconds: wallTime.milliseconds, tenant: tenants[tenant].pointee.name.text,
+            subject: EventSubject(
+                user: String(decoding: user, as: UTF8.self), clientID: name, peer: ""),
+            event: event())
+        record.cause = cause
+        return record
+    }
+
+    /// A session's name in events.
+    func sessionID(_ session: UnsafeMutablePointer<Session>) -> String {
+        String(decoding: session.pointee.principal, as: UTF8.self) + "/"
+            + String(decoding: session.pointee.clientID, as: UTF8.self)
+    }
+
+    /// The events of this turn, each with its explanation and the values of the options it names.
+    package func takeEvents() -> [EventRecord] {
+        events.flush().map { record in
+            var record = record
+            guard
+                var cause = record.cause ?? record.drop?.reason.cause ?? record.event.standardCause
+            else { return record }
+            cause.options = cause.options.map { withValue($0, record) }
+            record.cause = cause
+            return record
+        }
+    }
+
+    private func withValue(_ option: String, _ record: EventRecord) -> String {
+        switch option {
+        case "limits.memory": return "\(option)=\(limits.memory)"
+        case "limits.memoryHighPercent": return "\(option)=\(limits.memoryHighPercent)"
+        case "limits.connections": return "\(option)=\(limits.connections)"
+        case "limits.diskReserve": return "\(option)=\(limits.diskReserve)"
+        case "limits.bytesBeforeConnect": return "\(option)=\(limits.bytesBeforeConnect)"
+        case "limits.loopLag": return "\(option)=\(limits.loopLag.nanoseconds / 1_000_000)ms"
+        default: break
+        }
+        let perListener = "listeners.NAME."
+        if option.hasPrefix(perListener), let listener = record.subject?.listener {
+            return "listeners.\(listener).\(option.dropFirst(perListener.count))"
+        }
+        guard let row = SettingTable.row(spelled: option), let tenant = TenantName(record.tenant)
+        else { return option }
+        return "\(option)=\(row.text(row.read(tenantStore.settings(for: tenant))))"
+    }
+}
+
+extension ReasonCode {
+    /// Number and name for the log, such as `0x97 quotaExceeded`.
+    var logText: String { "0x\(String(rawValue, radix: 16, uppercase: true)) \(self)" }
+}

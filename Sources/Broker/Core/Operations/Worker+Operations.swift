@@ -1,0 +1,215 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Asking ranges and taking their answers.
+extension Worker {
+    /// Proposes a command; `operation` is carried out with its result. False if it was refused:
+    /// nothing happened then, and `operation` is forgotten.
+    @discardableResult
+    func propose(
+        _ store: StoreKind, _ key: [UInt8], _ operation: Operation,
+        _ write: (inout ByteWriter) -> Void
+    ) -> Bool {
+        guard operations.count < WorkerLimits.operationsMax else { return false }
+        let token = operations.insert(operation)
+        let refusal = client.propose(store, key: key, token: UInt64(token), now: now, write)
+        if refusal != nil { operations.remove(token) }
+        return refusal == nil
+    }
+
+    /// Proposes a message for stored sessions. `mayExceedLimits`: its publisher will be paused.
+    func propose(
+        _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false
+    ) -> Bool {
+        guard operations.count < WorkerLimits.operationsMax else { return false }
+        let token = operations.insert(.insert(task))
+        let refusal = InboxKeys.withRoutingKey(batch.bucket) { key in
+            client.propose(
+                .inbox, key: key, token: UInt64(token), now: now, mayExceedLimits: mayExceedLimits
+            ) {
+                $0.append(batch.encoder.bytes)
+            }
+        }
+        if refusal != nil { operations.remove(token) }
+        return refusal == nil
+    }
+
+    /// Asks the range of `key`.
+    @discardableResult
+    func ask(
+        _ store: StoreKind, _ key: [UInt8], _ operation: Operation, _ query: [UInt8]
+    ) -> Bool {
+        guard operations.count < WorkerLimits.operationsMax else { return false }
+        let token = operations.insert(operation)
+        let refusal = client.query(store, key: key, token: UInt64(token), now: now) {
+            $0.append(query)
+        }
+        if refusal != nil { operations.remove(token) }
+        return refusal == nil
+    }
+
+    /// Carries out what the answers of this turn lead to.
+    func drainCompletions() {
+        while !completions.isEmpty {
+            // An answer's consequences may add completions only through the client's next call,
+            // never to this list.
+            completions.forEach { completion, result in
+                let token = Int32(truncatingIfNeeded: completion.token)
+                let operation =
+                    completion.outstanding == 0
+                    ? operations.remove(token) : operations[pointer: token].pointee
+                complete(operation, completion, result)
+            }
+            completions.removeAll()
+        }
+    }
+
+    private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
+        let isDone = completion.status == .done
+        switch operation {
+        case .claim(let ref, let name):
+            claimAnswered(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
+        case .attach(let ref):
+            withSession(ref) { session, index in
+                guard isDone, let attached = AttachResult.decode(result.array) else {
+                    attachFailed(completion, InboxResult.status(of: result.array), session, index)
+                    return
+                }
+                self.attached(attached, session, index)
+            }
+        case .storedSubscription(let task, let positions, let tenant):
+            storedSubscriptionDone(
+                task, positions, tenant,
+                isDone ? SubscriptionResult.decode(result.array) : nil)
+        case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
+        case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
+        case .match(let batch): matchAnswered(batch, completion, result)
+        case .insert(let task):
+            insertDone(task, completion.status, isDone ? InsertResult(result) : nil)
+        case .acknowledge(let ref, let received, let finished):
+            let statuses = isDone ? BatchResult.decode(result.array) : nil
+            withSession(ref) { acknowledged(received, finished, statuses, $0, $1) }
+        case .outboxPut(let ref, let serial):
+            let put = isDone ? OutboxPutResult.decode(result.array) : nil
+            withSession(ref) { outboxPutDone(serial, put, $0, $1) }
+        case .pubrel(let ref, let packetID):
+            withSession(ref) { released(packetID, isDone: isDone, $0, $1) }
+        case .outboxOutcome(let ref, let serial):
+            withSession(ref) { outcomeAnswered(serial, .decode(response: result.array), $0, $1) }
+        case .queueProgress(let delays): progressAnswered(delays, .decode(result.array))
+        case .groupProgress(let diversion): progressAnswered(diversion, .decode(result.array))
+        case .ownQueueProgress(let ref):
+            withSession(ref) { ownQueueAnswered(.decode(result.array), $0, $1) }
+        case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
+        case .resumedRelease(let ref):
+            if !isDone { withSession(ref) { resumedReleaseFailed($0, $1) } }
+        case .retain(let task): retainDone(task, completion.status, result)
+        case .retainedMatch(let task): retainedPage(task, completion, result)
+        case .admin(let task): adminResponseReceived(task, completion, result)
+        case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
+        case .departure(let task): departed(task, isDone: isDone)
+        case .groupJoin(let task, let entry):
+            joined(task, entry, isDone ? InboxResult.status(of: result.array) : nil)
+        case .groupLeave(let membership): groupLeft(membership, isDone: isDone)
+        case .groupTake(let lease): taken(lease, BatchResult.decode(result.array), isDone: isDone)
+        case .groupAcknowledge(let membership, let entries):
+            groupAcknowledged(membership, entries, isDone: isDone)
+        case .sessionSubscriptions(let ref, let skip):
+            if isDone { subscriptionsTold(ref, skip: skip, result) }
+        case .intentsCompleted(let task): intentsCompleted(task, isDone: isDone)
+        case .routeRemoval(let vacated): if !isDone { removeRouteLater(vacated) }
+        case .outboxDone(let task):
+            // What was proposed still reaches its range.
+            if completion.status == .unavailable { retryLater(.outboxDone(task)) }
+            if isDone, task.isQueueFull {
+                outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
+            }
+        case .detach, .limits, .unanswered: break
+        }
+    }
+
+    private func claimAnswered(_ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?) {
+        guard let session = find(ref) else {
+            // The client has gone while it waited: the id is free again.
+            if let response, response.status == .ok { release(name, response.ownerEpoch) }
+            return
+        }
+        if let response {
+            claimed(response, session, ref.index)
+        } else {
+            connectFailed(session, ref.index, "claim")
+        }
+    }
+
+    private func subscriptionsTold(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
+        guard let page = SubscriptionsResponse.decode(result.array) else { return }
+        withSession(ref) { session, index in
+            restoreMemberships(
+                page.subscriptions, skip: skip, hasMore: page.hasMore, session, index)
+        }
+    }
+
+    /// Calls `body` if the session is still there.
+    func withSession(
+        _ ref: SessionRef, _ body: (UnsafeMutablePointer<Session>, Int32) -> Void
+    ) {
+        guard let session = find(ref) else { return }
+        body(session, ref.index)
+    }
+
+    func find(_ ref: SessionRef) -> UnsafeMutablePointer<Session>? {
+        guard ref.index >= 0, Int(ref.index) < liveGenerations.count,
+            liveGenerations[Int(ref.index)] == ref.generation
+        else { return nil }
+        let session = sessions[pointer: ref.index]
+        return session.pointee.phase == .closing ? nil : session
+    }
+
+    func ref(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> SessionRef {
+        SessionRef(index: index, generation: session.pointee.generation)
+    }
+
+    /// The connection token of a session: its slab index and generation, unique on this worker.
+    func connectionToken(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> UInt64 {
+        UInt64(UInt32(bitPattern: index)) << 32 | UInt64(session.pointee.generation)
+    }
+
+    func sessionRef(ofToken token: UInt64) -> SessionRef {
+        SessionRef(
+            index: Int32(truncatingIfNeeded: token >> 32),
+            generation: UInt32(truncatingIfNeeded: token))
+    }
+
+    func sessionName(_ session: UnsafeMutablePointer<Session>) -> SessionName {
+        SessionName(
+            tenant: tenantBytes(session.pointee.tenant), clientID: session.pointee.clientID)
+    }
+
+    private func connectFailed(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ step: String
+    ) {
+        refuseConnect(
+            session, index, .serverUnavailable,
+            .disconnect(.inboxTransientError(reason: step)))
+    }
+
+    private func attachFailed(
+        _ completion: Completion, _ status: InboxStatus?,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        // It was refused, or never proposed: there is nothing to detach.
+        if completion.status != .unknown { session.pointee.flags.remove(.attached) }
+        guard status == .quotaExceeded else {
+            connectFailed(session, index, "attach: \(status.map { "\($0)" } ?? "no answer")")
+            return
+        }
+        refuseConnect(
+            session, index, .quotaExceeded,
+            .session(
+                .outOfTenantResource(
+                    resource: session.pointee.cold?.exhausted ?? .totalPersistentSessions)))
+    }
+}

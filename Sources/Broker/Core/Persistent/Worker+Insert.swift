@@ -1,0 +1,237 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// A message on its way into stored sessions: one command for each range that has some of them, and
+/// what became of it for each session.
+extension Worker {
+    func store(
+        _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
+        _ groups: inout GroupCount, returning returned: GroupReturn? = nil,
+        round: GroupDiversion.Round? = nil
+    ) {
+        inserts.begin(
+            tenant: tenantBytes(message.tenant), source: source,
+            expiry: message.remainingSeconds(messageTime),
+            terms: insertTerms(message.tenant, groups))
+        // Not copied: there are many of them.
+        let tenant = tenants[message.tenant]
+        for receiver in receivers {
+            if tenant.pointee.settings.totalPersistentFanOutBytesPerSecond != 0,
+                exceedsStoredFanOut(message.record().count, message)
+            {
+                continue
+            }
+            let options = DeliveryOptions(
+                qos: min(message.qos, receiver.maximumQoS).rawValue,
+                retain: receiver.retainAsPublished && message.retain,
+                queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
+            inserts.add(receiver, options, message, by: client)
+        }
+        let isLogged = isLogged(message, groups)
+        inserts.forEach { batch in
+            if isLogged {
+                propose(batch, message.tenant, &groups, returning: returned, round: round)
+            } else {
+                pushUnlogged(batch, message)
+            }
+        }
+    }
+
+    /// Whether stored sessions get it through the log, or else only those that are connected.
+    func isLogged(_ message: borrowing Message, _ groups: GroupCount) -> Bool {
+        groups.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
+    }
+
+    private func propose(
+        _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ groups: inout GroupCount,
+        returning returned: GroupReturn?, round: GroupDiversion.Round?
+    ) {
+        let task = InsertTask(
+            tracker: groups.waits ? track(&groups) : nil, tenant: tenant,
+            receivers: batch.receivers)
+        task.returning = returned
+        guard propose(batch, task, mayExceedLimits: reading >= 0) else {
+            // Not now: other groups of the same publish are still being counted.
+            return refusedInserts.append(task)
+        }
+        task.diversionRound = round
+        round?.openInserts += 1
+        pauseIfCrowded(batch)
+    }
+
+    /// Messages that no range took: their publishers are told.
+    func failRefusedInserts() {
+        while !refusedInserts.isEmpty {
+            let refused = refusedInserts
+            refusedInserts = []
+            for task in refused { insertFailed(task, .refused(.implementationSpecificError)) }
+        }
+    }
+
+    /// QoS 0: to the leader without the log; pushed if the session is online, or dropped there.
+    private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
+        let leader = InboxKeys.withRoutingKey(batch.bucket) { client.leader(.inbox, key: $0) }
+        if let leader, isCrowded(leader) {
+            return dropBeforeReceivers(.mailboxFull, message, batch.receivers.count)
+        }
+        let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
+            client.send(.inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer) {
+                $0.append(batch.encoder.bytes)
+            }
+        }
+        if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
+    }
+
+    func source(of origin: PublishOrigin) -> OutboxSource? {
+        if case .outbox(let task) = origin { return task.source }
+        return nil
+    }
+
+    func insertFailed(_ task: InsertTask, _ outcome: PublishOutcome) {
+        metrics.insertsRefused &+= 1
+        reportUndelivered(task, outcome)
+        if let tracker = task.tracker { fanOutLegFailed(tracker, outcome) }
+    }
+
+    /// A range has taken its receivers: stale routes go, drops are counted.
+    func insertDone(
+        _ task: InsertTask, _ status: CompletionStatus, _ result: InsertResult?
+    ) {
+        task.diversionRound?.openInserts -= 1
+        if let copy = task.replay {
+            replayInserted(copy, result.flatMap { $0.count == 1 ? $0[0] : nil })
+        }
+        guard let result, result.count == task.receivers.count, result.count > 0 else {
+            if let lease = task.lease { return transferred(lease, nil, task) }
+            insertFailed(
+                task,
+                status == .unavailable ? .refused(.implementationSpecificError) : .unknown)
+            return
+        }
+        countDroppedOldest(result, task)
+        if let lease = task.lease { return transferred(lease, result[0], task) }
+        if let returned = task.returning, let tracker = task.tracker, result[0] == .noSession {
+            returnToGroup(returned, of: tracker)
+            return fanOutLegDone(tracker)
+        }
+        let failure = countOutcomes(result, task)
+        guard let tracker = task.tracker else { return }
+        if let failure {
+            fanOutLegFailed(tracker, failure)
+        } else {
+            fanOutLegDone(tracker)
+        }
+    }
+
+    /// Counts what became of the message for each receiver; returns why it is not done, if so.
+    private func countOutcomes(_ result: InsertResult, _ task: InsertTask) -> PublishOutcome? {
+        var failure: PublishOutcome?
+        var storedCount = 0
+        for index in 0..<result.count {
+            switch result[index] {
+            case .stored, .duplicate, .storedDroppingOldest: storedCount += 1
+            case .storedCongested:
+                storedCount += 1
+                if let tracker = task.tracker {
+                    delayPublish(tracker, for: task.receivers[index], task.tenant)
+                }
+            case .noSession:
+                // A group without an inbox has no members.
+                if isGroup(task, index) {
+                    countStored(.groupUnavailable, task, 1, receiver: index)
+                } else {
+                    // The session's own intents remove its routes: this one is only late.
+                    metrics.staleRoutes &+= 1
+                }
+            case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget:
+                if waitsForRoom(task) {
+                    failure = .refused(.implementationSpecificError)
+                    continue
+                }
+                if result[index] == .droppedOverBudget {
+                    countStored(.queueBudget, task, 1, receiver: index)
+                } else {
+                    reportOverflow(task, index, isOldest: false, 1)
+                    // An operator who chose a drop policy wants the publisher acknowledged.
+                    let policy = tenants[task.tenant].pointee.settings.slowConsumerPolicy
+                    guard policy.slowsPublishers else { continue }
+                }
+                failure = failure ?? .queueFull
+            case .rejected: failure = .refused(.quotaExceeded)
+            case .qos0NotQueued: break
+            case .expired: countStored(.expired, task, 1, receiver: index)
+            }
+        }
+        if storedCount > 0 { recordDelivered(task.tenant, storedCount) }
+        return failure
+    }
+
+    private func countDroppedOldest(_ result: InsertResult, _ task: InsertTask) {
+        for dropped in result.droppedOldest {
+            let receiver = Int(dropped.receiver)
+            reportOverflow(task, receiver, isOldest: true, Int(dropped.count))
+        }
+    }
+
+    /// What comes back to its group waits until its inbox has room, if it ever can have, and if no
+    /// more waits than may.
+    private func waitsForRoom(_ task: InsertTask) -> Bool {
+        guard let tracker = task.tracker,
+            case .group(let returned) = trackers[pointer: tracker.index].pointee.origin
+        else { return false }
+        guard groupReturnBytes <= groupReturnBytesMax else { return false }
+        let settings = tenants[task.tenant]
+        return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
+    }
+
+    private func isGroup(_ task: InsertTask, _ receiver: Int) -> Bool {
+        task.receivers[receiver].first == 0
+    }
+
+    /// A full queue is its client's doing; a full inbox of a group means that none of its members
+    /// takes anything.
+    private func fullReason(_ task: InsertTask, _ receiver: Int) -> DropReason {
+        isGroup(task, receiver) ? .groupUnavailable : .overflow
+    }
+
+    /// Counts and logs messages that a receiver of `task` did not get.
+    func countStored(_ reason: DropReason, _ task: InsertTask, _ count: Int, receiver: Int = 0) {
+        dropStored(reason, task, receiver, count, .storedDropped, .storedDropped(reason: reason))
+    }
+
+    /// Counts and logs messages that the full queue of a receiver of `task` has dropped.
+    func reportOverflow(
+        _ task: InsertTask, _ receiver: Int, isOldest: Bool, _ count: Int
+    ) {
+        dropStored(
+            fullReason(task, receiver), task, receiver, count, .overflowed,
+            .overflowed(isOldest: isOldest, dropCount: count))
+    }
+
+    private func dropStored(
+        _ reason: DropReason, _ task: InsertTask, _ receiver: Int, _ count: Int, _ kind: EventKind,
+        _ event: SessionEvent
+    ) {
+        let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
+        events.drop(reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name)) {
+            record(task.tenant, name) { .session(event) }
+        }
+    }
+
+    /// A range could not take a message for its receivers, or nobody knows whether it did.
+    private func reportUndelivered(_ task: InsertTask, _ outcome: PublishOutcome) {
+        events.report(.deliverError, task.tenant) {
+            record(task.tenant, []) {
+                .dist(
+                    .deliverError(
+                        receiver: String(decoding: task.receivers[0], as: UTF8.self),
+                        messages: task.receivers.count,
+                        reason: "\(outcome.reasonCode)"))
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+import Base
+import MQTT
+import Policy
+
+/// QoS 1 and 2: acknowledgements from the client, and those that we owe.
+extension Worker {
+    func handleAcknowledgement(
+        _ type: PacketType, _ packet: AckPacket, _ session: UnsafeMutablePointer<Session>,
+        _ index: Int32
+    ) {
+        let packetID = packet.packetID
+        if type == .pubrel {
+            handlePubrel(packetID, session, index)
+            return
+        }
+        if type == .puback, session.pointee.machine.isStored, finishLeased(packetID, session) {
+            sendQueued(session, index)
+            return
+        }
+        let verdict =
+            type == .puback
+            ? session.pointee.machine.receivePuback(
+                packetID: packetID, reasonCode: packet.reasonCode)
+            : type == .pubrec
+                ? session.pointee.machine.receivePubrec(
+                    packetID: packetID, reasonCode: packet.reasonCode)
+                : session.pointee.machine.receivePubcomp(packetID: packetID)
+        switch verdict {
+        case .finished(let sequence, let isRefused):
+            session.pointee.machine.recordFinished(1, now: now)
+            recordConfirmed(type, packetID, isRefused: isRefused, session)
+            if isRefused { countRefused(type, session) }
+            if session.pointee.machine.isStored {
+                acknowledgeStored(sequence, .finished, session, index)
+            } else if let share = session.pointee.cold?.share {
+                finishFlight(sequence, share, session)
+            }
+            sendQueued(session, index)
+        case .release(let sequence):
+            if let share = session.pointee.cold?.share { finishFlight(sequence, share, session) }
+            recordReceived(packetID, session)
+            sendAcknowledgement(
+                .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
+                reasonCode: .success)
+        case .commitReceived(let sequence):
+            recordReceived(packetID, session)
+            acknowledgeStored(sequence, .received, session, index)
+        case .releaseUnknown:
+            sendAcknowledgement(
+                .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
+        case .ignore: metrics.strayAcknowledgements &+= 1
+        case .wrongKind:
+            disconnect(
+                session, index, .protocolError,
+                .disconnect(.protocolViolation(statement: "\(type) for another QoS")))
+        }
+    }
+
+    /// The receiver took the message and wants nothing of it: nobody else gets it instead.
+    private func countRefused(_ type: PacketType, _ session: UnsafeMutablePointer<Session>) {
+        let reason = DropReason.receiverRefused
+        let isAtLeastOnce = type == .puback
+        events.drop(
+            reason, kind: isAtLeastOnce ? .qos1Dropped : .qos2Dropped, session.pointee.tenant
+        ) {
+            record(session) {
+                .push(
+                    isAtLeastOnce
+                        ? .qos1Dropped(topic: "", filter: "", size: 0, reason: reason)
+                        : .qos2Dropped(topic: "", filter: "", size: 0, reason: reason))
+            }
+        }
+    }
+
+    private func handlePubrel(
+        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        let reasonCode = session.pointee.machine.receivePubrel(packetID: packetID)
+        if session.pointee.machine.isStored, reasonCode == .success {
+            releaseStored(packetID, session, index)
+        } else {
+            sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: reasonCode)
+        }
+        resumeInputIfHeld(session, index)
+    }
+
+    /// The outcome of a publish. 3.x has no word for a failure, and nobody has one for an outcome
+    /// that is not known: the connection ends without the acknowledgement, so that the client
+    /// publishes again.
+    func finishPublish(
+        _ serial: UInt32, count: UInt32 = 1, _ outcome: PublishOutcome,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        if case .unknown = outcome {
+            metrics.outcomesUnknown &+= 1
+            disconnect(
+                session, index, .serverBusy,
+                .disconnect(.serverBusy(reason: "the outcome of a publish is not known")))
+        } else if case .queueFull = outcome, !refusesWhenFull(session) {
+            completePublish(serial, count: count, .success, session, index)
+        } else if outcome.reasonCode.isFailure, session.pointee.machine.version != .v5 {
+            end(
+                session, index, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
+                because: publishFailureCause(outcome.reasonCode))
+        } else {
+            completePublish(serial, count: count, outcome.reasonCode, session, index)
+        }
+    }
+
+    /// Whether the publisher is denied a successful acknowledgement when a full queue refuses.
+    /// MQTT 3.x has no negative acknowledgement, so by default Apus only counts and logs the drop.
+    func refusesWhenFull(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.machine.version == .v5
+            || tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
+    }
+
+    /// A publish has its outcome, or `count` that came together have theirs: sends every
+    /// acknowledgement whose turn it is.
+    func completePublish(
+        _ serial: UInt32, count: UInt32 = 1, _ reasonCode: ReasonCode,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        for number in 0..<count {
+            session.pointee.machine.inbound.complete(serial &+ number, reasonCode)
+        }
+        while let entry = session.pointee.machine.inbound.popDone() {
+            if entry.reasonCode.isFailure, session.pointee.machine.version != .v5 {
+                // 3.x has no word for a refusal, and PUBACK would promise what was not done.
+                end(
+                    session, index,
+                    .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
+                    because: publishFailureCause(entry.reasonCode))
+                return
+            }
+            sendAcknowledgement(
+                entry.qos == .atLeastOnce ? .puback : .pubrec, session, packetID: entry.packetID,
+                reasonCode: entry.reasonCode)
+            recordAcknowledged(entry, session)
+        }
+        // Keep alive does not run against a client that waits for us.
+        session.pointee.lastReceived = now
+        // A client that knows no receive maximum is held until there is room again.
+        if !session.pointee.machine.pausesAtLimit
+            || session.pointee.machine.inbound.waitingCount
+                < Int(session.pointee.agreed.receiveMaximum)
+        {
+            session.pointee.flags.remove(.readsAhead)
+            resumeInputIfHeld(session, index)
+        } else if session.pointee.machine.inbound.waitingCount < receiveLimit(session) {
+            resumeInputIfHeld(session, index)
+        }
+    }
+
+    /// Sends what waits in a transient session's queue, as far as window and socket allow.
+    func sendQueued(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        guard !awaitsWithdrawal(session, index) else { return }
+        let queuedBefore = session.pointee.machine.queue.count
+        defer {
+            if session.pointee.flags.contains(.delaysPublishers) {
+                recordDequeued(queuedBefore - session.pointee.machine.queue.count, session, index)
+            }
+            resumeReplays(session)
+        }
+        if let stored = session.pointee.cold?.stored, !stored.waiting.isEmpty {
+            sendWaiting(stored, session, index)
+            guard stored.waiting.isEmpty else { return }
+        }
+        while !session.pointee.machine.queue.isEmpty {
+            let first = session.pointee.machine.queue.first
+            let isQoS0 = first.qos == .atMostOnce
+            if isQoS0 ? isOutputFull(session) : isOutputBlocked(session) { return }
+            if !isQoS0, !session.pointee.machine.hasSendQuota { return }
+            if first.flight != 0, session.pointee.flags.contains(.sharesFull) { return }
+            let queued = session.pointee.machine.queue.removeFirst()
+            countMemory(-queued.record.count, session.pointee.tenant)
+            deliverQueued(queued, session, index)
+            queued.releaseAll()
+        }
+        if !session.pointee.flags.contains(.outputFull) { session.pointee.flags.remove(.slow) }
+        if let share = session.pointee.cold?.share, !share.toldBusy.isEmpty, mayGo(session) {
+            announceRoom(share)
+        }
+    }
+}

@@ -1,0 +1,301 @@
+import Base
+import Dist
+import MQTT
+import Policy
+
+/// Like publishes that stand one behind the other in a read, for receivers that nothing sets apart:
+/// they are copied together, and those of QoS 1 and 2 are acknowledged together.
+///
+/// ```
+///  read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH b ...
+///            judged,     `------ burst ------'
+///            routed      one copy for each receiver, with packet ids that follow each other
+/// ```
+/// All or nothing: where one receiver needs anything else, the packets go one by one. What is
+/// counted for a message is counted for each.
+extension Worker {
+    /// Delivers the burst that begins here; where it ends, or nil if the packet is none.
+    @inline(__always)
+    func passBatch(
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
+        _ index: Int32
+    ) -> Int? {
+        guard run.isCopied, run.isOpen, start.header.type == .publish else { return nil }
+        return routeBatch(start, bytes, session, index)
+    }
+
+    @inline(never)
+    private func routeBatch(
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
+        _ index: Int32
+    ) -> Int? {
+        guard let plan = run.plan, run.changes == routes.changes, isUndisturbed,
+            session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
+        else { return nil }
+        if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
+            return copyBatch(start, bytes, plan, session, index)
+        }
+        guard plan.isOneGroupHere else { return nil }
+        let turn = plan.groups[0].turn
+        if let end = shareBatch(start, bytes, plan, session) { return end }
+        // Packets that go one by one take their turns themselves.
+        plan.groups[0].turn = turn
+        return nil
+    }
+
+    private func copyBatch(
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> Int? {
+        let receivers =
+            plan.ownTokens.first.map { filters.subscribers(FilterToken($0)) }
+            ?? UnsafeBufferPointer(start: nil, count: 0)
+        guard receivers.count <= sliceAbove else { return nil }
+        let serial = session.pointee.machine.inbound.nextSerial
+        let batch = batch(
+            from: start, bytes, countMax: .max, to: receivers, waits: !plan.addresses.isEmpty,
+            session)
+        guard let batch else { return nil }
+        let tenant = session.pointee.tenant
+        bytes.withUnsafeBytes {
+            let packets = UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end])
+            if !receivers.isEmpty {
+                events.metrics.count(.delivered, tenant, by: batch.count)
+                copy(packets, batch.count, run.first.qos, tenant, to: receivers)
+            }
+            if plan.addresses.isEmpty {
+                acknowledge(packets, batch.count, session)
+            } else {
+                send(packets, batch, bytes, to: plan, serial, session, index)
+            }
+        }
+        return batch.end
+    }
+
+    /// Nothing under way concerns every message.
+    private var isUndisturbed: Bool {
+        !isShedding && !isReauthorizing && !isDebugging && retainQueues.isEmpty
+    }
+
+    /// The packets like the first of the run that these receivers can take together, at most
+    /// `countMax`; nil if there are none. Those of QoS 1 and 2 have passed the publisher's window
+    /// then, and `waits` says that it will learn their outcome.
+    func batch(
+        from start: PublishBatchStart, _ bytes: RawSpan, countMax: Int,
+        to receivers: UnsafeBufferPointer<Subscriber>, waits: Bool,
+        _ session: UnsafeMutablePointer<Session>
+    ) -> PublishBatch? {
+        let qos = run.first.qos
+        let terms = copyTerms(receivers, session.pointee.machine.version, qos)
+        guard let terms else {
+            run.isCopied = false
+            return nil
+        }
+        // Until the connection's part of the turn is used up; one packet may go beyond it.
+        let left = Int(clamping: start.yieldsAt &- metrics.deliveriesCaused)
+        var most = min(countMax, terms.count, left / max(receivers.count, 1) + 1)
+        if qos != .atMostOnce { most = min(most, publishRoom(qos, waits: waits, session)) }
+        let batch = batch(
+            from: start, bytes, countMax: most,
+            sizeMax: min(terms.packetSize, WorkerLimits.sharedPayloadMin - 1), waits: waits,
+            session)
+        guard batch.count > 0 else { return nil }
+        metrics.packetsIn &+= UInt64(batch.count)
+        metrics.publishesIn &+= UInt64(batch.count)
+        events.metrics.count(.disted, session.pointee.tenant, by: batch.count)
+        return batch
+    }
+
+    private func batch(
+        from start: PublishBatchStart, _ bytes: RawSpan, countMax: Int, sizeMax: Int, waits: Bool,
+        _ session: UnsafeMutablePointer<Session>
+    ) -> PublishBatch {
+        let version = session.pointee.machine.version
+        let qos = run.first.qos
+        let endMax = start.offset &+ WorkerLimits.publishBatchBytesMax
+        var batch = PublishBatch(end: start.offset)
+        var header = start.header
+        while batch.count < countMax, header.totalSize <= sizeMax,
+            batch.end &+ header.totalSize <= endMax,
+            let packet = PublishPacket.decode(header, bytes, version, like: run.first)
+        {
+            if qos != .atMostOnce {
+                let isPassed = session.pointee.machine.inbound.pass(
+                    packetID: packet.packetID, qos: qos, isDone: !waits)
+                guard isPassed else { break }
+                packetIDOffsets[batch.count] = packet.topic.end &- start.offset
+            }
+            batch.count &+= 1
+            batch.end &+= header.totalSize
+            batch.packetSize = max(batch.packetSize, header.totalSize)
+            guard batch.end < bytes.byteCount,
+                case .frame(let next) = FixedHeader.decode(
+                    bytes, offset: batch.end, maximumPacketSize: start.packetSizeMax),
+                next.type == .publish
+            else { break }
+            header = next
+        }
+        return batch
+    }
+
+    private func publishRoom(
+        _ qos: QoS, waits: Bool, _ session: UnsafeMutablePointer<Session>
+    ) -> Int {
+        min(
+            session.pointee.machine.publishRoom(
+                qos, limit: receiveLimit(session), waits: waits),
+            PacketIDOffsets.countMax)
+    }
+
+    /// What holds for packets that each of the receivers gets as they came, but for their packet
+    /// ids; nil if one of them needs its own.
+    private func copyTerms(
+        _ receivers: UnsafeBufferPointer<Subscriber>, _ version: ProtocolVersion, _ qos: QoS
+    ) -> CopyTerms? {
+        var terms = CopyTerms()
+        for receiver in receivers {
+            let session = sessions[pointer: receiver.session]
+            let options = SubscriptionOptions(rawValue: receiver.options)
+            guard session.pointee.takesCopies, receiver.subscriptionID == 0, !options.noLocal,
+                (session.pointee.machine.version == .v5) == (version == .v5)
+            else { return nil }
+            terms.packetSize = min(terms.packetSize, Int(session.pointee.packetSizeMax))
+            guard qos != .atMostOnce else { continue }
+            let room = session.pointee.machine.sendRoom
+            guard options.maximumQoS >= qos, room > 0 else { return nil }
+            terms.count = min(terms.count, room)
+        }
+        return terms
+    }
+
+    /// Each receiver gets them, with packet ids of its own.
+    func copy(
+        _ packets: UnsafeRawBufferPointer, _ count: Int, _ qos: QoS, _ tenant: TenantSlot,
+        to receivers: UnsafeBufferPointer<Subscriber>
+    ) {
+        guard let bytes = packets.baseAddress else { return }
+        for receiver in receivers {
+            let session = sessions[pointer: receiver.session]
+            let destination = reserve(packets.count, session)
+            destination.copyMemory(from: bytes, byteCount: packets.count)
+            if qos != .atMostOnce {
+                var packetID = session.pointee.machine.openOutbound(qos, count: count)
+                for number in 0..<count {
+                    destination.storeBytes(
+                        of: packetID.bigEndian, toByteOffset: packetIDOffsets[number],
+                        as: UInt16.self)
+                    packetID = OutboundWindow.packetID(behind: packetID)
+                }
+                session.pointee.machine.pacer.recordSent(bytes: packets.count, now: now)
+            }
+            wrote(packets.count, session)
+            checkOutput(session)
+        }
+        metrics.publishesOut &+= UInt64(count &* receivers.count)
+        metrics.bytesOut &+= UInt64(packets.count &* receivers.count)
+        events.metrics.count(qos.pushed, tenant, by: count &* receivers.count)
+    }
+
+    /// Their receivers have them: PUBACK or PUBREC for each.
+    func acknowledge(
+        _ packets: UnsafeRawBufferPointer, _ count: Int, _ session: UnsafeMutablePointer<Session>
+    ) {
+        let qos = run.first.qos
+        // Behind others that wait, they have been opened and leave in their turn.
+        guard qos != .atMostOnce, session.pointee.machine.inbound.isEmpty else { return }
+        sendAcknowledgements(qos == .atLeastOnce ? .puback : .pubrec, count, session) {
+            packets.loadUnaligned(fromByteOffset: packetIDOffsets[$0], as: UInt16.self)
+        }
+        events.metrics.count(
+            qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant, by: count)
+    }
+
+    // MARK: Other workers
+
+    private func areKeepingUp(_ addresses: UnsafeBufferPointer<PlanDestination>) -> Bool {
+        // Above QoS 0 nothing is dropped: one by one they would only be more.
+        let mayDrop = run.first.qos == .atMostOnce
+        return addresses.allSatisfy {
+            !isLost($0.address.node) && $0.tokenCount <= UInt16.max
+                && !(mayDrop && isCrowded($0.address))
+        }
+    }
+
+    /// ```
+    ///  delivery:  as for single messages, with flag `batch`; a `EncodedPublishBatch` instead of the record
+    /// ```
+    /// It is acknowledged as so many messages.
+    private func send(
+        _ packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
+        to plan: RoutePlan, _ serial: UInt32,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        let version = session.pointee.machine.version
+        var groups = GroupCount(
+            origin: .batch(ref(session, index), serial: serial, count: UInt32(batch.count)),
+            waits: run.first.qos != .atMostOnce)
+        withCommonMessage(bytes, session) { message in
+            for other in plan.addresses {
+                let tokens = UnsafeBufferPointer(rebasing: plan.otherTokens[other.tokenRange])
+                sendDelivery(tokens, to: other.address, flags: .batch, count: batch.count, &groups)
+                {
+                    $0.append(count: EncodedPublishBatch.size(message, packets)) {
+                        EncodedPublishBatch.write(packets, batch, message, version, to: $0)
+                    }
+                }
+            }
+        }
+    }
+
+    /// What the packets of the run have in common, as a message without payload.
+    func withCommonMessage(
+        _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>, _ body: (inout Message) -> Void
+    ) {
+        let topic = prefixedTopic(run.first, bytes)
+        withMessage(run.first, nil, topic, bytes, session) { message in
+            message.payload = UnsafeRawBufferPointer(start: nil, count: 0)
+            body(&message)
+        }
+    }
+
+    /// A burst of another worker: copied together or delivered one by one.
+    func receiveBatch(
+        _ batch: EncodedPublishBatch, _ tokens: UnsafeBufferPointer<UInt64>, isAwaited: Bool,
+        from sender: WorkerAddress
+    ) {
+        guard let tenant = tenant(ofTokens: tokens) else {
+            if isAwaited { awaited.countReceived(from: sender, batch.count) }
+            return
+        }
+        if tokens.count == 1, copyBatch(batch, tenant, FilterToken(tokens[0])) {
+            if isAwaited { awaited.countReceived(from: sender, batch.count) }
+            return
+        }
+        batch.forEach(tenant) { message in
+            let verdict = deliverOwn(&message, tokens)
+            if isAwaited { acknowledgeDelivery(verdict, to: sender) }
+        }
+    }
+
+    private func copyBatch(
+        _ batch: EncodedPublishBatch, _ tenant: TenantSlot, _ token: FilterToken
+    ) -> Bool {
+        let receivers = filters.subscribers(token)
+        guard !isReauthorizing, !isDebugging, receivers.count <= sliceAbove,
+            let terms = copyTerms(receivers, batch.version, batch.qos),
+            terms.count >= batch.count, terms.packetSize >= batch.packetSize
+        else { return false }
+        if batch.qos != .atMostOnce {
+            var start = 0
+            var count = 0
+            while let packet = batch.packet(at: start) {
+                packetIDOffsets[count] = packet.packetID
+                count &+= 1
+                start = packet.end
+            }
+        }
+        events.metrics.count(.delivered, tenant, by: batch.count)
+        copy(batch.packets, batch.count, batch.qos, tenant, to: receivers)
+        return true
+    }
+}

@@ -1,0 +1,84 @@
+import Base
+import Dist
+import MQTT
+import Policy
+
+/// Like publishes of one read for a shared group whose members are all live sessions of this
+/// worker: the members take turns as for single messages, each with an equal part of the read.
+///
+/// ```
+///  read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH a
+///            1st member  `- 2nd member --------' `- 3rd member --------'
+/// ```
+extension Worker {
+    /// The next packets for the member whose turn it is; where they end, or nil if they are to go
+    /// one by one.
+    func shareBatch(
+        _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan,
+        _ session: UnsafeMutablePointer<Session>
+    ) -> Int? {
+        let qos = run.first.qos
+        let tenant = session.pointee.tenant
+        guard !isDiverted(session.pointee.publisherHash, tenant, plan, plan.groups[0]),
+            let member = nextMember(qos, tenant, plan, 0)
+        else { return nil }
+        let token = FilterToken(member.token)
+        guard let index = filters.subscribers(token).first?.session,
+            let share = sessions[pointer: index].pointee.cold?.share,
+            let membership = share.membership(slot: token.slot)
+        else { return nil }
+        var subscriber = Subscriber(
+            session: index, options: membership.options.rawValue,
+            subscriptionID: membership.subscriptionID)
+        return withUnsafePointer(to: &subscriber) {
+            let receiver = UnsafeBufferPointer(start: $0, count: 1)
+            let batch = batch(
+                from: start, bytes, countMax: portion(start, bytes, plan), to: receiver,
+                waits: false, session)
+            guard let batch else { return nil }
+            plan.groups[0].turn.giveMore(batch.count - 1)
+            let first = sessions[pointer: index].pointee.machine.outbound.next
+            bytes.withUnsafeBytes {
+                let packets = UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end])
+                copy(packets, batch.count, qos, session.pointee.tenant, to: receiver)
+                if qos == .atLeastOnce {
+                    let block = block(of: packets, batch, bytes, session)
+                    keep(
+                        SharedRun(
+                            membership: membership, first: first, count: batch.count, block: block,
+                            isRecord: false), share, sessions[pointer: index])
+                }
+                acknowledge(packets, batch.count, session)
+            }
+            return batch.end
+        }
+    }
+
+    /// A member's part of what the read still holds, the same for all of them; or the rest of its
+    /// turn, if that is more.
+    private func portion(_ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan) -> Int {
+        if run.portion == 0 {
+            let members = Int(plan.groups[0].memberCount)
+            let packets = (bytes.byteCount - start.offset) / start.header.totalSize
+            run.portion = max((packets + members - 1) / members, 1)
+        }
+        return max(run.portion, plan.groups[0].turn.room + 1)
+    }
+
+    /// For the group, if the member's connection ends before it has acknowledged them.
+    private func block(
+        of packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
+        _ session: UnsafeMutablePointer<Session>
+    ) -> SharedBlock {
+        let version = session.pointee.machine.version
+        var block: SharedBlock?
+        withCommonMessage(bytes, session) { message in
+            let whole = SharedBlock.allocate(count: EncodedPublishBatch.size(message, packets))
+            EncodedPublishBatch.write(
+                packets, batch, message, version,
+                to: whole.mutableBytes.baseAddress.unsafelyUnwrapped)
+            block = whole
+        }
+        return block.unsafelyUnwrapped
+    }
+}

@@ -1,0 +1,538 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Shared subscriptions, from the members' side: joining a group, what a member is sent, what goes
+/// back to the group when the member's connection ends.
+///
+/// ```
+///  publisher --------------------> transient member with room      direct: kept until PUBACK
+///      \--> group's inbox -lease-> transient member   QoS 1: sent;  QoS 2: taken, then sent
+///                        \-lease-> stored member      QoS 1: sent;  QoS 2: taken, then put into
+///                                                      its own inbox
+/// ```
+/// A lease ends with the client's acknowledgement. When a connection ends, the leases of QoS 1 and
+/// of what was not taken go to others, and what came directly goes into the group's inbox, unless
+/// it is QoS 2 that was sent [MQTT-4.8.2-4] to [MQTT-4.8.2-6].
+extension Worker {
+    // MARK: Joining and leaving
+
+    /// The session becomes a member, or its membership changes; `task` waits for the group's inbox.
+    func join(
+        _ task: SubscribeTask, _ position: Int, slot: UInt32?,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        let entry = task.entries[position]
+        let options = SubscriptionOptions(
+            rawValue: entry.options.rawValue & 0xFC | entry.code.rawValue & 3)
+        if let known = session.pointee.cold?.share?.membership(filter: entry.filter) {
+            known.options = options
+            known.subscriptionID = task.subscriptionID
+        } else {
+            let membership = membership(
+                entry.filter, slot: slot, options, task.subscriptionID, session, index)
+            guard let membership else { return }
+            shareState(session, index).add(membership)
+        }
+        guard let membership = session.pointee.cold?.share?.membership(filter: entry.filter) else {
+            return
+        }
+        task.waiting += 1
+        let command = GroupJoinCommand(
+            group: membership.group, member: membership.name,
+            limits: queueLimits(session.pointee.tenant).forGroup)
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(membership.group), .groupJoin(task, entry: position)
+        ) { InboxCommand.groupJoin(command).encode(into: &$0) }
+        if !isAccepted {
+            task.waiting -= 1
+            task.entries[position].code = .unspecifiedError
+        }
+    }
+
+    private func membership(
+        _ filter: [UInt8], slot: UInt32?, _ options: SubscriptionOptions, _ subscriptionID: UInt32,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> GroupMembership? {
+        guard let shared = SharedName(filter) else { return nil }
+        let incarnation = session.pointee.cold?.stored?.incarnation
+        let name =
+            incarnation.map { GroupMemberName.stored(session.pointee.clientID, incarnation: $0) }
+            ?? GroupMemberName.transient(
+                address, epoch, connectionToken: connectionToken(session, index))
+        return GroupMembership(
+            session: ref(session, index),
+            group: shared.inbox(tenantBytes(session.pointee.tenant)), name: name,
+            clientID: session.pointee.clientID, incarnation: incarnation, filter: filter,
+            slot: slot, options: options, subscriptionID: subscriptionID)
+    }
+
+    private func shareState(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) -> ShareState {
+        let cold = coldState(session)
+        if let share = cold.share { return share }
+        let share = ShareState()
+        cold.share = share
+        setPacing(tenants[session.pointee.tenant].pointee.settings, session)
+        scheduleGroupCredit()
+        memberSessions.insert(ref(session, index))
+        return share
+    }
+
+    func joined(_ task: SubscribeTask, _ position: Int, _ status: InboxStatus?) {
+        if status != .ok {
+            task.entries[position].code =
+                status == .quotaExceeded ? .quotaExceeded : .unspecifiedError
+        }
+        arrived(task)
+    }
+
+    /// SUBACK has left: messages of the group may come.
+    func grantJoined(_ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>) {
+        guard let share = session.pointee.cold?.share else { return }
+        for entry in task.entries where !entry.code.isFailure {
+            guard let membership = share.membership(filter: entry.filter) else { continue }
+            membership.isGranted = true
+            grantGroupCredit(membership, session)
+        }
+    }
+
+    /// The session takes leave of one group, on a connection that lives on.
+    func leaveGroup(_ filter: [UInt8], _ session: UnsafeMutablePointer<Session>) {
+        guard let share = session.pointee.cold?.share,
+            let membership = share.membership(filter: filter)
+        else { return }
+        share.remove(membership)
+        announceRoom(share)
+        // What it holds, sent or in its queue, it keeps: this connection will acknowledge it.
+        for sequence in share.flights.keys.sorted() {
+            keep(&share.flights[sequence], of: membership)
+        }
+        for packetID in share.leased.keys.sorted() {
+            keep(&share.leased[packetID], of: membership)
+        }
+        for number in share.waiting.keys.sorted() {
+            keep(&share.waiting[number], of: membership)
+        }
+        leaveWhenSettled(membership)
+    }
+
+    private func keep(_ flight: inout SharedFlight?, of membership: GroupMembership) {
+        guard let known = flight, known.membership === membership, known.sequence != 0 else {
+            return
+        }
+        acknowledge(membership, known.sequence, .acknowledged)
+        flight = known.withoutLease
+    }
+
+    /// The group hears of it after all that this member has to say of what it took, and not at all
+    /// once the session has subscribed again: the new membership has the same name.
+    func leaveWhenSettled(_ membership: GroupMembership) {
+        membership.isLeaving = true
+        let share = find(membership.session).flatMap { $0.pointee.cold?.share }
+        guard membership.openTakes == 0, share?.membership(group: membership.group) == nil else {
+            return
+        }
+        flushAcknowledgements(of: membership)
+        let command = GroupLeaveCommand(group: membership.group, member: membership.name)
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(membership.group), .groupLeave(membership)
+        ) { InboxCommand.groupLeave(command).encode(into: &$0) }
+        if !isAccepted { retryLater(.leave(membership)) }
+    }
+
+    func groupLeft(_ membership: GroupMembership, isDone: Bool) {
+        if !isDone { retryLater(.leave(membership)) }
+    }
+
+    /// The connection ends: what the member has not finished goes to others.
+    func leaveGroups(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        guard let share = session.pointee.cold?.share else { return }
+        memberSessions.remove(ref(session, index))
+        announceRoom(share)
+        // In the order of sending.
+        var runs = share.takeRuns()
+        for sequence in share.flights.keys.sorted() {
+            while let run = runs.first, run.first < sequence {
+                runs = runs.dropFirst()
+                endRun(run, session)
+            }
+            share.flights.removeValue(forKey: sequence).map { endFlight($0) }
+        }
+        for run in runs { endRun(run, session) }
+        for packetID in share.leased.keys.sorted() {
+            share.leased.removeValue(forKey: packetID).map { endFlight($0) }
+        }
+        for number in share.waiting.keys.sorted() { giveBackWaiting(number, session) }
+        session.pointee.cold?.stored.map { acknowledgeTransferred($0) }
+        for membership in share.removeAll() {
+            if session.pointee.machine.isStored {
+                sendGroupCredit(membership, session, index, 0)
+            } else {
+                leaveWhenSettled(membership)
+            }
+        }
+    }
+
+    /// A message of the queue of a session that ends: it was not sent.
+    func giveBackWaiting(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
+        guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
+        if flight.sequence == 0 {
+            returnToGroup(flight)
+        } else {
+            acknowledge(flight.membership, flight.sequence, .released)
+        }
+        flight.record.release()
+    }
+
+    private func endFlight(_ flight: SharedFlight) {
+        if flight.sequence == 0, flight.qos == .atLeastOnce { returnToGroup(flight) }
+        flight.record.release()
+    }
+
+    /// What the client has not acknowledged goes back.
+    private func endRun(_ run: SharedRun, _ session: UnsafeMutablePointer<Session>) {
+        var sequence = run.first
+        func giveBack(_ message: inout Message) {
+            if session.pointee.machine.outbound.phase(of: sequence) == .awaitsPuback {
+                returnToGroup(GroupReturn(group: run.membership.group, record: message.record()))
+            }
+            sequence += 1
+        }
+        if run.isRecord {
+            var message = Message(
+                record: run.block.bytes, tenant: session.pointee.tenant, block: run.block)
+            giveBack(&message)
+        } else {
+            EncodedPublishBatch(run.block.bytes).forEach(session.pointee.tenant, giveBack)
+        }
+        run.block.release()
+    }
+
+    private func returnToGroup(_ flight: SharedFlight) {
+        returnToGroup(GroupReturn(group: flight.membership.group, record: flight.record))
+    }
+
+    private func returnToGroup(_ task: GroupReturn) {
+        metrics.groupReturns &+= 1
+        let queue = groupReturns[task.group] ?? GroupReturnQueue(group: task.group)
+        groupReturns[task.group] = queue
+        groupReturnBytes += task.record.count
+        queue.append(task)
+        sendReturns(queue)
+    }
+
+    /// Sends as many as the group's inbox may take now.
+    func sendReturns(_ queue: GroupReturnQueue) {
+        while let task = queue.next() {
+            if !put(task) { finish(task, of: queue) }
+        }
+        if queue.isDone { groupReturns[queue.group] = nil }
+    }
+
+    private func finish(_ task: GroupReturn, of queue: GroupReturnQueue) {
+        groupReturnBytes -= task.record.count
+        queue.finishOne()
+    }
+
+    /// False if nobody will answer: the message was dropped.
+    private func put(_ task: GroupReturn) -> Bool {
+        var message = Message(
+            record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
+        guard let tenant = tenantSlot(of: message) else { return false }
+        message.tenant = tenant
+        let origin = PublishOrigin.group(task)
+        var groups = GroupCount(origin: origin, waits: true)
+        storeForGroup(&message, task.group.clientID, origin, &groups)
+        return groups.tracker != nil
+    }
+
+    /// The end of a message's way back to its group.
+    func finishReturn(_ task: GroupReturn, _ outcome: PublishOutcome) {
+        guard let queue = groupReturns[task.group] else { return }
+        switch outcome {
+        case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
+            finish(task, of: queue)
+        // If that is not known, it may be there: a second copy is what QoS 1 allows.
+        case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
+        }
+        sendReturns(queue)
+    }
+
+    // MARK: Credit
+
+    private func scheduleGroupCredit() {
+        guard !hasGroupCreditTimer else { return }
+        hasGroupCreditTimer = true
+        _ = timers.schedule(
+            at: now + WorkerLimits.groupCreditAgain, token: 0, kind: TimerKind.groupCredit.rawValue)
+    }
+
+    /// Every member says again what it may hold: a credit may have been lost, a leader may be new.
+    func regrantGroups(isTimer: Bool) {
+        // In an order that the next run has, too.
+        for ref in memberSessions.sorted(by: { $0.index < $1.index }) {
+            withSession(ref) { session, _ in
+                // Some may have expired unsent: nothing that the client finishes stands for them.
+                if isTimer, let stored = session.pointee.cold?.stored, stored.isIdle {
+                    acknowledgeTransferred(stored)
+                }
+                for membership in session.pointee.cold?.share?.memberships ?? []
+                where membership.isGranted {
+                    if isTimer { membership.followPace() }
+                    grantGroupCredit(membership, session)
+                }
+            }
+        }
+        if isTimer, !memberSessions.isEmpty { scheduleGroupCredit() }
+    }
+
+    /// A member that finishes its leases fast gets more of them before the next credit timer.
+    func raiseCreditIfEarned(_ membership: GroupMembership) {
+        guard membership.isGranted, !membership.isLeaving, let session = find(membership.session),
+            membership.raiseCredit()
+        else { return }
+        grantGroupCredit(membership, session)
+    }
+
+    private func grantGroupCredit(
+        _ membership: GroupMembership, _ session: UnsafeMutablePointer<Session>
+    ) {
+        let credit = min(Int(session.pointee.machine.receiveMaximum), membership.creditMax)
+        sendGroupCredit(membership, session, membership.session.index, UInt32(credit))
+    }
+
+    private func sendGroupCredit(
+        _ membership: GroupMembership, _ session: UnsafeMutablePointer<Session>, _ index: Int32,
+        _ credit: UInt32
+    ) {
+        let message = GroupCreditMessage(
+            group: membership.group, member: membership.name,
+            connectionToken: connectionToken(session, index), credit: credit,
+            ownerEpoch: session.pointee.ownerEpoch)
+        guard credit == 0 else { return sendGroupCredit(message) }
+        membership.farewell = message
+        sayFarewell(of: membership)
+    }
+
+    /// The member holds no lease any more. That must not overtake what it has acknowledged or is
+    /// taking: it would go to another member as well.
+    func sayFarewell(of membership: GroupMembership) {
+        guard let farewell = membership.farewell else { return }
+        flushAcknowledgements(of: membership)
+        guard membership.openAcknowledgements == 0, membership.openTakes == 0 else { return }
+        membership.farewell = nil
+        sendGroupCredit(farewell)
+    }
+
+    func sendGroupCredit(_ message: GroupCreditMessage) {
+        _ = InboxKeys.routingKey(message.group).withRawSpan { key in
+            client.send(.groupCredit, .inbox, key: key, sendBuffer: sendBuffer) {
+                message.encode(into: &$0)
+            }
+        }
+    }
+
+    /// A stored session is back: its memberships, from the pages of its subscriptions.
+    func restoreMemberships(
+        _ subscriptions: [StoredSubscription], skip: Int, hasMore: Bool,
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        for one in subscriptions where SharedName(one.filter) != nil {
+            guard
+                let membership = membership(
+                    one.filter, slot: nil, SubscriptionOptions(rawValue: one.options),
+                    one.subscriptionID, session, index),
+                session.pointee.cold?.share?.membership(filter: one.filter) == nil
+            else { continue }
+            membership.isGranted = true
+            shareState(session, index).add(membership)
+            grantGroupCredit(membership, session)
+        }
+        guard hasMore else { return }
+        let name = sessionName(session)
+        let next = skip + subscriptions.count
+        ask(
+            .inbox, InboxKeys.routingKey(name),
+            .sessionSubscriptions(ref(session, index), skip: next),
+            InboxQuery.subscriptions(name, skip: UInt32(next)).encoded)
+    }
+
+    // MARK: Direct deliveries
+
+    /// A message for one member of this worker. False if it has gone, is about to, or has no room;
+    /// with `mayQueue` the member queues what it cannot send yet.
+    func deliverToMember(
+        _ message: inout Message, _ token: FilterToken, mayQueue: Bool
+    ) -> Bool {
+        guard let subscriber = filters.subscribers(token).first else { return false }
+        let index = subscriber.session
+        let session = sessions[pointer: index]
+        guard session.pointee.phase == .live,
+            let share = session.pointee.cold?.share,
+            let membership = share.membership(slot: token.slot),
+            !awaitsWithdrawal(session, index)
+        else { return false }
+        let delivery = membership.delivery(message.qos, retain: message.retain)
+        frames.removeAll()
+        isFanOut = false
+        if delivery.qos == .atMostOnce {
+            deliver(&message, delivery, to: index)
+            return true
+        }
+        let record = message.record()
+        let hasRoom =
+            mayGo(session) || mayQueue && acceptsQueued(session, adding: record.count)
+        guard hasRoom else { return false }
+        guard permitsDelivery(message, delivery.qos, session, index) else { return true }
+        if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
+            return true
+        }
+        record.retain()
+        let flight = SharedFlight(
+            membership: membership, sequence: 0, qos: delivery.qos, record: record)
+        send(&message, delivery, flight, share, session)
+        if !session.pointee.machine.queue.isEmpty {
+            delayPublisherIfNearlyFull(message, session, index)
+        }
+        return true
+    }
+
+    func mayGo(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.machine.queue.isEmpty && session.pointee.machine.hasSendQuota
+            && !session.pointee.flags.contains(.sharesFull) && !isOutputBlocked(session)
+            && session.pointee.cold?.stored?.waiting.isEmpty != false
+    }
+
+    func send(
+        _ message: inout Message, _ delivery: Delivery, _ flight: SharedFlight,
+        _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+    ) {
+        guard mayGo(session) else {
+            flight.record.retain()
+            countMemory(flight.record.count, session.pointee.tenant)
+            session.pointee.machine.queue.append(
+                QueuedMessage(
+                    record: flight.record, qos: delivery.qos, retain: delivery.retain,
+                    subscriptionIDs: delivery.subscriptionIDs, flight: share.addWaiting(flight)))
+            metrics.queued &+= 1
+            return
+        }
+        sendShared(&message, delivery, flight, share, session)
+    }
+
+    /// A member's message: window and socket have room.
+    func sendShared(
+        _ message: inout Message, _ delivery: Delivery, _ flight: SharedFlight,
+        _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+    ) {
+        var delivery = delivery
+        if session.pointee.machine.isStored {
+            let packetID = share.nextLeasedID()
+            delivery.packetID = packetID
+            guard write(&message, delivery, to: session) else { return finish(flight) }
+            share.leased[packetID] = flight
+            session.pointee.machine.leasedCount += 1
+            if !share.hasLeasedID { session.pointee.flags.insert(.sharesFull) }
+            return
+        }
+        let sequence = session.pointee.machine.outbound.next
+        delivery.packetID = session.pointee.machine.openOutbound(delivery.qos)
+        guard write(&message, delivery, to: session) else {
+            session.pointee.machine.outbound.finishNewest()
+            return finish(flight)
+        }
+        if flight.sequence != 0 {
+            share.flights[sequence] = flight
+        } else if flight.qos == .atLeastOnce {
+            keep(
+                SharedRun(
+                    membership: flight.membership, first: sequence, count: 1,
+                    block: flight.record, isRecord: true), share, session)
+        } else {
+            // QoS 2 that came directly and was sent is nobody else's any more [MQTT-4.8.2-5].
+            finish(flight)
+        }
+    }
+
+    /// Kept for the group until the member has acknowledged it. With as many bytes as a queue may
+    /// have, others get what comes next.
+    func keep(
+        _ run: SharedRun, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+    ) {
+        share.append(run)
+        if share.runBytes >= runBytesMax(session) { refreshSharesFull(share, session) }
+    }
+
+    /// Lets go of what the member has acknowledged: `count` messages more.
+    func endRuns(_ count: Int, _ share: ShareState, _ session: UnsafeMutablePointer<Session>) {
+        share.endRuns(before: session.pointee.machine.outbound.base, acknowledged: count)
+        if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
+    }
+
+    /// With as many unacknowledged bytes as a queue may have, or without a packet id for a lease,
+    /// the member gets nothing more from its groups.
+    private func refreshSharesFull(
+        _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+    ) {
+        let bytesMax = runBytesMax(session)
+        if share.runBytes >= bytesMax {
+            share.endRuns(unless: {
+                session.pointee.machine.outbound.phase(of: $0) != .finished
+            })
+        }
+        if share.runBytes >= bytesMax || !share.hasLeasedID {
+            session.pointee.flags.insert(.sharesFull)
+        } else {
+            session.pointee.flags.remove(.sharesFull)
+        }
+    }
+
+    private func runBytesMax(_ session: UnsafeMutablePointer<Session>) -> Int {
+        let tenant = tenants[session.pointee.tenant]
+        return min(
+            tenant.pointee.settings.sessionQueueBytesMax,
+            tenant.pointee.settings.cleanSessionBacklogBytes)
+    }
+
+    /// PUBACK of a stored session for what it holds for a group; false if it is for its own queue.
+    func finishLeased(
+        _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>
+    ) -> Bool {
+        guard InboxLimits.leasedPacketIDs.contains(packetID),
+            let share = session.pointee.cold?.share,
+            let flight = share.leased.removeValue(forKey: packetID)
+        else { return false }
+        session.pointee.machine.leasedCount -= 1
+        session.pointee.machine.recordFinished(1, now: now)
+        flight.membership.finishedCount += 1
+        if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
+        finish(flight)
+        return true
+    }
+
+    /// The client has acknowledged a message, whatever it said of it [MQTT-4.8.2-6].
+    func finishFlight(
+        _ sequence: UInt64, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+    ) {
+        endRuns(1, share, session)
+        guard let flight = share.flights.removeValue(forKey: sequence) else { return }
+        flight.membership.finishedCount += 1
+        finish(flight)
+    }
+
+    private func finish(_ flight: SharedFlight) {
+        if flight.sequence != 0 { acknowledge(flight.membership, flight.sequence, .acknowledged) }
+        flight.record.release()
+    }
+
+    /// A message of the queue was dropped by its policy.
+    func discardWaiting(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
+        guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
+        finish(flight)
+    }
+}

@@ -1,0 +1,310 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Leases of groups' inboxes to members of this worker: sent to transient ones, put into the inbox
+/// of stored ones above QoS 1, and acknowledged when the client has.
+///
+/// ```
+///  groupPush -> receiveLease -> QoS 0: sent, acknowledged
+///                           \-> QoS 1: sent, acknowledged with PUBACK
+///                            \-> QoS 2: take -> taken -> transient: sent, acknowledged with PUBREC
+///                                                   \-> stored: transfer -> transferred
+/// ```
+/// What was published with QoS 2, or with QoS 0 and stored, is taken first also where it is sent
+/// with QoS 0: a new leader would lease it again, and it must never come twice (MQTT 5.0, 3.8.4).
+extension Worker {
+    /// Messages of a group's inbox, leased to one of our members.
+    func receiveGroupPush(_ body: RawSpan) {
+        guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        metrics.groupPushes &+= UInt64(push.entries.count)
+        let member = sessionRef(ofToken: push.connectionToken)
+        if find(member) == nil { disown(push) }
+        withSession(member) { session, index in
+            guard let share = session.pointee.cold?.share,
+                let membership = share.membership(group: push.group)
+            else { return }
+            // Its leases go to others.
+            guard !awaitsWithdrawal(session, index) else { return withdraw(session, index) }
+            for entry in push.entries {
+                receiveLease(entry, push.incarnation, membership, share, session, index)
+                guard session.pointee.phase == .live else { return }
+            }
+        }
+    }
+
+    /// The connection has gone, and its farewell may be lost. It is said again a little
+    /// later, behind what the connection has acknowledged: else QoS 1 may come twice.
+    private func disown(_ push: GroupPushMessage) {
+        let farewell = GroupCreditMessage(
+            group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
+        if case .farewell(farewell)? = retries.last { return }
+        retryLater(.farewell(farewell))
+    }
+
+    private func receiveLease(
+        _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
+        _ share: ShareState, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
+        let delivery = membership.delivery(published, retain: entry.flags.retain)
+        let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
+        let mustTake = !mayRepeat && entry.sequence != 0
+        if delivery.qos == .atMostOnce, !mustTake {
+            entry.record.withUnsafeBytes { record in
+                var message = Message(record: record, tenant: session.pointee.tenant)
+                deliver(&message, delivery, to: index)
+            }
+            guard entry.sequence != 0 else { return }
+            membership.finishedCount += 1
+            return acknowledge(membership, entry.sequence, .acknowledged)
+        }
+        guard membership.held.insert(entry.sequence).inserted else { return }
+        let lease = GroupLease(
+            membership: membership, incarnation: incarnation, sequence: entry.sequence,
+            qos: delivery.qos, retain: delivery.retain,
+            record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
+        if published == .exactlyOnce, share.memberships.count > 1 { share.leaseLine.append(lease) }
+        if mustTake {
+            membership.openTakes += 1
+            take(lease)
+        } else if lease.line != nil {
+            membership.openTakes += 1
+            settle(lease, isGranted: true)
+        } else {
+            carryOut(lease, session, index)
+        }
+    }
+
+    func take(_ lease: GroupLease) {
+        let membership = lease.membership
+        let command = GroupTakeCommand(
+            group: membership.group, member: membership.name,
+            sequences: [lease.sequence])
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(membership.group), .groupTake(lease)
+        ) { InboxCommand.groupTake(command).encode(into: &$0) }
+        if !isAccepted { retryLater(.take(lease)) }
+    }
+
+    /// The group's inbox has committed, or not, that the message is this member's. Without a result
+    /// it has refused: the group has ended, or has lost this member.
+    func taken(_ lease: GroupLease, _ result: BatchResult?, isDone: Bool) {
+        guard isDone else { return retryLater(.take(lease)) }
+        settle(lease, isGranted: result?.statuses.first == .ok)
+    }
+
+    private func settle(_ lease: GroupLease, isGranted: Bool) {
+        lease.isGranted = isGranted
+        guard let line = lease.line else { return finishTake(lease) }
+        while let next = line.removeFirstIfSettled() { finishTake(next) }
+    }
+
+    private func finishTake(_ lease: GroupLease) {
+        let membership = lease.membership
+        membership.openTakes -= 1
+        defer {
+            if membership.isLeaving { leaveWhenSettled(membership) }
+            sayFarewell(of: membership)
+        }
+        guard lease.isGranted == true else {
+            membership.held.remove(lease.sequence)
+            return
+        }
+        // A stored member gets QoS 2 in its own inbox, whatever has become of the connection.
+        if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
+            return transfer(lease, incarnation)
+        }
+        guard let session = find(membership.session), session.pointee.phase == .live,
+            !awaitsWithdrawal(session, membership.session.index)
+        else {
+            // Nothing was sent: it may go to another.
+            acknowledge(membership, lease.sequence, .released)
+            return
+        }
+        carryOut(lease, session, membership.session.index)
+    }
+
+    /// The member has the message for good: it is sent, or put into its own inbox.
+    private func carryOut(
+        _ lease: GroupLease, _ session: UnsafeMutablePointer<Session>, _ index: Int32
+    ) {
+        var message = Message(
+            record: lease.record.bytes, tenant: session.pointee.tenant, block: lease.record)
+        let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
+        if lease.qos == .atMostOnce {
+            deliver(&message, delivery, to: index)
+            return acknowledge(lease.membership, lease.sequence, .acknowledged)
+        }
+        guard let share = session.pointee.cold?.share,
+            permitsDelivery(message, lease.qos, session, index)
+        else {
+            acknowledge(lease.membership, lease.sequence, .acknowledged)
+            return
+        }
+        lease.record.retain()
+        let flight = SharedFlight(
+            membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
+            record: lease.record)
+        frames.removeAll()
+        isFanOut = false
+        send(&message, delivery, flight, share, session)
+    }
+
+    /// QoS 2 goes into the member's own inbox, from which it is pushed, resumed and released like
+    /// any other message, under a number of its own, so that a repeat is dropped. It drives out
+    /// nothing: if there is no room, it waits, and the group's other messages go to others.
+    func transfer(_ lease: GroupLease, _ incarnation: UInt64) {
+        let membership = lease.membership
+        let group = membership.group.clientID.withUnsafeBytes { BucketHash.hash($0) }
+        let source = OutboxSource(
+            identity: group &+ lease.sequence &* 0x9E37_79B9_7F4A_7C15,
+            origin: lease.incarnation, sequence: 1)
+        let message = Message(
+            record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
+        guard let slot = tenantSlot(of: message) else { return }
+        inserts.begin(
+            tenant: membership.group.tenant, source: source,
+            expiry: message.remainingSeconds(messageTime), terms: insertTerms(slot))
+        membership.clientID.withUnsafeBytes { clientID in
+            let receiver = StoredReceiver(
+                clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
+                retainAsPublished: lease.retain,
+                subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
+            let options = DeliveryOptions(
+                qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
+            inserts.add(receiver, options, message, by: client)
+        }
+        inserts.forEach { batch in
+            let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
+            task.lease = lease
+            if !propose(batch, task) { retryLater(.transfer(lease, incarnation)) }
+        }
+    }
+
+    /// The member's own inbox has the message. The group is told once the client has finished as
+    /// many: a member that is slow does not empty the group's inbox into its own.
+    func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
+        let stored = find(lease.membership.session).flatMap { $0.pointee.cold?.stored }
+        switch outcome {
+        case .stored, .storedCongested:
+            if let stored {
+                stored.transferred.append((lease.membership, lease.sequence))
+            } else {
+                acknowledge(lease.membership, lease.sequence, .acknowledged)
+            }
+        case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .rejected:
+            // Its next connection is leased again what it has taken.
+            guard let stored else { return }
+            guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
+            reportOverflow(task, 0, isOldest: false, 1)
+            acknowledge(lease.membership, lease.sequence, .acknowledged)
+        case .expired:
+            countStored(.expired, task, 1)
+            acknowledge(lease.membership, lease.sequence, .acknowledged)
+        case .duplicate, .storedDroppingOldest, .qos0NotQueued:
+            // The client will not finish one message more than it would have.
+            acknowledge(lease.membership, lease.sequence, .acknowledged)
+        case .noSession: acknowledge(lease.membership, lease.sequence, .released)
+        case nil:
+            // It may be there: a repeat is dropped.
+            if let incarnation = lease.membership.incarnation {
+                retryLater(.transfer(lease, incarnation))
+            }
+            return
+        }
+        guard let stored, stored.refused.first === lease else { return }
+        stored.refused.removeFirst()
+        stored.refusedPause = 0
+        transferRefused(lease.membership.session)
+    }
+
+    /// The member's own inbox has no room. The lease stays the member's, so that others get what
+    /// comes next.
+    private func wait(_ lease: GroupLease, _ stored: StoredState) {
+        if stored.refused.first !== lease { stored.refused.append(lease) }
+        guard stored.refused.first === lease else { return }
+        // Each try is written to the log: it is made less and less often.
+        stored.refusedPause = min(stored.refusedPause * 2 + 1, WorkerLimits.refusedPauseMax)
+        retryLater(.refusedTransfers(lease.membership.session, pause: stored.refusedPause))
+    }
+
+    /// Tries the first again for which the member's own inbox had no room. A group that it has left
+    /// has dropped what it had taken.
+    func transferRefused(_ member: SessionRef) {
+        guard let session = find(member), let cold = session.pointee.cold, let stored = cold.stored
+        else { return }
+        stored.refused.removeAll { cold.share?.membership(group: $0.membership.group) == nil }
+        guard let lease = stored.refused.first else { return }
+        transfer(lease, stored.incarnation)
+    }
+
+    // MARK: Acknowledging
+
+    /// All that was put into the member's own inbox: the groups may lease it as much again.
+    func acknowledgeTransferred(_ stored: StoredState) {
+        for one in stored.transferred {
+            acknowledge(one.membership, one.sequence, .acknowledged)
+        }
+        stored.transferred.removeAll()
+    }
+
+    func acknowledge(
+        _ membership: GroupMembership, _ sequence: UInt64, _ kind: AcknowledgementKind
+    ) {
+        // What is acknowledged stays held until the group knows: a new leader may lease it again.
+        if kind == .released { membership.held.remove(sequence) }
+        membership.acknowledgements.append(
+            AcknowledgeCommand.Entry(sequence: sequence, kind: kind))
+        guard !membership.isMarked else { return }
+        membership.isMarked = true
+        groupAcknowledging.append(membership)
+    }
+
+    /// End of turn: one command for each membership that has something to say.
+    func flushGroupAcknowledgements() {
+        guard !groupAcknowledging.isEmpty else { return }
+        let memberships = groupAcknowledging
+        groupAcknowledging = []
+        for membership in memberships {
+            membership.isMarked = false
+            flushAcknowledgements(of: membership)
+            raiseCreditIfEarned(membership)
+        }
+    }
+
+    func flushAcknowledgements(of membership: GroupMembership) {
+        let entries = membership.acknowledgements
+        guard !entries.isEmpty else { return }
+        membership.acknowledgements = []
+        let command = AcknowledgeCommand(
+            tenant: membership.group.tenant,
+            items: [
+                AcknowledgeCommand.Item(
+                    clientID: membership.group.clientID, ownerEpoch: .none, entries: entries)
+            ])
+        membership.openAcknowledgements += 1
+        let isAccepted = propose(
+            .inbox, InboxKeys.routingKey(membership.group),
+            .groupAcknowledge(membership, entries)
+        ) { InboxCommand.acknowledge(command).encode(into: &$0) }
+        if !isAccepted { groupAcknowledged(membership, entries, isDone: false) }
+    }
+
+    func groupAcknowledged(
+        _ membership: GroupMembership, _ entries: [AcknowledgeCommand.Entry], isDone: Bool
+    ) {
+        membership.openAcknowledgements -= 1
+        guard !isDone else {
+            for entry in entries { membership.held.remove(entry.sequence) }
+            return sayFarewell(of: membership)
+        }
+        membership.acknowledgements = entries + membership.acknowledgements
+        retryLater(.acknowledge(membership))
+    }
+}

@@ -1,0 +1,369 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Shared subscriptions, from the publisher's side: which member of a group gets a message.
+///
+/// | group | its message goes to |
+/// |---|---|
+/// | `$share` | the next member in turn with room, of this node; else into the group's inbox |
+/// | `$share`, in `ClusterWideSharedGroups` | the same, of any node |
+/// | `$oshare` | the member with the highest hash of (publisher, member), whatever its room |
+///
+/// A stored member's turn means the group's inbox, too: its leader knows which of them are online.
+/// A member of another worker that has gone returns the message, and then it goes into the group's
+/// inbox; so it does if the member's connection ends before it is acknowledged. `Worker+GroupOrder`
+/// keeps direct messages from overtaking those in the inbox.
+extension Worker {
+    func share(
+        _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,
+        _ groups: inout GroupCount
+    ) {
+        let group = plan.groups[index]
+        guard group.memberCount > 0 else { return }
+        let member: PlanMember? =
+            switch group.kind {
+            case .ordered:
+                plan.members[plan.orderedMember(of: group, publisherHash: message.publisherHash)]
+            case .unordered: directMember(message, plan, index, groups)
+            }
+        guard let member else { return storeForGroup(&message, plan, group, &groups) }
+        if member.isStored {
+            storeForMember(&message, member, of: group, plan, origin, &groups)
+        } else if isLost(member.address.node) {
+            storeForGroup(&message, plan, group, &groups)
+        } else if member.address != address {
+            sendToMember(&message, member, groupID(plan, group), &groups)
+        } else if !deliverToMember(&message, FilterToken(member.token), mayQueue: group.isOrdered) {
+            storeForGroup(&message, plan, group, &groups)
+        }
+    }
+
+    /// The member of a `$share` group that gets a message directly; nil if the group's inbox does.
+    private func directMember(
+        _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ groups: GroupCount
+    ) -> PlanMember? {
+        let group = plan.groups[index]
+        guard isLogged(message, groups) else {
+            // Unstored QoS 0 always takes the same way, which keeps it in order.
+            guard group.transientCount == group.memberCount else { return nil }
+            return nextMember(.atMostOnce, message.tenant, plan, index) ?? spareMember(plan, group)
+        }
+        if mayComeAgain(message, groups.origin)
+            || isDiverted(message.publisherHash, message.tenant, plan, group)
+        {
+            return nil
+        }
+        return nextMember(message.qos, message.tenant, plan, index)
+    }
+
+    /// For QoS 0 that no member in turn has room for: a member of another node, if there is one.
+    private func spareMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
+        let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
+        let position = first + random.below(Int(group.transientCount) - first)
+        return plan.members[Int(group.firstMember) + position]
+    }
+
+    private func storeForGroup(
+        _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup, _ groups: inout GroupCount
+    ) {
+        let id = groupID(plan, group)
+        // Order is kept for each QoS, and QoS 2 of an outbox never goes to a member directly.
+        let diverts =
+            !group.isOrdered && isLogged(message, groups) && !mayComeAgain(message, groups.origin)
+        let round = diverts ? divert(message, plan, group, groupID: id) : nil
+        storeForGroup(&message, id, groups.origin, &groups, round: round)
+    }
+
+    /// QoS 2 of an outbox is fanned out again if a range refuses it for other receivers, or if
+    /// another node leads the outbox's range before that has heard of the end. The group's inbox
+    /// knows it then; a member would be another one.
+    private func mayComeAgain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
+        guard message.qos == .exactlyOnce, case .outbox = origin else { return false }
+        return true
+    }
+
+    /// Whether a group's inbox, or that of a stored member, is to have the message, as far as this
+    /// worker can tell: members of others may return it. If so, the message is refused.
+    func isForGroupInbox(_ message: inout Message, _ plan: RoutePlan) -> Bool {
+        for index in plan.groups.indices where plan.groups[index].memberCount > 0 {
+            let group = plan.groups[index]
+            let member: PlanMember? =
+                switch group.kind {
+                case .ordered:
+                    plan.members[
+                        plan.orderedMember(of: group, publisherHash: message.publisherHash)]
+                case .unordered:
+                    isDiverted(message.publisherHash, message.tenant, plan, group)
+                        ? nil : memberInTurn(message.qos, message.tenant, plan, index).member
+                }
+            guard let member, !member.isStored, !isLost(member.address.node) else {
+                // Its turn passes all the same, or every later message would be refused for it.
+                if !group.isOrdered { _ = nextMember(message.qos, message.tenant, plan, index) }
+                return true
+            }
+            if group.isOrdered, member.address == address,
+                isFull(FilterToken(member.token), adding: message.record().count)
+            {
+                return true
+            }
+        }
+        return false
+    }
+
+    /// An ordered group's member of this worker has gone, or has no room in its queue.
+    private func isFull(_ token: FilterToken, adding size: Int) -> Bool {
+        guard let subscriber = filters.subscribers(token).first else { return true }
+        return !acceptsQueued(sessions[pointer: subscriber.session], adding: size)
+    }
+
+    /// The next member in turn that can take a message; nil if it is a stored one's turn, or none
+    /// has room.
+    func nextMember(
+        _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
+    ) -> PlanMember? {
+        let next = memberInTurn(qos, tenant, plan, index)
+        // Many at once could be more than another worker's member has room for.
+        plan.groups[index].turn.give(
+            to: next.position, of: next.count, mayRun: next.member?.address == address)
+        return next.member
+    }
+
+    /// The same without giving it the turn; its position among `count`.
+    @inline(__always)
+    private func memberInTurn(
+        _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
+    ) -> (position: Int, count: Int, member: PlanMember?) {
+        let group = plan.groups[index]
+        let staysHere =
+            group.nodeCount != group.transientCount && group.nodeCount > 0
+            && !isClusterWide(plan.string(group.name), tenant)
+        let near = Int(staysHere ? group.nodeCount : group.transientCount)
+        let count = near + Int(group.memberCount - group.transientCount)
+        let first = plan.groups[index].turn.first(of: count, now: now)
+        for step in 0..<count {
+            let position = (first + step) % count
+            guard position < near else { return (position, count, nil) }
+            let member = plan.members[Int(group.firstMember) + position]
+            let token = FilterToken(member.token)
+            if member.address == address ? !hasRoom(token, qos) : isBusy(member) { continue }
+            let needsLease = member.address != address && qos != .atMostOnce && token.hasSmallWindow
+            return (position, count, needsLease ? nil : member)
+        }
+        return (first, count, nil)
+    }
+
+    /// Asked only for groups with members both on this node and on others.
+    @inline(never)
+    private func isClusterWide(_ name: UnsafeRawBufferPointer, _ tenant: TenantSlot) -> Bool {
+        tenants[tenant].pointee.settings.clusterWideGroups.contains(name)
+    }
+
+    private func hasRoom(_ token: FilterToken, _ qos: QoS) -> Bool {
+        guard let subscriber = filters.subscribers(token).first else { return false }
+        let session = sessions[pointer: subscriber.session]
+        guard session.pointee.phase == .live, !isOutputFull(session) else {
+            return false
+        }
+        if qos == .atMostOnce { return true }
+        return session.pointee.machine.queue.isEmpty && session.pointee.machine.hasSendQuota
+            && !session.pointee.flags.contains(.sharesFull)
+    }
+
+    private func groupID(_ plan: RoutePlan, _ group: PlanGroup) -> [UInt8] {
+        InboxKeys.groupID(
+            share: group.isOrdered ? "$oshare" : "$share", group: [UInt8](plan.string(group.name)),
+            filter: [UInt8](plan.string(group.filter)))
+    }
+
+    /// A message for the group as a whole: its inbox's leader finds a member that has room.
+    func storeForGroup(
+        _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
+        _ groups: inout GroupCount, round: GroupDiversion.Round? = nil
+    ) {
+        groupID.withUnsafeBytes { id in
+            // Each member has its own maximum QoS, identifier and retain option.
+            let receiver = StoredReceiver(
+                clientID: id, incarnation: 0, maximumQoS: .exactlyOnce, retainAsPublished: true,
+                subscriptionIDs: [])
+            storeShared(&message, receiver, source(of: origin), &groups, round: round)
+        }
+    }
+
+    /// A message for one stored member of an ordered group. The session may be a member of others
+    /// and a subscriber by itself: the source names the group, or its copy would be a repeat.
+    private func storeForMember(
+        _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
+        _ origin: PublishOrigin, _ groups: inout GroupCount
+    ) {
+        let name = groupID(plan, group)
+        var source = source(of: origin)
+        source?.identity &+= name.withUnsafeBytes { BucketHash.hash($0) }
+        let returned =
+            message.qos == .atMostOnce
+            ? nil
+            : GroupReturn(
+                group: SessionName(tenant: tenantBytes(message.tenant), clientID: name),
+                record: message.record())
+        let options = SubscriptionOptions(rawValue: member.options)
+        let receiver = StoredReceiver(
+            clientID: plan.string(member.clientID), incarnation: member.incarnation,
+            maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,
+            subscriptionIDs: member.subscriptionID == 0 ? [] : [member.subscriptionID])
+        storeShared(&message, receiver, source, &groups, returning: returned)
+    }
+
+    private func storeShared(
+        _ message: inout Message, _ receiver: StoredReceiver, _ source: OutboxSource?,
+        _ groups: inout GroupCount, returning returned: GroupReturn? = nil,
+        round: GroupDiversion.Round? = nil
+    ) {
+        if nodeLoad.isDiskFull, isSpared(message, groups) {
+            return dropBeforeReceivers(.diskFull, message, 1)
+        }
+        store(&message, [receiver], source, &groups, returning: returned, round: round)
+    }
+
+    // MARK: Members of other workers
+
+    /// ```
+    ///  delivery:          as for other receivers, with flag `groupMember`; before the record
+    ///                     ordered u8 | group's inbox bytes16
+    ///  deliveryReturned:  group's inbox bytes16 | record
+    /// ```
+    private func sendToMember(
+        _ message: inout Message, _ member: PlanMember, _ groupID: [UInt8],
+        _ groups: inout GroupCount
+    ) {
+        if !groups.waits, isCrowded(member.address) {
+            return dropBeforeReceivers(.mailboxFull, message, 1)
+        }
+        let isOrdered = groupID.count > 2 && groupID[2] == UInt8(ascii: "o")
+        // QoS 2 that the member may have is nobody else's [MQTT-4.8.2-5].
+        let mayReturn = member.address.node != address.node && message.qos == .atLeastOnce
+        let returned =
+            mayReturn
+            ? GroupReturn(
+                group: SessionName(tenant: tenantBytes(message.tenant), clientID: groupID),
+                record: message.record()) : nil
+        withUnsafePointer(to: member.token) { token in
+            sendDelivery(
+                UnsafeBufferPointer(start: token, count: 1), to: member.address,
+                flags: .groupMember,
+                count: 1, &groups, returning: returned
+            ) { writer in
+                writer.append(isOrdered ? 1 : 0)
+                writer.append(lengthPrefixed16: groupID)
+                message.appendRecord(into: &writer)
+            }
+        }
+    }
+
+    /// A delivery of another worker to one of our members: false if it is to be returned.
+    func receiveSharedDelivery(
+        _ body: RawSpan, _ reader: inout ByteReader, _ token: UInt64, isAwaited: Bool,
+        from sender: WorkerAddress
+    ) throws(ByteShortage) {
+        let isOrdered = try reader.readUInt8(body) != 0
+        let nameSize = Int(try reader.readUInt16(body))
+        let name = try reader.take(nameSize)
+        try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
+        body.withUnsafeBytes { bytes in
+            let record = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
+            var message = Message(record: record, tenant: TenantSlot(0))
+            let isDelivered = deliverToMember(&message, FilterToken(token), mayQueue: true)
+            guard isAwaited else {
+                if !isDelivered {
+                    returnUnlogged(record, UnsafeRawBufferPointer(rebasing: bytes[name.range]))
+                }
+                return
+            }
+            if isDelivered {
+                if !isOrdered { announceIfBusy(FilterToken(token), to: sender) }
+                return acknowledgeDelivery(.now, to: sender)
+            }
+            metrics.deliveriesReturned &+= 1
+            // What came before it is acknowledged before it: the sender counts in that order.
+            if let count = awaited.takeReceived(from: sender) {
+                sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
+            }
+            sendBuffer.send(.deliveryReturned, to: sender) {
+                $0.append(bigEndian: UInt16(name.count))
+                $0.append(UnsafeRawBufferPointer(rebasing: bytes[name.range]))
+                $0.append(record)
+            }
+        }
+    }
+
+    /// QoS 0 that a member no longer takes: once to the group, which has it or drops it, counted.
+    private func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: UnsafeRawBufferPointer) {
+        var message = Message(record: record, tenant: TenantSlot(0))
+        guard let tenant = tenantSlot(of: message) else { return }
+        message.tenant = tenant
+        var groups = GroupCount(origin: .none, waits: false)
+        storeForGroup(&message, [UInt8](group), .none, &groups)
+    }
+
+    /// One of our deliveries came back: the group's inbox gets it, for the same publish.
+    func receiveDeliveryReturned(_ body: RawSpan, from sender: WorkerAddress) {
+        guard let tracker = awaited.removeFirst(from: sender) else { return }
+        var reader = ByteReader(body)
+        do throws(ByteShortage) {
+            let nameSize = Int(try reader.readUInt16(body))
+            let name = try reader.take(nameSize)
+            try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
+            body.withUnsafeBytes { bytes in
+                var message = Message(
+                    record: UnsafeRawBufferPointer(rebasing: bytes[reader.offset...]),
+                    tenant: TenantSlot(0))
+                returnToGroup(&message, [UInt8](bytes[name.range]), of: tracker)
+            }
+            fanOutLegDone(tracker)
+        } catch {
+            metrics.damagedFrames &+= 1
+            fanOutLegFailed(tracker, .unknown)
+        }
+    }
+
+    /// A delivery to a member whose node has died, or whose session has ended.
+    func returnToGroup(_ task: GroupReturn, of tracker: TrackerRef) {
+        metrics.groupReturns &+= 1
+        var message = Message(
+            record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
+        returnToGroup(&message, task.group.clientID, of: tracker)
+    }
+
+    /// The publish waits for the group's inbox instead of the member, or is refused if the disk has
+    /// no room for it.
+    private func returnToGroup(
+        _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef
+    ) {
+        guard let tenant = tenantSlot(of: message) else { return }
+        message.tenant = tenant
+        let publish = trackers[pointer: tracker.index]
+        if nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
+            publish.pointee.outcome = .refused(.quotaExceeded)
+            return
+        }
+        var groups = GroupCount(origin: publish.pointee.origin, waits: true)
+        groups.tracker = tracker
+        storeForGroup(&message, groupID, groups.origin, &groups)
+    }
+
+    /// The tenant that a record names.
+    func tenantSlot(of message: borrowing Message) -> TenantSlot? {
+        TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)).flatMap { tenantSlot($0) }
+    }
+}
+
+extension PlanGroup {
+    var isOrdered: Bool {
+        switch kind {
+        case .ordered: true
+        case .unordered: false
+        }
+    }
+}

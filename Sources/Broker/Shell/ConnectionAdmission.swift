@@ -1,0 +1,72 @@
+import Base
+import EventLoops
+import Policy
+
+/// What one loop remembers of connections for the limits of their listeners: whose they are where
+/// addresses are counted, and which came too fast. Nothing where no listener counts addresses.
+struct ConnectionAdmission {
+    private var addresses: [ConnectionID: IPAddress] = [:]
+    private var tooFast: Set<ConnectionID> = []
+    /// Refused by `identify`: their listener no longer counts them.
+    private var uncounted: Set<ConnectionID> = []
+
+    /// Counts a connection. Returns why it is not let in, nil if it is.
+    mutating func enter(
+        _ connection: ConnectionID, _ listener: WorkerShell.ListenerTraits, _ peer: IPAddress?,
+        _ limits: NodeLimits, _ load: NodeLoad, now: Instant
+    ) -> EventCause? {
+        guard load.accept(limits) else {
+            return limits.acceptedMax == limits.descriptors
+                ? EventCause("the node has no file descriptors left for clients; raise ulimit -n")
+                : EventCause("the node has reached its connection limit", "limits.connections")
+        }
+        // The address behind a trusted proxy is counted by `identify`.
+        let address = listener.upgrade?.trusts(peer) == true ? nil : peer
+        guard let refusal = count(connection, listener, address, now) else { return nil }
+        load.leave()
+        return refusal
+    }
+
+    /// Counts a connection from a trusted proxy under its client's address. Returns why that
+    /// address is not let in, nil if it is.
+    mutating func identify(
+        _ connection: ConnectionID, _ listener: WorkerShell.ListenerTraits, as client: IPAddress?,
+        now: Instant
+    ) -> EventCause? {
+        guard listener.gate.countsAddresses else { return nil }
+        listener.gate.leave(nil)
+        guard let refusal = count(connection, listener, client, now) else { return nil }
+        uncounted.insert(connection)
+        return refusal
+    }
+
+    private mutating func count(
+        _ connection: ConnectionID, _ listener: WorkerShell.ListenerTraits, _ peer: IPAddress?,
+        _ now: Instant
+    ) -> EventCause? {
+        switch listener.gate.enter(peer, now: now) {
+        case .admitted: break
+        case .tooFast: tooFast.insert(connection)
+        case .listenerFull:
+            return EventCause(
+                "the listener has reached its connection limit",
+                "listeners.NAME.connections=\(listener.limits.connections)")
+        case .addressFull:
+            return EventCause(
+                "the address has reached its connection limit",
+                "listeners.NAME.connectionsPerAddress=\(listener.limits.connectionsPerAddress)")
+        }
+        if listener.gate.countsAddresses, let peer { addresses[connection] = peer }
+        return nil
+    }
+
+    func isTooFast(_ connection: ConnectionID) -> Bool { tooFast.contains(connection) }
+
+    mutating func leave(_ connection: ConnectionID, _ gate: ListenerGate, _ load: NodeLoad) {
+        load.leave()
+        if !uncounted.isEmpty, uncounted.remove(connection) != nil { return }
+        let address = addresses.isEmpty ? nil : addresses.removeValue(forKey: connection)
+        gate.leave(address)
+        if !tooFast.isEmpty { tooFast.remove(connection) }
+    }
+}

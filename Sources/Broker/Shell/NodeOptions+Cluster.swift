@@ -1,0 +1,316 @@
+import Base
+import Cluster
+import EventLoops
+import KV
+import Policy
+
+/// Why a node cannot take part in its cluster: for the operator.
+package struct ClusterError: Error, CustomStringConvertible {
+    package let description: String
+    init(_ description: String) { self.description = description }
+}
+
+/// How a node comes to its cluster, before its loops run.
+///
+/// ```
+///  its disk knows nodes of a cluster -> it is one of them, wherever they are now (`SeedSearch`)
+///  cluster.nodes -> founds a cluster with them, once
+///  cluster.join  -> asks them what cluster they are, and is let in by them later
+///                   or, if none answers and an operator says so, begins a cluster of one
+///  neither       -> begins a cluster of one, which others may join
+/// ```
+extension NodeOptions {
+    /// What the configuration says of links; nil for a node that is to stay alone.
+    package static func links(
+        _ configuration: Configuration
+    ) throws(ClusterError) -> ClusterLinks? {
+        guard let listening = configuration.listeners.first(where: { $0.kind == .links }) else {
+            return nil
+        }
+        var listener = ListenerOptions(address: ListenerAddress(listening.address))
+        var tls: LinkTLS?
+        if !configuration.cluster.keyFile.isEmpty {
+            let key = try secret(configuration.cluster.keyFile)
+            do { tls = try LinkTLS(clusterKeys: [key]) } catch { throw ClusterError("\(error)") }
+            listener.tls = tls?.accepting
+        }
+        var links = ClusterLinks(
+            node: NodeID(0), epoch: LivenessEpoch(1), cluster: .none, listener: listener, peers: [:]
+        )
+        links.name = listening.name
+        links.options.address = configuration.nodeEndpoint?.literal
+        links.tls = tls
+        return links
+    }
+
+    /// The id of a node that founds a cluster: the same for all that have the same list.
+    func initialMemberID(_ configuration: Configuration) -> NodeID? {
+        guard let own = listedAs ?? configuration.nodeEndpoint,
+            configuration.cluster.nodes.contains(own)
+        else { return nil }
+        return InitialMemberList.id(of: own)
+    }
+
+    /// Never 0, and of 53 bits: as many as programs that read JSON can count with.
+    static func newID(_ chance: UInt64) -> NodeID { NodeID(chance >> 11 | 1) }
+
+    /// The same for founders that would begin the same ranges: others are refused as a foreign
+    /// cluster. The usual number of voters goes without saying.
+    package static func clusterID(_ nodes: [SeedAddress], votersMax: Int) -> ClusterID {
+        let list = nodes.map(\.canonical).sorted().joined(separator: " ")
+        let voters = votersMax == 3 ? "" : " voters \(votersMax)"
+        let digest = Digest.sha256(Array("apus cluster \(list)\(voters)".utf8))
+        func part(_ range: Range<Int>) -> UInt64 {
+            digest[range].reduce(0) { $0 << 8 | UInt64($1) }
+        }
+        return ClusterID(high: part(0..<8), low: part(8..<16))
+    }
+
+    /// The file's bytes may be of any form, as long as nobody can guess them.
+    static func secret(_ path: String) throws(ClusterError) -> [UInt8] {
+        do {
+            let bytes = try FileBytes.read(path, limit: 4_096)
+            guard bytes.count >= 32 else {
+                throw ClusterError("\(path) has \(bytes.count) bytes; a key needs 32 or more")
+            }
+            return Digest.sha256(bytes)
+        } catch let error as ClusterError {
+            throw error
+        } catch {
+            throw ClusterError("\(error)")
+        }
+    }
+
+    /// Finds out which cluster this node belongs to, and whom it knows there; waits for others as
+    /// long as need be. False if its ranges come from them.
+    mutating func enterCluster(
+        _ directory: DataDirectory, _ configuration: Configuration.Cluster,
+        notice: @escaping @Sendable (String) -> Void
+    ) throws(StoreError) -> Bool {
+        let known = try directory.nodes()
+        guard var plan = cluster, let address = plan.options.address else {
+            guard known.count < 2 else {
+                throw StoreError(
+                    .foreign, directory.path,
+                    "belongs to a node of a cluster: listeners.links is needed")
+            }
+            if !directory.hasState { try directory.join(Self.newClusterID) }
+            return true
+        }
+        plan.node = directory.identity.node
+        initialMembers = [plan.node: address]
+        let seeds = configuration.join.filter { $0 != .address(address) }
+        defer { cluster = plan }
+        if !known.isEmpty {
+            plan.cluster = directory.identity.cluster
+            plan.peers = known.filter { $0.key != plan.node }.mapValues { ListenerAddress($0) }
+            try greet(seeds, &plan, directory, notice)
+            let listed = seeds + configuration.nodes
+            if !listed.isEmpty { search = SeedSearch(listed) }
+            return false
+        }
+        if !configuration.nodes.isEmpty {
+            adminGateway?.refuseInit()
+            let list = InitialMemberList(
+                nodes: configuration.nodes, ownID: plan.node, ownAddress: address)
+            try found(list, &plan, directory, notice)
+            return true
+        }
+        if !configuration.join.isEmpty, try join(seeds, &plan, directory, notice) { return false }
+        if !directory.hasState { try directory.join(Self.newClusterID) }
+        plan.cluster = directory.identity.cluster
+        return true
+    }
+
+    private static var newClusterID: ClusterID {
+        ClusterID(high: SecureRandom.uint64() | 1, low: SecureRandom.uint64())
+    }
+
+    // MARK: Founding
+
+    /// Waits until every node of the list agrees that there is a cluster, if this one does not know
+    /// it yet from its disk.
+    private mutating func found(
+        _ list: InitialMemberList, _ plan: inout ClusterLinks, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void
+    ) throws(StoreError) {
+        guard list.nodes.map(InitialMemberList.id).contains(plan.node) else {
+            throw StoreError(
+                .foreign, directory.path,
+                "belongs to another node than the one that listeners.links names")
+        }
+        plan.cluster = Self.clusterID(list.nodes, votersMax: votersMax)
+        while true {
+            let stage = try bootstrapStage(directory, plan.cluster)
+            let addresses = list.awaitAddresses(notice: notice)
+            initialMembers = addresses
+            plan.peers = addresses.filter { $0.key != list.ownID }.mapValues { ListenerAddress($0) }
+            guard stage != .bootstrapped else { return }
+            plan.epoch = directory.identity.epoch
+            let outcome = try Self.meetInitialMembers(plan, stage, directory, notice) {
+                list.hasMoved(from: addresses)
+            }
+            switch outcome {
+            // The others have met this life on other loops.
+            case .begin: return try directory.renewEpoch()
+            case .outdated: try directory.renewEpoch()
+            case .refused:
+                throw StoreError(
+                    .foreign, directory.path,
+                    "is empty, and the cluster knows this node with data: it must not vote again; "
+                        + "remove the old node there, and let this one in with cluster.join")
+            case .failed(let problem): throw StoreError(.inputOutput, directory.path, problem)
+            }
+        }
+    }
+
+    private static func meetInitialMembers(
+        _ plan: ClusterLinks, _ stage: BootstrapStage, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void, isOutdated: () -> Bool
+    ) throws(StoreError) -> BootstrapShell.Outcome {
+        let (cluster, peers) = (plan.cluster, plan.peers)
+        do {
+            return try BootstrapShell.found(
+                plan, stage: stage,
+                kinds: (MessageKind.linked.rawValue, MessageKind.bootstrap.rawValue),
+                consent: {
+                    do {
+                        try directory.join(cluster)
+                        return nil
+                    } catch {
+                        return "\(error)"
+                    }
+                },
+                notice: { missing in
+                    let names = missing.compactMap { node, problem in
+                        peers[node].map { "\($0.text) (\(problem))" }
+                    }.sorted()
+                    notice("waiting for \(names.joined(separator: ", ")) to found the cluster")
+                }, isOutdated: isOutdated)
+        } catch {
+            throw StoreError(.inputOutput, directory.path, "\(error)")
+        }
+    }
+
+    private func bootstrapStage(
+        _ directory: DataDirectory, _ cluster: ClusterID
+    ) throws(StoreError) -> BootstrapStage {
+        let hasState = directory.hasState
+        if directory.identity.cluster == cluster { return hasState ? .bootstrapped : .consented }
+        guard directory.identity.cluster == .none, !hasState else {
+            throw StoreError(
+                .foreign, directory.path,
+                "holds data of another cluster, which cannot found this one: start with an empty "
+                    + "directory, or without cluster.nodes")
+        }
+        return .willing
+    }
+
+    // MARK: Joining
+
+    /// False if an operator has told the node to begin the cluster instead.
+    private mutating func join(
+        _ seeds: [SeedAddress], _ plan: inout ClusterLinks, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void
+    ) throws(StoreError) -> Bool {
+        guard !directory.hasState else {
+            throw StoreError(
+                .foreign, directory.path,
+                "holds data of its own, and nothing joins a cluster with data: start with an "
+                    + "empty directory, or without cluster.join")
+        }
+        // The directory may bear the id of a founder that lost its data: it must not vote again.
+        try directory.rename(Self.newID(seed))
+        plan.node = directory.identity.node
+        if let address = plan.options.address { initialMembers = [plan.node: address] }
+        guard let response = try awaitSeed(seeds, plan, directory, notice) else { return false }
+        try directory.join(response.cluster)
+        if let address = plan.options.address {
+            try directory.save([plan.node: address, response.node: response.address])
+        }
+        plan.cluster = response.cluster
+        plan.peers = [response.node: ListenerAddress(response.address)]
+        return true
+    }
+
+    /// Waits for a seed that belongs to a cluster; nil if `clusterInit` comes first.
+    private func awaitSeed(
+        _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void
+    ) throws(StoreError) -> SeedShell.Response? {
+        repeat {
+            if let response = try ask(seeds, plan, directory, notice) { return response }
+            // Attempts pause ever longer: a seed may have begun a cluster since the last one.
+            if let response = try ask(seeds, plan, directory, notice, within: .seconds(2)) {
+                return response
+            }
+        } while adminGateway?.takeInit() != true
+        notice("beginning a new cluster on an operator's request")
+        return nil
+    }
+
+    /// A node that knows its cluster looks whether its seeds are of the same, if they answer soon:
+    /// they may be the only ones that are still where they were.
+    private func greet(
+        _ seeds: [SeedAddress], _ plan: inout ClusterLinks, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void
+    ) throws(StoreError) {
+        guard !seeds.isEmpty,
+            let response = try ask(seeds, plan, directory, notice, within: .seconds(2))
+        else { return }
+        guard response.cluster == plan.cluster else {
+            throw StoreError(
+                .foreign, directory.path,
+                "holds data of cluster \(plan.cluster), and \(response.address) belongs to "
+                    + "\(response.cluster): start with an empty directory, or correct cluster.join")
+        }
+        plan.peers[response.node] = ListenerAddress(response.address)
+    }
+
+    /// Nil after `limit`; without one, when `clusterInit` is asked for.
+    private func ask(
+        _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
+        _ notice: @escaping @Sendable (String) -> Void, within limit: Duration? = nil
+    ) throws(StoreError) -> SeedShell.Response? {
+        let isCancelled: @Sendable () -> Bool = { [adminGateway] in
+            limit == nil && adminGateway?.isInitWanted == true
+        }
+        while true {
+            let (addresses, hasNames) = Self.lookUp(seeds, besides: plan.options.address, notice)
+            do {
+                let response = try SeedShell.ask(
+                    addresses, plan, kind: MessageKind.linked.rawValue, for: .first,
+                    within: limit ?? (hasNames ? Self.lookupInterval : nil),
+                    isCancelled: isCancelled, notice: notice
+                ).first
+                // Behind a name there may be other nodes by now.
+                if response != nil || limit != nil || !hasNames || isCancelled() { return response }
+            } catch {
+                throw StoreError(.inputOutput, directory.path, "\(error)")
+            }
+        }
+    }
+
+    /// How long the addresses of names are taken to stand.
+    private static let lookupInterval = Duration.seconds(6)
+
+    /// Waits for name servers: never called on a loop.
+    static func lookUp(
+        _ seeds: [SeedAddress], besides own: ListenAddress?, _ notice: (String) -> Void
+    ) -> (addresses: [ListenAddress], hasNames: Bool) {
+        var addresses: [ListenAddress] = []
+        var hasNames = false
+        for seed in seeds {
+            switch seed {
+            case .address(let address): addresses.append(address)
+            case .name(let name, let port):
+                hasNames = true
+                switch HostLookup.addresses(of: name) {
+                case .success(let found): addresses += found.map { .ip($0, port: port) }
+                case .failure(let problem): notice("cluster.join: \(name): \(problem)")
+                }
+            }
+        }
+        return (addresses.filter { $0 != own }, hasNames)
+    }
+}

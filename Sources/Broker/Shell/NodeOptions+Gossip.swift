@@ -1,0 +1,110 @@
+import Base
+import Cluster
+import EventLoops
+import KV
+import Policy
+
+/// The node's part in its cluster's gossip: where it listens, what it says, what it remembers.
+///
+/// ```
+///  NodeLoad ─ facts ─> Gossip on the cluster loop ─ members, facts ─> Neighbours ─> API, drain
+/// ```
+/// Nodes tell each other where their gossip is when a link opens, so that it needs no seeds; a port
+/// is only configured (`listeners.gossip`) where something between the nodes must let it through.
+extension NodeOptions {
+    /// What the configuration says of gossip; nil for a node that is to stay alone.
+    package static func gossip(
+        _ configuration: Configuration
+    ) throws(ClusterError) -> GossipOptions? {
+        guard let links = configuration.listeners.first(where: { $0.kind == .links }) else {
+            return nil
+        }
+        let own = configuration.listeners.first { $0.kind == .gossip }
+        var options = GossipOptions(
+            node: NodeID(0), epoch: LivenessEpoch(1), cluster: .none,
+            listen: try endpoint(own?.address, links.address))
+        if case .ip(let ip, _)? = ListenAddress(configuration.cluster.address), own != nil {
+            options.advertised = MemberAddress(ip, port: options.listen.port)
+        }
+        if options.listen.isWildcard {
+            options.advertisedHost = configuration.nodeEndpoint?.literal?.ipAddress
+        }
+        if !configuration.cluster.keyFile.isEmpty {
+            let secret = try secret(configuration.cluster.keyFile)
+            let key = KeyedDigest.hmacSHA256(key: secret, Array("apus gossip".utf8))
+            options.keys = ClusterKey(key).map { [$0] } ?? []
+        }
+        options.isInsecure = configuration.cluster.isInsecure
+        return options
+    }
+
+    /// Where it is told to listen, or beside the links at a port that the kernel chooses.
+    private static func endpoint(
+        _ own: ListenAddress?, _ links: ListenAddress
+    ) throws(ClusterError) -> PeerAddress {
+        switch (own, links) {
+        case (.ip(let ip, let port)?, _): return PeerAddress(ip, port: port)
+        case (.unix?, _):
+            throw ClusterError("listeners.gossip: needs an address with a port, not a path")
+        case (nil, .ip(let ip, _)): return PeerAddress(ip, port: 0)
+        case (nil, .unix): return PeerAddress(.v4Loopback, port: 0)
+        }
+    }
+
+    /// For the cluster loop, once the node knows who it is.
+    var gossipPart: GossipPart? {
+        guard var options = gossip, let cluster else { return nil }
+        options.membership.node = node
+        options.membership.epoch = epoch
+        options.membership.cluster = cluster.cluster
+        let (id, own, load) = (node, itself, load)
+        let (peerDirectory, notice) = (peerDirectory, notice)
+        options.metadata = { NodeMetadataKeys.list(own, load) }
+        return GossipPart(options) { event in
+            switch event {
+            case .member(let member, _), .metadata(let member):
+                if member.node != id { peerDirectory[member.node] = NodeMetadataKeys.node(member) }
+            case .forgotten(let node): peerDirectory[node] = nil
+            case .warning(let warning): notice("gossip: \(warning)")
+            case .joined, .hasLeft: break
+            }
+            load.recordOthers(areFull: peerDirectory.haveFullDisks)
+        } failed: { error in
+            notice("no gossip: \(error)")
+        }
+    }
+}
+
+/// The facts that nodes tell, by name; all of them text.
+enum NodeMetadataKeys {
+    private static let version = "version"
+    private static let clientAddress = "clientAddress"
+    private static let clients = "clients"
+    /// Said while it is so, or memory is used up: who publishes for the sessions here may have no
+    /// replica of them, and would notice nothing.
+    private static let diskFull = "diskFull"
+
+    static func list(
+        _ node: PeerDirectory.Node, _ load: NodeLoad
+    ) -> [(name: String, value: [UInt8]?)] {
+        [
+            (version, Array(node.version.utf8)),
+            (clientAddress, node.clientAddress.isEmpty ? nil : Array(node.clientAddress.utf8)),
+            (clients, Array("\(load.clients)".utf8)),
+            (diskFull, load.isOwnDiskFull || load.pressure == .over ? Array("yes".utf8) : nil),
+        ]
+    }
+
+    static func node(_ member: Member) -> PeerDirectory.Node {
+        func text(_ name: String) -> String {
+            String(decoding: member.metadataEntry(name) ?? [], as: UTF8.self)
+        }
+        var node = PeerDirectory.Node(version: text(version), clientAddress: text(clientAddress))
+        // It goes to clients as it is.
+        if !Configuration.Cluster.isClientAddress(node.clientAddress) { node.clientAddress = "" }
+        node.clients = UInt32(text(clients)) ?? 0
+        node.isAlive = member.state.isPresent
+        node.isDiskFull = member.metadataEntry(diskFull) != nil
+        return node
+    }
+}

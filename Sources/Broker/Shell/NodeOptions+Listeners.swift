@@ -1,0 +1,175 @@
+import Base
+import EventLoops
+import KV
+import Policy
+import WebSocket
+
+/// From options to what loops and listeners are started with.
+extension NodeOptions {
+    /// Listeners for clients, each with its TLS; everything else of the configuration that loops
+    /// need. `random` is from the system.
+    package init(
+        _ configuration: Configuration, access: AccessControl, certificates: CertificateStore,
+        random: UInt64
+    ) {
+        self.init()
+        let served = configuration.listeners.filter(\.kind.isForClients)
+        loops = LoopOptions(
+            poller: PollerKind(configuration.poller),
+            workers: configuration.loops == 0
+                ? LoopGroup.defaultWorkerCount : configuration.loops)
+        // Fewer loops than processors wake up cheaper beside their clients than in a fixed place.
+        loops.pinsThreads =
+            configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
+        if !configuration.gathersEvents { loops.gatherMax = .zero }
+        // Each listener has its own limit.
+        loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }
+        loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime
+        limits = NodeLimitStore(
+            NodeLimits(
+                configuration, memory: ProcessMemory.available,
+                descriptorLimit: DescriptorLimit.current))
+        // The limit is then the control group's, which the kernel's socket buffers count against.
+        if configuration.limits.memory == 0 {
+            measureMemory = { ProcessMemory.resident.map { $0 + ProcessMemory.socketBuffers } }
+        }
+        listeners = served.map { Listener($0, tls: certificates.context(of: $0.name)) }
+        tenants = access.tenants
+        authenticator = access
+        authoriser = access
+        seed = random
+    }
+}
+
+extension NodeOptions {
+    /// Opens the data directory, unless everything is to stay in memory. The node is then the one
+    /// whose data it is. `boot` reads a clock that never steps.
+    package mutating func openStore(
+        _ configuration: Configuration, process: Int32,
+        notice: @escaping @Sendable (String) -> Void = { _ in },
+        boot: @escaping @Sendable () -> Instant
+    ) throws(StoreError) {
+        guard configuration.storage == .disk else { return }
+        let directory = try DataDirectory(
+            configuration.dataDirectory,
+            newNode: initialMemberID(configuration) ?? Self.newID(seed), process: process)
+        let begins = try enterCluster(directory, configuration.cluster, notice: notice)
+        let workers = loops.workers
+        let rangesPerStore = rangesPerStore
+        let initialMembers = begins ? self.initialMembers.keys.sorted() : []
+        let votersMax = votersMax
+        var storage = NodeStoreOptions(directory: directory, now: boot)
+        storage.syncInterval = configuration.syncInterval
+        let opened = try NodeStore(storage, loops: workers + 1) { node in
+            // Who joins gets its ranges from the others.
+            guard begins else { return [] }
+            return Self.initialRanges(
+                perStore: rangesPerStore, node: node, workers: workers,
+                initialMembers: initialMembers,
+                votersMax: votersMax)
+        }
+        // After `clusterInit`: the next start must not take this for data that may not join.
+        if begins, !configuration.cluster.join.isEmpty { try directory.save(self.initialMembers) }
+        node = opened.directory.identity.node
+        epoch = opened.directory.identity.epoch
+        store = opened
+        cluster?.node = node
+        cluster?.epoch = epoch
+        consensus.seed = seed
+        consensus.epoch = epoch
+        consensus.workers = workers
+        // Whoever takes a snapshot needs all that is written meanwhile.
+        let limit = configuration.limits.memory
+        let memory = limit == 0 ? ProcessMemory.available ?? 0 : limit
+        consensus.logMemoryMax = max(consensus.logMemoryMax, memory / 8)
+        let syncs: [(StoreKind, Bool)] = [
+            (.dist, configuration.fsync.dist), (.inbox, configuration.fsync.inbox),
+            (.retain, configuration.fsync.retain), (.system, configuration.fsync.system),
+        ]
+        consensus.relaxedStores = Set(syncs.filter { !$0.1 }.map(\.0))
+    }
+}
+
+extension NodeOptions.Listener {
+    init(_ configuration: ListenerConfiguration, tls: TLSContextStore?) {
+        var socket = ListenerOptions(address: ListenerAddress(configuration.address))
+        socket.backlog = configuration.backlog
+        if configuration.proxyProtocol {
+            socket.proxy = ProxyOptions(trusted: configuration.trustedNetworks)
+        }
+        socket.tls = tls
+        socket.handshakeTime = configuration.connectTimeout
+        self.init(
+            name: configuration.name, socket: socket, tenant: TenantName(configuration.tenant))
+        connectTimeout = configuration.connectTimeout
+        limits = ListenerLimits(configuration)
+        if configuration.kind.isWebSocket {
+            upgrade = UpgradeOptions(configuration)
+        }
+    }
+}
+
+extension PollerKind {
+    init(_ poller: Configuration.Poller) {
+        switch poller {
+        case .auto: self = .automatic
+        case .epoll: self = .epoll
+        case .uring: self = .uring
+        }
+    }
+}
+
+extension TLSServerOptions {
+    /// The TLS of a listener of kind `tls` or `wss`.
+    init(_ listener: ListenerConfiguration) throws(TLSError) {
+        let password = try Self.password(in: listener.keyPasswordFile)
+        self.init(
+            certificates: zip(listener.certificates, listener.keys).map {
+                TLSCertificateFiles(chain: $0, key: $1, keyPassword: password)
+            },
+            protocols: listener.kind.isWebSocket ? ["http/1.1"] : ["mqtt"])
+        minimumVersion =
+            switch listener.minimumTLS {
+            case .tls12: .v1_2
+            case .tls13: .v1_3
+            }
+        clientCertificates =
+            switch listener.clientCertificate {
+            case .none: .none
+            case .optional: .optional
+            case .required: .required
+            }
+        clientAuthorities = listener.authorities.isEmpty ? nil : listener.authorities
+        revocationLists = listener.revocationLists
+        ciphers = listener.ciphers.isEmpty ? nil : listener.ciphers.joined(separator: ":")
+        cipherSuites =
+            listener.cipherSuites.isEmpty ? nil : listener.cipherSuites.joined(separator: ":")
+        handshakesMax = listener.handshakes
+    }
+
+    /// The first line of the file; nil without a file.
+    private static func password(in path: String) throws(TLSError) -> String? {
+        if path.isEmpty { return nil }
+        do throws(FileError) {
+            let bytes = try FileBytes.read(path, limit: 4_096)
+            return String(decoding: bytes.prefix { !"\r\n".utf8.contains($0) }, as: UTF8.self)
+        } catch {
+            throw TLSError(
+                file: path, problem: error.problem, remedy: "give a file with the keys' password")
+        }
+    }
+}
+
+extension Policy.PeerCertificate {
+    /// What authenticators and tenants' rules ask of a certificate that TLS has checked.
+    init(_ certificate: EventLoops.PeerCertificate) {
+        self.init()
+        commonName = certificate.commonName ?? ""
+        organization = certificate.organization ?? ""
+        organizationalUnit = certificate.organizationalUnit ?? ""
+        alternativeNames =
+            certificate.dnsNames + certificate.emails + certificate.uris
+            + certificate.addresses.map(\.description)
+        fingerprint = Digest.sha256(certificate.der)
+    }
+}

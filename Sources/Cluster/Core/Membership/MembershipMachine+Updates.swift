@@ -1,0 +1,141 @@
+import Base
+
+/// What is said of members, and what follows from it.
+extension MembershipMachine {
+    /// Somebody's statement. In a state exchange (`teller` is who sent the table) a death is old
+    /// news, perhaps from the other side of a cut: the member may object first.
+    mutating func hear(_ heard: MemberUpdate, exchangedBy teller: NodeID? = nil, _ now: Instant) {
+        if heard.node == own.node { return hearOfOwn(heard, now) }
+        guard options.versions.common(with: heard.versions) != nil else {
+            return warn(.incompatible(heard.versions, at: heard.address), now)
+        }
+        guard let index = table.index(of: heard.node) else { return admit(heard, now) }
+        let known = table[index].memberUpdate
+        if heard.epoch == known.epoch, heard.address != known.address, known.state.isPresent,
+            heard.state.isPresent
+        {
+            return warn(.duplicateNode(known.node, known.address, heard.address), now)
+        }
+        var memberUpdate = heard
+        if let teller, heard.state == .dead, known.state.isPresent {
+            memberUpdate.state = .suspect
+            memberUpdate.accuser = teller
+        }
+        if memberUpdate.state == .suspect, memberUpdate.rank == known.rank {
+            return accuse(memberUpdate, index, now)
+        }
+        guard memberUpdate.isLater(than: known) else { return }
+        if memberUpdate.state == .suspect {
+            accuse(memberUpdate, index, now)
+        } else {
+            apply(memberUpdate, to: index, now)
+        }
+    }
+
+    /// A member that was not known. Nobody is met by the news of its end: else the dead would be
+    /// handed on for ever, forgotten here and learned again there.
+    private mutating func admit(_ memberUpdate: MemberUpdate, _ now: Instant) {
+        guard memberUpdate.state.isPresent, memberUpdate.address.isReachable else { return }
+        var first = memberUpdate
+        first.state = .alive
+        first.accuser = NodeID(0)
+        let record = MemberRecord(
+            memberUpdate: first, since: now, metadata: NodeMetadata(epoch: first.epoch))
+        guard let index = table.insert(record) else { return warn(.tableFull(first.node), now) }
+        ring.insert(first.node, &random)
+        update.insert(first)
+        actions.append(.tell(.member(table[index].member, before: nil)))
+        if memberUpdate.state == .suspect { accuse(memberUpdate, index, now) }
+    }
+
+    /// A suspicion: the first begins the time in which the member may object, others shorten it.
+    /// Only what is new is passed on (Lifeguard).
+    mutating func accuse(_ memberUpdate: MemberUpdate, _ index: Int, _ now: Instant) {
+        guard table[index].suspicion == nil || table[index].memberUpdate.rank != memberUpdate.rank
+        else {
+            let isNew = table.change(index) {
+                $0.suspicion?.confirm(by: memberUpdate.accuser) ?? false
+            }
+            if isNew { update.insert(memberUpdate) }
+            return
+        }
+        apply(memberUpdate, to: index, now)
+        let count = table.presentCount
+        table.change(index) {
+            $0.suspicion = Suspicion(
+                by: memberUpdate.accuser, at: now, members: count, options: options)
+        }
+    }
+
+    /// The statement holds from now on, and is passed on.
+    mutating func apply(_ memberUpdate: MemberUpdate, to index: Int, _ now: Instant) {
+        let before = table[index].memberUpdate
+        table.change(index) { record in
+            record.memberUpdate = memberUpdate
+            record.suspicion = nil
+            if before.state != memberUpdate.state { record.since = now }
+            if record.metadata.epoch < memberUpdate.epoch {
+                record.metadata = NodeMetadata(epoch: memberUpdate.epoch)
+            }
+        }
+        if !before.state.isPresent, memberUpdate.state.isPresent {
+            ring.insert(memberUpdate.node, &random)
+        } else if before.state.isPresent, !memberUpdate.state.isPresent {
+            ring.remove(memberUpdate.node)
+        }
+        // A ping to its former life proves nothing about this one.
+        if probe?.node == memberUpdate.node,
+            !memberUpdate.state.isPresent || memberUpdate.epoch != before.epoch
+        {
+            probe = nil
+        }
+        update.insert(memberUpdate)
+        if before.state != memberUpdate.state || before.epoch != memberUpdate.epoch
+            || before.address != memberUpdate.address
+        {
+            actions.append(.tell(.member(table[index].member, before: before.state)))
+        }
+    }
+
+    // MARK: This node
+
+    /// Others say something about this node: it objects, unless they mean another process.
+    private mutating func hearOfOwn(_ heard: MemberUpdate, _ now: Instant) {
+        if heard.epoch > own.epoch {
+            phase = .superseded
+            return warn(.ownNodeTaken(by: heard.address, isSuperseded: true), now)
+        }
+        guard heard.epoch == own.epoch else { return }
+        if heard.state == .alive, heard.address != own.address {
+            return warn(.ownNodeTaken(by: heard.address, isSuperseded: false), now)
+        }
+        guard heard.isLater(than: own) else { return }
+        own.incarnation = heard.incarnation + 1
+        counters.refutations += 1
+        if phase == .member { health.worsen() }
+        sayOwn()
+    }
+
+    /// This node's own statement has changed.
+    mutating func sayOwn() {
+        guard let index = table.index(of: own.node) else { return }
+        let own = own
+        table.change(index) { $0.memberUpdate = own }
+        update.insert(own)
+    }
+
+    // MARK: Facts
+
+    mutating func hear(
+        _ metadataEntry: MetadataEntry, of node: NodeID, epoch: LivenessEpoch, _ now: Instant,
+        _ wallTime: WallTime
+    ) {
+        guard node != own.node, let index = table.index(of: node),
+            table[index].memberUpdate.epoch == epoch
+        else { return }
+        if !clock.hear(metadataEntry.stamp, wallTime) { counters.stampsAhead += 1 }
+        guard table.change(index, { $0.metadata.hear(metadataEntry, epoch: epoch) }) else { return }
+        update.insert(metadataEntry, of: node, epoch: epoch)
+        actions.append(.tell(.metadata(table[index].member)))
+    }
+}

@@ -1,0 +1,164 @@
+import Base
+import EventLoops
+
+/// Asks running nodes which cluster they are, and which nodes of it.
+///
+/// ```
+///  hello: no cluster, nobody's id --> seed
+///  foreign cluster: the seed's id, and that of its cluster <-- seed
+/// ```
+/// One loop, apart from the node's own; the calling thread waits.
+package final class SeedShell: LoopHandler, LinkOwner {
+    /// Whom a seed has turned out to be.
+    package struct Response: Equatable, Sendable {
+        package let cluster: ClusterID
+        package let node: NodeID
+        package let address: ListenAddress
+    }
+
+    /// Which answers to wait for.
+    package enum Wanted: Sendable {
+        case first
+        /// Those that come until the time limit.
+        case all
+    }
+
+    /// For the thread that waits.
+    private final class Result: @unchecked Sendable {
+        // Safe to share: written by the loop before the latch opens, and read behind it.
+        var responses: [Response] = []
+        let gate = Latch()
+    }
+
+    private static let endToken: UInt64 = 1
+    private static let noticeToken: UInt64 = 2
+    private static let noticeTime = Duration.seconds(5)
+    private static let cancelToken: UInt64 = 3
+    private static let cancelTime = Duration.milliseconds(100)
+
+    private unowned(unsafe) let loop: EventLoop
+    private let plan: ClusterLinks
+    /// Seeds stand for nodes whose ids are not known yet: their places count from 1.
+    private let seeds: [ListenAddress]
+    private let kind: UInt8
+    private let wanted: Wanted
+    private let limit: Duration?
+    private let isCancelled: @Sendable () -> Bool
+    private let notice: @Sendable (String) -> Void
+    private let result: Result
+    private var links: LinkEndpoint?
+    private var problems: [NodeID: String] = [:]
+    private var isOver = false
+
+    private init(
+        loop: EventLoop, plan: ClusterLinks, seeds: [ListenAddress], kind: UInt8, wanted: Wanted,
+        limit: Duration?, isCancelled: @escaping @Sendable () -> Bool,
+        notice: @escaping @Sendable (String) -> Void, result: Result
+    ) {
+        self.loop = loop
+        self.plan = plan
+        self.seeds = seeds
+        self.kind = kind
+        self.wanted = wanted
+        self.limit = limit
+        self.isCancelled = isCancelled
+        self.notice = notice
+        self.result = result
+    }
+
+    /// Waits for seeds to answer; empty if none does within `limit`, or before
+    /// `isCancelled`. `notice` hears now and then why it takes so long. `kind`: the number of the
+    /// links' frames.
+    package static func ask(
+        _ seeds: [ListenAddress], _ plan: ClusterLinks, kind: UInt8, for wanted: Wanted,
+        within limit: Duration?, isCancelled: @escaping @Sendable () -> Bool,
+        notice: @escaping @Sendable (String) -> Void
+    ) throws(LoopError) -> [Response] {
+        var plan = plan
+        plan.cluster = .none
+        plan.peers = [:]
+        for (position, seed) in seeds.enumerated() {
+            plan.peers[NodeID(UInt64(position) + 1)] = ListenerAddress(seed)
+        }
+        var options = LoopOptions(poller: .epoll, workers: 1)
+        options.pinsThreads = false
+        let result = Result()
+        let settled = plan
+        let group = try LoopGroup(options: options, listeners: []) { loop in
+            SeedShell(
+                loop: loop, plan: settled, seeds: seeds, kind: kind, wanted: wanted, limit: limit,
+                isCancelled: isCancelled, notice: notice, result: result)
+        }
+        result.gate.wait()
+        group.stop()
+        group.join()
+        return result.responses
+    }
+
+    package func started(_ loop: EventLoop) {
+        links = plan.open(on: loop, owner: self, framing: LinkMailFraming(kind: kind))
+        if let limit { _ = loop.schedule(at: loop.now + limit, token: Self.endToken) }
+        _ = loop.schedule(at: loop.now + Self.cancelTime, token: Self.cancelToken)
+        _ = loop.schedule(at: loop.now + Self.noticeTime, token: Self.noticeToken)
+    }
+
+    package func fired(_ token: UInt64) {
+        if token == Self.endToken {
+            finish()
+        } else if token == Self.cancelToken {
+            if isCancelled() { return finish() }
+            _ = loop.schedule(at: loop.now + Self.cancelTime, token: Self.cancelToken)
+        } else if token == Self.noticeToken {
+            let silent = seeds.enumerated().map { position, seed in
+                "\(seed) (\(problems[NodeID(UInt64(position) + 1)] ?? "no answer"))"
+            }
+            notice("waiting for a node of the cluster to answer: " + silent.joined(separator: ", "))
+            _ = loop.schedule(at: loop.now + Self.noticeTime, token: Self.noticeToken)
+        } else {
+            links?.fired()
+        }
+    }
+
+    private func finish() {
+        guard !isOver else { return }
+        isOver = true
+        result.gate.open()
+    }
+
+    package func linkEvent(_ event: LinkEvent) {
+        switch event {
+        case .refusedBy(let node, _, let identity):
+            // A node that is still looking for its own cluster knows no more than we do.
+            guard identity.cluster != .none, !isOver else { return }
+            let address = seeds[Int(node.rawValue) - 1]
+            result.responses.removeAll { $0.address == address }
+            result.responses.append(
+                Response(cluster: identity.cluster, node: identity.address.node, address: address))
+            if wanted == .first { finish() }
+        case .unreachable(let node, let failure): problems[node] = failure.description
+        case .reachable, .ended, .isHandshakeDone, .turnedAway, .misaddressed: break
+        }
+    }
+
+    package func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {}
+    package func turnEnding() { links?.endTurn() }
+
+    // MARK: Its connections are links
+
+    package func accepted(
+        _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress
+    ) {}
+    package func connected(_ connection: ConnectionID) { links?.connected(connection) }
+    package func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {
+        links?.connectFailed(connection, failure)
+    }
+    package func received(
+        _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
+    ) -> Int { links?.received(connection, bytes) ?? bytes.count }
+    package func closed(_ connection: ConnectionID, reason: CloseReason) {
+        links?.closed(connection, reason)
+    }
+    package func outputDrained(_ connection: ConnectionID) { links?.outputDrained(connection) }
+    package func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {}
+    package func draining() {}
+}

@@ -1,0 +1,151 @@
+import Base
+import KV
+
+/// The machines of every range of a store's routes, where all of them are homed on one worker: it
+/// asks them by a call.
+package final class LocalRouteRanges {
+    /// Area and bucket of each range's first key, in key order: what decides which range has an
+    /// exact filter, unless ranges were cut within a bucket.
+    private let marks: [UInt32]
+    private let starts: [[UInt8]]
+    /// Tell the machines from all others that were ever on this worker.
+    private let numbers: [UInt32]
+    private let machines: [DistMachine]
+    /// The first of the ranges that may hold filters with wildcards.
+    private let firstWild: Int
+
+    /// `homes`: every range of the store, in key order and without a hole.
+    package init?(_ homes: [HomeRange]) {
+        machines = homes.compactMap { $0.machine as? DistMachine }
+        guard machines.count == homes.count, !homes.isEmpty else { return nil }
+        starts = homes.map(\.bounds.start)
+        numbers = homes.map(\.number)
+        marks = starts.map { Self.mark($0) }
+        let area = Self.mark([KeySchema.distWildcardArea])
+        firstWild = marks.lastIndex { $0 <= area } ?? 0
+    }
+
+    /// The first three bytes of a key as a number that orders like them.
+    private static func mark(_ key: [UInt8]) -> UInt32 {
+        (0..<3).reduce(0) { $0 << 8 | UInt32($1 < key.count ? key[$1] : 0) }
+    }
+
+    /// The filters that match a topic; false if that is more than can be found in one call.
+    func findFilters(
+        _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer,
+        into found: inout [MatchedFilter]
+    ) -> Bool {
+        let exact = exactRange(tenant, topic)
+        if exact < firstWild, !find(tenant, topic, .exact, exact, &found) { return false }
+        for index in firstWild..<machines.count {
+            let areas: MatchAreas = index == exact ? .both : .wildcard
+            if !find(tenant, topic, areas, index, &found) { return false }
+        }
+        return true
+    }
+
+    @inline(__always)
+    private func find(
+        _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer, _ areas: MatchAreas,
+        _ index: Int, _ found: inout [MatchedFilter]
+    ) -> Bool {
+        machines[index].table.findFilters(
+            tenant, topic, areas: areas, range: numbers[index], into: &found)
+    }
+
+    /// The range of the filter that equals the topic.
+    private func exactRange(
+        _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer
+    ) -> Int {
+        let bucket = KeySchema.bucket(tenant: tenant, id: topic)
+        let mark = UInt32(KeySchema.distExactArea) << 16 | UInt32(bucket)
+        var index = marks.count - 1
+        while index > 0, marks[index] > mark { index -= 1 }
+        while index > 0, marks[index] == mark, starts[index].count > 3 {
+            var key = ByteWriter(capacity: 128)
+            DistKeys.appendExact(tenant: tenant, filter: topic, into: &key)
+            let isBehind = starts[index].withUnsafeBytes { KeyOrder.compare($0, key.bytes) <= 0 }
+            if isBehind { break }
+            index -= 1
+        }
+        return index
+    }
+
+    /// Writes the receivers of filters that were just found. False if they are too many.
+    func writeReceivers(of filters: [MatchedFilter], into writer: inout ByteWriter) -> Bool {
+        for filter in filters {
+            guard let index = numbers.firstIndex(of: filter.range),
+                machines[index].table.emit(filter, into: &writer)
+            else { return false }
+        }
+        return true
+    }
+}
+
+/// Answering at once, where the ranges are near.
+///
+/// ```
+///  miss -> filters that match -> plan kept for them? -> that one
+///                                                 \---> receivers of these filters -> a new plan
+/// ```
+/// What is answered so may be newer than the patches that have come: those that tell of what it
+/// shows already change nothing once the last of them has come.
+extension RouteCache {
+    /// One in so many answered topics gets an entry: those that come often soon have one, and those
+    /// that come once displace few.
+    static var responsesPerEntry: UInt64 { 16 }
+
+    /// The plan of a topic that was a miss; the reference is the caller's. Nil if it has so many
+    /// filters or receivers that it must be asked for in pages.
+    package mutating func respond(
+        tenant: UInt32, tenantName: [UInt8], topic: UnsafeRawBufferPointer,
+        from ranges: LocalRouteRanges
+    ) -> RoutePlan? {
+        matched.removeAll(keepingCapacity: true)
+        let isWhole = tenantName.withUnsafeBytes {
+            ranges.findFilters($0, topic, into: &matched)
+        }
+        guard isWhole else { return nil }
+        metrics.responses += 1
+        guard let plan = sharedPlan(ranges) else { return nil }
+        plan.retain()
+        if metrics.responses % Self.responsesPerEntry == 0 {
+            tenants.learn(tenantName, tenant)
+            plan.retain()
+            insert(tenant, topic, plan)
+        }
+        return plan
+    }
+
+    /// The plan of the filters in `matched`; valid until the next call, unless retained.
+    private mutating func sharedPlan(_ ranges: LocalRouteRanges) -> RoutePlan? {
+        if let known = matched.withUnsafeBytes({ shared.find($0) }) { return known }
+        responseWriter.removeAll()
+        guard ranges.writeReceivers(of: matched, into: &responseWriter) else { return nil }
+        var draft = PlanDraft()
+        let isReadable = responseWriter.withSpan {
+            draft.merge($0, ByteRange(offset: 0, count: $0.byteCount))
+        }
+        invariant(isReadable, "the receivers of \(matched) cannot be read")
+        makeRoomForShared()
+        let position = matched.withUnsafeBytes { hasher.hash($0, salt: metrics.responses) }
+        draft.spreadTurns(position)
+        let plan = draft.plan(own: own)
+        keep(plan)
+        matched.withUnsafeBytes { shared.insert($0, plan) }
+        return plan
+    }
+
+    private mutating func makeRoomForShared() {
+        func isFull(_ part: Int) -> Bool {
+            shared.count >= SharedPlans.countMax / part
+                || shared.planBytes >= limits.sharedPlanBytesMax / part
+        }
+        guard isFull(1) else { return }
+        for all in [false, true] where isFull(2) || !all {
+            var doomed: [RoutePlan] = []
+            shared.removeUnused(all: all) { doomed.append($0) }
+            for plan in doomed { letGo(plan) }
+        }
+    }
+}

@@ -1,0 +1,215 @@
+import Base
+
+/// The stage of a connection that is sealed: the engine's place in the loop.
+///
+/// ```
+///  output chain:  sealed, being sent -> sealed -> plain -> plain        before a flush
+///                 sealed, being sent -> sealed -> sealed                after
+/// ```
+/// No sealed segment ever stands behind a plain one.
+extension EventLoop {
+    /// Sealed bytes that go into one block of output.
+    private static var sealedBlockMax: Int { 256 * 1024 }
+
+    func beginHandshake(_ index: Int32, _ arrival: Int32) {
+        let record = table[index]
+        record.pointee.stage = .handshake
+        let listener = listeners[Int(record.pointee.listener)]
+        guard let store = listener.tls, let slot = tls.open(store.current) else {
+            invariantFailed("a connection without TLS in its handshake")
+        }
+        record.pointee.stageSlot = slot
+        tls.setArrival(slot, arrival)
+    }
+
+    /// A connection that we opened: our hello goes out.
+    func greetServer(_ index: Int32, _ departure: Departure) {
+        let record = table[index]
+        record.pointee.stage = .handshake
+        guard let slot = tls.open(departure.tls, serverName: departure.serverName) else {
+            record.pointee.stage = .open
+            return doom(
+                index, .handshakeFailed("too many TLS handshakes at once"), flush: false)
+        }
+        record.pointee.stageSlot = slot
+        if case .failed(let reason) = tls.connect(slot) {
+            return doom(index, .handshakeFailed("TLS: " + reason), flush: false)
+        }
+        if takeSealed(record) { markDirtyUnlessSending(record, table.id(of: index)) }
+    }
+
+    func ingestSealed(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
+        let record = table[index]
+        let slot = record.pointee.stageSlot
+        let event = tls.receive(slot, bytes)
+        if takeResponse(record) { markDirtyUnlessSending(record, table.id(of: index)) }
+        switch event {
+        case .none, .closed: break
+        case .established:
+            // A reload may have come during the handshake.
+            if case .refused = recheckCertificate(index) { return bytes.count }
+            enterSealed(index)
+        case .failed(let reason):
+            // The alert is sent, and the peer is given time to read it.
+            record.pointee.flags.insert(.lingers)
+            doom(index, .handshakeFailed("TLS: " + reason), flush: true)
+            return bytes.count
+        }
+        let ready = tls.plainCount(slot)
+        var consumed = 0
+        if ready > 0, record.pointee.flags.isDisjoint(with: [.doomed, .paused]) {
+            consumed = present(index, UnsafeMutableRawBufferPointer(rebasing: bytes[..<ready]))
+        }
+        if tls.hasEnded(slot), !record.pointee.flags.contains(.paused) {
+            doom(index, .peerClosed, flush: true)
+        }
+        return tls.settle(slot, bytes, consumed: consumed)
+    }
+
+    private func enterSealed(_ index: Int32) {
+        let record = table[index]
+        record.pointee.stage = .sealed
+        if record.pointee.flags.contains(.outgoing) { return announceOutgoing(index) }
+        let arrival = tls.arrival(record.pointee.stageSlot)
+        tls.setArrival(record.pointee.stageSlot, -1)
+        announce(index, arrival: arrival)
+    }
+
+    /// Replaces the plain part of the output chain by what TLS makes of it.
+    func sealOutput(_ index: Int32) {
+        guard !sealPlain(table[index]) else { return }
+        doom(index, .handshakeFailed("TLS: nothing can be sealed"), flush: false)
+    }
+
+    /// False if the session cannot send any more: what it has not sealed is dropped.
+    private func sealPlain(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        guard record.pointee.outputTail >= 0,
+            !segments[pointer: record.pointee.outputTail].pointee.isSealed
+        else { return true }
+        var next = detachPlain(record)
+        var isSealed = true
+        while next >= 0 {
+            let segment = segments.remove(next)
+            let bytes = UnsafeRawBufferPointer(
+                start: segment.base + Int(segment.start), count: Int(segment.end - segment.start))
+            record.pointee.outputCount -= bytes.count
+            isSealed = isSealed && sealParts(bytes, record)
+            freeBytes(of: segment)
+            next = segment.next
+        }
+        isSealed = tls.finish(record.pointee.stageSlot) && isSealed
+        _ = takeSealed(record)
+        return isSealed
+    }
+
+    /// Seals bytes a block's worth at a time: what the engine holds for the peer is bounded, and a
+    /// large payload is one segment.
+    private func sealParts(
+        _ bytes: UnsafeRawBufferPointer, _ record: UnsafeMutablePointer<ConnectionRecord>
+    ) -> Bool {
+        var start = 0
+        while start < bytes.count {
+            let end = min(start + Self.sealedBlockMax, bytes.count)
+            let part = UnsafeRawBufferPointer(rebasing: bytes[start..<end])
+            guard tls.seal(record.pointee.stageSlot, part) else { return false }
+            if tls.output.count >= Self.sealedBlockMax { _ = takeSealed(record) }
+            start = end
+        }
+        return true
+    }
+
+    /// Cuts the chain behind its sealed part and returns the first plain segment.
+    private func detachPlain(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int32 {
+        var last: Int32 = -1
+        var next = record.pointee.outputHead
+        while next >= 0, segments[pointer: next].pointee.isSealed {
+            last = next
+            next = segments[pointer: next].pointee.next
+        }
+        if last >= 0 {
+            segments[pointer: last].pointee.next = -1
+        } else {
+            record.pointee.outputHead = -1
+        }
+        record.pointee.outputTail = last
+        return next
+    }
+
+    /// Moves what the engine has said by itself while it read (an alert, a handshake) in front of
+    /// the plain part, whose end may be claimed; false if it is nothing.
+    private func takeResponse(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        guard tls.output.count > 0 else { return false }
+        let tail = record.pointee.outputTail
+        let plain = detachPlain(record)
+        let isTaken = takeSealed(record)
+        if plain >= 0 {
+            segments[pointer: record.pointee.outputTail].pointee.next = plain
+            record.pointee.outputTail = tail
+        }
+        return isTaken
+    }
+
+    /// Moves what the engine has produced to the end of the chain, which has no plain part; false
+    /// if it is nothing.
+    private func takeSealed(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+        guard let start = tls.output.baseAddress, tls.output.count > 0 else {
+            return false
+        }
+        let count = tls.output.count
+        let block = pool.take(atLeast: count)
+        let base = block.baseAddress.unsafelyUnwrapped
+        base.copyMemory(from: start, byteCount: count)
+        tls.clearOutput()
+        link(
+            record,
+            OutputSegment(
+                base: base, start: 0, end: Int32(count), capacity: Int32(count), next: -1,
+                spare: -1, isOwner: true, isSealed: true, shared: 0))
+        record.pointee.outputCount += count
+        // Sealed output is longer than it was plain.
+        if record.pointee.outputCount > options.outputHigh {
+            record.pointee.flags.insert(.aboveHigh)
+        }
+        return true
+    }
+
+    private func markDirtyUnlessSending(
+        _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID
+    ) {
+        if record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight]) {
+            markDirty(record, id)
+        }
+    }
+
+    /// Tells the peer that nothing follows, behind all output. A session that has failed seals no
+    /// more: its alert is the last that the peer gets.
+    func sayFarewell(_ index: Int32) {
+        let record = table[index]
+        _ = sealPlain(record)
+        tls.shutDown(record.pointee.stageSlot)
+        _ = takeSealed(record)
+    }
+
+    func endSession(_ index: Int32) {
+        tls.close(table[index].pointee.stageSlot)
+    }
+
+    // MARK: For the handler
+
+    /// The certificate that the peer has proved to own; nil if it showed none, or is not sealed.
+    package func peerCertificate(of connection: ConnectionID) -> PeerCertificate? {
+        guard let record = table.find(connection), record.pointee.stage == .sealed
+        else { return nil }
+        return tls.peerCertificate(record.pointee.stageSlot)
+    }
+
+    /// What the handshake of a sealed connection has agreed on.
+    package func tlsAgreement(of connection: ConnectionID) -> TLSAgreement? {
+        guard let record = table.find(connection), record.pointee.stage == .sealed
+        else { return nil }
+        return tls.agreement(record.pointee.stageSlot)
+    }
+
+    /// What TLS has done on this loop.
+    package var tlsCounters: TLSCounters { tls.counters }
+}

@@ -1,0 +1,249 @@
+import Base
+import KV
+
+/// Client ids and their owners. Volatile: nothing here reaches the log but the epochs.
+extension InboxMachine {
+    func claim(_ claim: ClaimQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
+        guard leaderTerm != nil else { return respond(ticket, .notLeader, output) }
+        let record = find(claim.session)
+        if record >= 0, claim.bindsPrincipal, !isPrincipal(claim.principal, of: record) {
+            return respond(ticket, .notAuthorised, output)
+        }
+        var owner = findOwner(claim.session)
+        if owner < 0, record >= 0 { owner = adoptLoggedOwner(record, claim.session) }
+        if owner < 0 {
+            own(claim, ticket, output)
+        } else if owners[owner].pointee.token == claim.connectionToken,
+            owners.address(of: owner) == claim.address
+        {
+            grant(owner, ticket, output)
+        } else if claim.bindsPrincipal, !isOwnerPrincipal(claim.principal, owner) {
+            respond(ticket, .notAuthorised, output)
+        } else {
+            wait(for: owner, claim, ticket, output)
+        }
+    }
+
+    private func respond(_ ticket: QueryTicket, _ status: InboxStatus, _ output: MachineOutput) {
+        output.respond(ticket) { ClaimResponse(status: status).encode(into: &$0) }
+    }
+
+    private func isPrincipal(_ principal: [UInt8], of record: Int32) -> Bool {
+        let session = sessions[record]
+        guard session.pointee.kind == .stored || session.pointee.kind == .willOnly else {
+            return true
+        }
+        return principal.withUnsafeBytes { equal($0, session.pointee.bytes.principal) }
+    }
+
+    private func isOwnerPrincipal(_ principal: [UInt8], _ owner: Int32) -> Bool {
+        principal.withUnsafeBytes { equal($0, owners.principal(owner)) }
+    }
+
+    private func findOwner(_ session: SessionName) -> Int32 {
+        guard let tenant = tenants.find(session.tenant) else { return -1 }
+        return session.clientID.withUnsafeBytes { owners.find(tenant, $0) }
+    }
+
+    /// A new leader knows from the log who holds an attached session; a worker that no longer knows
+    /// the connection releases it at once.
+    private func adoptLoggedOwner(_ record: Int32, _ name: SessionName) -> Int32 {
+        let session = sessions[record]
+        guard session.pointee.connection >= 0 else { return -1 }
+        let connection = connections[pointer: session.pointee.connection].pointee
+        if isFenced(connection) { return -1 }
+        return addOwner(
+            name, principal: [UInt8](session.pointee.bytes.principal), connection.address,
+            token: connection.token, epoch: session.pointee.ownerEpoch)
+    }
+
+    private func addOwner(
+        _ name: SessionName, principal: [UInt8], _ address: WorkerAddress, token: UInt64,
+        epoch: UInt64
+    ) -> Int32 {
+        let tenant = retainTenant(name.tenant)
+        return name.clientID.withUnsafeBytes {
+            owners.insert(
+                tenant: tenant, clientID: $0, principal: principal, address: address, token: token,
+                epoch: epoch)
+        }
+    }
+
+    /// A split brings an owner along.
+    func inherit(
+        _ name: SessionName, principal: [UInt8], _ address: WorkerAddress, token: UInt64,
+        epoch: UInt64
+    ) {
+        _ = addOwner(name, principal: principal, address, token: token, epoch: epoch)
+    }
+
+    /// Leadership has gone, and with it what only a leader knows.
+    func forgetOwners() {
+        for owner in owners.indices {
+            let tenant = owners[owner].pointee.tenant
+            owners.remove(owner)
+            tenants.release(tenant)
+        }
+    }
+
+    private func own(_ claim: ClaimQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
+        let owner = addOwner(
+            claim.session, principal: claim.principal, claim.address, token: claim.connectionToken,
+            epoch: nextEpoch())
+        grant(owner, ticket, output)
+    }
+
+    /// Above every epoch of this range and of ranges it came from, and above the term's first.
+    private func nextEpoch() -> UInt64 {
+        epochMax = max(epochMax &+ 1, (leaderTerm ?? 0) << 32 &+ 1)
+        return epochMax
+    }
+
+    /// The owner hears its epoch and what there is to attach to.
+    private func grant(_ owner: Int32, _ ticket: QueryTicket, _ output: MachineOutput) {
+        var result = ClaimResponse(status: .ok)
+        result.ownerEpoch = OwnerEpoch(owners[owner].pointee.epoch)
+        let record = sessions.find(
+            owners[owner].pointee.tenant, owners.clientID(owner))
+        if record >= 0 {
+            let session = sessions[record]
+            result.hasStoredSession = session.pointee.kind == .stored
+            result.hasRecord = result.hasStoredSession || session.pointee.extras?.will != nil
+            result.incarnation = session.pointee.incarnation
+            result.expirySeconds = session.pointee.expirySeconds
+            result.sentThrough = sentThrough(record)
+        }
+        output.respond(ticket) { result.encode(into: &$0) }
+    }
+
+    /// What the client may have been sent: by the log if its connection took leave, by the pushes
+    /// of this leader if it did not, and everything if even the leader is new.
+    private func sentThrough(_ record: Int32) -> UInt64 {
+        let session = sessions[record]
+        guard session.pointee.connection >= 0 else { return session.pointee.sentThrough }
+        guard let pusher = session.pointee.pusher else { return session.pointee.nextSequence - 1 }
+        return max(session.pointee.sentThrough, pusher.nextSequence - 1)
+    }
+
+    private func wait(
+        for owner: Int32, _ claim: ClaimQuery, _ ticket: QueryTicket, _ output: MachineOutput
+    ) {
+        let displaced = owners.wait(
+            for: owner,
+            OwnerTable.Waiter(
+                ticket: ticket.rawValue, address: claim.address, token: claim.connectionToken,
+                principal: claim.principal))
+        if let repeated = displaced.repeated { respond(QueryTicket(repeated), .repeated, output) }
+        if let pushed = displaced.pushed { respond(QueryTicket(pushed), .superseded, output) }
+        evict(owner, .takenOver, output)
+    }
+
+    private func evict(
+        _ owner: Int32, _ reason: OwnerEvictMessage.Reason, _ output: MachineOutput
+    ) {
+        let message = OwnerEvictMessage(
+            session: SessionName(
+                tenant: tenants.name(owners[owner].pointee.tenant),
+                clientID: [UInt8](owners.clientID(owner))),
+            ownerEpoch: OwnerEpoch(owners[owner].pointee.epoch),
+            connectionToken: owners[owner].pointee.token, reason: reason)
+        output.sendBuffer.send(.ownerEvict, to: owners.address(of: owner)) {
+            message.encode(into: &$0)
+        }
+    }
+
+    /// An administrator's word: the owner, if the leader knows one, is told to close.
+    func evictOwner(
+        of session: SessionName, _ reason: OwnerEvictMessage.Reason, _ output: MachineOutput
+    ) {
+        guard leaderTerm != nil else { return }
+        let owner = knownOwner(session)
+        if owner >= 0 { evict(owner, reason, output) }
+    }
+
+    /// A connection speaks of a stored session that was ended when no leader could tell it.
+    func evictLeftover(_ credit: CreditMessage, _ output: MachineOutput) {
+        let owner = findOwner(credit.session)
+        guard owner >= 0, owners[owner].pointee.epoch == credit.ownerEpoch.rawValue else { return }
+        evict(owner, .terminated, output)
+    }
+
+    /// The owner of a client id, -1 if there is none. A new leader knows that of an attached
+    /// session from the log.
+    private func knownOwner(_ session: SessionName) -> Int32 {
+        let owner = findOwner(session)
+        if owner >= 0 { return owner }
+        let record = find(session)
+        return record < 0 ? -1 : adoptLoggedOwner(record, session)
+    }
+
+    /// Who owns a client id.
+    func showOwner(_ session: SessionName, _ ticket: QueryTicket, _ output: MachineOutput) {
+        guard leaderTerm != nil else {
+            return output.respond(ticket) { $0.append(status: .notLeader) }
+        }
+        let owner = knownOwner(session)
+        guard owner >= 0 else {
+            return output.respond(ticket) { $0.append(status: .noSession) }
+        }
+        let response = OwnerResponse(
+            ownerEpoch: OwnerEpoch(owners[owner].pointee.epoch), address: owners.address(of: owner),
+            connectionToken: owners[owner].pointee.token,
+            principal: [UInt8](owners.principal(owner)))
+        output.respond(ticket) { writer in
+            writer.append(status: .ok)
+            response.encode(into: &writer)
+        }
+    }
+
+    func ownerReleased(_ message: OwnerReleasedMessage, _ output: MachineOutput) {
+        let owner = findOwner(message.session)
+        guard owner >= 0, owners[owner].pointee.epoch == message.ownerEpoch.rawValue else {
+            return
+        }
+        release(owner, output)
+    }
+
+    /// The client id is free: the next in line has it, or nobody.
+    private func release(_ owner: Int32, _ output: MachineOutput) {
+        guard let (waiter, hasMore) = owners.nextWaiter(owner) else {
+            let tenant = owners[owner].pointee.tenant
+            owners.remove(owner)
+            return tenants.release(tenant)
+        }
+        owners.replace(
+            owner, principal: waiter.principal, address: waiter.address, token: waiter.token,
+            epoch: nextEpoch())
+        grant(owner, QueryTicket(waiter.ticket), output)
+        if hasMore {
+            owners[owner].pointee.isEvicted = true
+            evict(owner, .takenOver, output)
+        }
+    }
+
+    /// A connection that a leader before this one knew. Of several the youngest is the owner.
+    func ownerAnnounced(_ message: OwnerAnnounceMessage, _ address: WorkerAddress) {
+        epochMax = max(epochMax, message.ownerEpoch.rawValue)
+        let known = findOwner(message.session)
+        if known >= 0 {
+            guard message.ownerEpoch.rawValue > owners[known].pointee.epoch else { return }
+            return owners.replace(
+                known, principal: message.principal, address: address,
+                token: message.connectionToken,
+                epoch: message.ownerEpoch.rawValue)
+        }
+        _ = addOwner(
+            message.session, principal: message.principal, address, token: message.connectionToken,
+            epoch: message.ownerEpoch.rawValue)
+    }
+
+    /// The connections of a node are gone, also those in line.
+    func releaseOwners(of node: NodeID, _ output: MachineOutput) {
+        for ticket in owners.removeWaiters(where: { $0.address.node == node }) {
+            respond(QueryTicket(ticket), .superseded, output)
+        }
+        for owner in owners.indices where owners.address(of: owner).node == node {
+            release(owner, output)
+        }
+    }
+}

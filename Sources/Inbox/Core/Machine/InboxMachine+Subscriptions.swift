@@ -1,0 +1,346 @@
+import Base
+import KV
+
+/// Subscriptions of stored sessions, and the intents that bring their routes to dist.
+///
+/// An intent is recorded in the commit that changes the subscription and lives until
+/// `completeIntents`: so a route change survives whoever was to carry it out. Whoever changed
+/// subscriptions by a command carries out its intents, for as long as its node lives; those of a
+/// dead node and of a session's end go to the home worker, again and again until they are done. A
+/// filter's changes follow each other, since dist may get them in any order: until the intent of
+/// one is completed the next is `busy`.
+extension InboxMachine {
+    /// The session that a command of its owner, or of an administrator, is for.
+    func owned(
+        _ name: SessionName, _ epoch: OwnerEpoch, _ output: MachineOutput
+    ) -> Int32? {
+        let index = find(name)
+        guard index >= 0, sessions[index].pointee.kind == .stored else {
+            output.result.append(status: .noSession)
+            return nil
+        }
+        guard epoch == .none || epoch.rawValue == sessions[index].pointee.ownerEpoch else {
+            output.result.append(status: .staleOwner)
+            return nil
+        }
+        return index
+    }
+
+    func subscribe(
+        _ command: SubscribeCommand, _ position: ApplyPosition, _ output: MachineOutput
+    ) {
+        guard let index = owned(command.session, command.ownerEpoch, output) else { return }
+        let session = sessions[index]
+        var result = SubscriptionResult(incarnation: session.pointee.incarnation, items: [])
+        let first = session.pointee.nextNumber
+        for subscription in command.subscriptions {
+            if isBusy(index, subscription.filter, before: first, output) {
+                result.items.append(.init(outcome: .busy, intent: 0))
+                continue
+            }
+            let old = session.pointee.bytes.subscription(subscription.filter)
+            if old == nil,
+                isFull(session.pointee.subscriptionCount, command.filtersMax)
+                    || openIntents(index) >= InboxLimits.intentsMax
+            {
+                result.items.append(.init(outcome: .quotaExceeded, intent: 0))
+                continue
+            }
+            let isKnown = old == subscription && !hasOpenIntent(index, subscription.filter)
+            var intent: UInt64 = 0
+            if !isKnown {
+                putSubscription(index, subscription, isNew: old == nil, output)
+                intent = addIntent(
+                    index, isAddition: true, subscription, carrier: command.carrier, output)
+            }
+            result.items.append(.init(outcome: old == nil ? .changed : .replaced, intent: intent))
+        }
+        finishSubscriptions(index, result, output)
+    }
+
+    private func isFull(_ count: UInt32, _ most: UInt32) -> Bool {
+        most == SubscribeCommand.noneNew || most > 0 && count >= most
+    }
+
+    func unsubscribe(
+        _ command: UnsubscribeCommand, _ position: ApplyPosition, _ output: MachineOutput
+    ) {
+        guard let index = owned(command.session, command.ownerEpoch, output) else { return }
+        let session = sessions[index]
+        var result = SubscriptionResult(incarnation: session.pointee.incarnation, items: [])
+        let first = session.pointee.nextNumber
+        for filter in command.filters {
+            if isBusy(index, filter, before: first, output) {
+                result.items.append(.init(outcome: .busy, intent: 0))
+                continue
+            }
+            guard let old = session.pointee.bytes.subscription(filter) else {
+                result.items.append(.init(outcome: .absent, intent: 0))
+                continue
+            }
+            session.pointee.bytes.removeSubscription(filter)
+            session.pointee.subscriptionCount -= 1
+            subscriptionTotal -= 1
+            countSubscription(index, filter, -1)
+            beginKey(index, .subscription, filter)
+            delete(output)
+            let intent = addIntent(
+                index, isAddition: false, old, carrier: command.carrier, output)
+            result.items.append(.init(outcome: .changed, intent: intent))
+        }
+        finishSubscriptions(index, result, output)
+    }
+
+    private func finishSubscriptions(
+        _ index: Int32, _ result: SubscriptionResult, _ output: MachineOutput
+    ) {
+        putCounters(index, output)
+        output.result.append(status: .ok)
+        result.encode(into: &output.result)
+    }
+
+    /// Whether an earlier change of the filter is under way. One of an earlier life of the session
+    /// is not in the way: routes know whose they are.
+    private func isBusy(
+        _ index: Int32, _ filter: [UInt8], before number: UInt64, _ output: MachineOutput
+    ) -> Bool {
+        guard let extras = sessions[index].pointee.extras,
+            let other = extras.intents.first(where: {
+                $0.number < number && $0.incarnation == sessions[index].pointee.incarnation
+                    && $0.subscription.filter == filter
+            })
+        else { return false }
+        if other.carrier == .home,
+            other.emittedAt + InboxLimits.hurriedMilliseconds <= time.milliseconds
+        {
+            emitIntents(index, output) { $0.subscription.filter == filter }
+        }
+        return true
+    }
+
+    private func openIntents(_ index: Int32) -> Int {
+        sessions[index].pointee.extras?.intents.count ?? 0
+    }
+
+    private func hasOpenIntent(_ index: Int32, _ filter: [UInt8]) -> Bool {
+        sessions[index].pointee.extras?.intents.contains { $0.subscription.filter == filter }
+            ?? false
+    }
+
+    private func putSubscription(
+        _ index: Int32, _ subscription: StoredSubscription, isNew: Bool, _ output: MachineOutput
+    ) {
+        let session = sessions[index]
+        session.pointee.bytes.putSubscription(subscription)
+        if isNew {
+            session.pointee.subscriptionCount += 1
+            subscriptionTotal += 1
+            countSubscription(index, subscription.filter, 1)
+        }
+        beginKey(index, .subscription, subscription.filter)
+        beginValue()
+        value.append(subscription.options)
+        value.append(bigEndian: subscription.subscriptionID)
+        put(output)
+    }
+
+    private func addIntent(
+        _ index: Int32, isAddition: Bool, _ subscription: StoredSubscription,
+        of incarnation: UInt64? = nil, carrier: IntentCarrier = .home,
+        _ output: MachineOutput
+    ) -> UInt64 {
+        // The proposer carries it out; only if it does not is the home worker asked.
+        let intent = SessionExtras.Intent(
+            number: nextNumber(index), isAddition: isAddition,
+            incarnation: incarnation ?? sessions[index].pointee.incarnation,
+            subscription: subscription, carrier: carrier, emittedAt: time.milliseconds)
+        extras(index).intents.append(intent)
+        addWork(index)
+        putIntent(index, intent, output)
+        return intent.number
+    }
+
+    private func putIntent(
+        _ index: Int32, _ intent: SessionExtras.Intent, _ output: MachineOutput
+    ) {
+        beginKey(index, .intent, intent.number)
+        beginValue()
+        value.append(intent.isAddition ? 1 : 0)
+        value.append(bigEndian: intent.incarnation)
+        intent.subscription.encode(into: &value)
+        intent.carrier.encode(into: &value)
+        put(output)
+    }
+
+    /// The life of a node is over: what its workers were to carry out is the home worker's. False
+    /// if there was nothing.
+    func takeOverIntents(
+        _ index: Int32, of node: NodeID, through epoch: LivenessEpoch, _ output: MachineOutput
+    ) -> Bool {
+        guard let extras = sessions[index].pointee.extras else { return false }
+        let lost = extras.intents.indices.filter {
+            extras.intents[$0].carrier.node == node && extras.intents[$0].carrier.epoch <= epoch
+        }
+        guard let first = lost.first else { return false }
+        for at in lost {
+            extras.intents[at].carrier = .home
+            putIntent(index, extras.intents[at], output)
+        }
+        emitIntents(index, from: extras.intents[first].number, output)
+        return true
+    }
+
+    func completeIntents(_ command: CompleteIntentsCommand, _ output: MachineOutput) {
+        let index = find(command.session)
+        var result = CompleteIntentsResult(incarnation: 0, items: [])
+        guard index >= 0 else {
+            result.items = command.intents.map { _ in .init(wasOpen: false, isWanted: false) }
+            output.result.append(status: .ok)
+            return result.encode(into: &output.result)
+        }
+        let session = sessions[index]
+        result.incarnation = session.pointee.incarnation
+        let isStored = session.pointee.kind == .stored
+        let last = Dictionary(
+            command.intents.enumerated().map { ($0.element.filter, $0.offset) },
+            uniquingKeysWith: { $1 })
+        for (position, intent) in command.intents.enumerated() {
+            let done = removeIntent(index, intent.number, output)
+            let filter = done?.subscription.filter ?? intent.filter
+            let wanted = isStored ? session.pointee.bytes.subscription(filter) : nil
+            result.items.append(.init(wasOpen: done != nil, isWanted: wanted != nil))
+            // What is completed together was done by one, in this order.
+            if let later = last[filter], later > position { continue }
+            if let done, done.isAddition, !isStored || done.incarnation != result.incarnation {
+                // Its life is over: the removal that came with the end may have been first.
+                removeLate(index, done, output)
+            } else if done.map({ command.isLate && !$0.leaves(wanted, of: result.incarnation) })
+                ?? true
+            {
+                repairRoute(index, filter, wanted, output)
+            }
+        }
+        if session.pointee.extras?.hasWork == false { dropWork(index) }
+        trim(index)
+        if session.pointee.kind == .residue { putMetaOrRemove(index, output) }
+        output.result.append(status: .ok)
+        result.encode(into: &output.result)
+    }
+
+    /// Two have carried out the same intent, or it was carried out late and the subscription has
+    /// changed since. It may be behind the newer change of the route, which is brought to what
+    /// holds now.
+    private func repairRoute(
+        _ index: Int32, _ filter: [UInt8], _ wanted: StoredSubscription?, _ output: MachineOutput
+    ) {
+        guard openIntents(index) < InboxLimits.intentsMax else { return }
+        let subscription = wanted ?? StoredSubscription(filter: filter, options: 0)
+        let number = addIntent(index, isAddition: wanted != nil, subscription, output)
+        putCounters(index, output)
+        emitIntents(index, from: number, output)
+    }
+
+    private func removeLate(
+        _ index: Int32, _ done: SessionExtras.Intent, _ output: MachineOutput
+    ) {
+        guard openIntents(index) < InboxLimits.intentsMax else { return }
+        let number = addIntent(
+            index, isAddition: false, done.subscription, of: done.incarnation, output)
+        putCounters(index, output)
+        emitIntents(index, from: number, output)
+    }
+
+    private func removeIntent(
+        _ index: Int32, _ number: UInt64, _ output: MachineOutput
+    ) -> SessionExtras.Intent? {
+        guard let extras = sessions[index].pointee.extras,
+            let position = extras.intents.firstIndex(where: { $0.number == number })
+        else { return nil }
+        let intent = extras.intents.remove(at: position)
+        beginKey(index, .intent, number)
+        delete(output)
+        return intent
+    }
+
+    /// The session ends: every route is to go, by the home worker.
+    func removeAllSubscriptions(_ index: Int32, _ output: MachineOutput) {
+        let session = sessions[index]
+        var all: [StoredSubscription] = []
+        session.pointee.bytes.forEachSubscription {
+            all.append($0)
+            return true
+        }
+        guard !all.isEmpty else { return }
+        session.pointee.bytes.removeSubscriptions()
+        subscriptionTotal -= UInt64(session.pointee.subscriptionCount)
+        session.pointee.subscriptionCount = 0
+        let firstNumber = session.pointee.nextNumber
+        for subscription in all {
+            countSubscription(index, subscription.filter, -1)
+            beginKey(index, .subscription, subscription.filter)
+            delete(output)
+            _ = addIntent(index, isAddition: false, subscription, output)
+        }
+        emitIntents(index, from: firstNumber, output)
+    }
+
+    /// Sends open intents from a number on to the home worker.
+    func emitIntents(_ index: Int32, from number: UInt64, _ output: MachineOutput) {
+        emitIntents(index, output) { $0.number >= number && $0.carrier == .home }
+    }
+
+    /// Sends those that nobody has completed for long.
+    func emitOverdueIntents(_ index: Int32, _ output: MachineOutput) {
+        emitIntents(index, output) {
+            let patience =
+                $0.carrier == .home
+                ? InboxLimits.retryMilliseconds : InboxLimits.abandonedMilliseconds
+            return $0.emittedAt + patience <= time.milliseconds
+        }
+    }
+
+    private func emitIntents(
+        _ index: Int32, _ output: MachineOutput, where isWanted: (SessionExtras.Intent) -> Bool
+    ) {
+        guard leaderTerm != nil, let extras = sessions[index].pointee.extras else { return }
+        let chosen = extras.intents.indices.filter { isWanted(extras.intents[$0]) }
+        for at in chosen { extras.intents[at].emittedAt = time.milliseconds }
+        let name = name(index)
+        var rest = chosen[...]
+        while !rest.isEmpty {
+            let page = rest.prefix(InboxLimits.intentsPerMessage).map { extras.intents[$0] }
+            rest = rest.dropFirst(page.count)
+            output.sendBuffer.send(.intentReady, to: options.home) { writer in
+                writer.append(InboxLimits.formatVersion)
+                name.encode(into: &writer)
+                writer.append(list16: page) {
+                    $0.append(bigEndian: $1.number)
+                    $0.append($1.isAddition ? 1 : 0)
+                    $0.append(bigEndian: $1.incarnation)
+                    $1.subscription.encode(into: &$0)
+                }
+            }
+        }
+    }
+
+    /// Subscriptions from the given one on, as many as fit a page.
+    func subscriptionPage(_ index: Int32, skip: Int, bytesMax: Int) -> SubscriptionsResponse {
+        var response = SubscriptionsResponse(subscriptions: [], hasMore: false)
+        var skipped = 0
+        var bytes = 0
+        sessions[index].pointee.bytes.forEachSubscription { subscription in
+            if skipped < skip {
+                skipped += 1
+                return true
+            }
+            bytes += subscription.filter.count + 7
+            if bytes > bytesMax {
+                response.hasMore = true
+                return false
+            }
+            response.subscriptions.append(subscription)
+            return true
+        }
+        return response
+    }
+}

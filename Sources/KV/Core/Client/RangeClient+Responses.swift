@@ -1,0 +1,157 @@
+import Base
+
+/// Answers and refusals: what they end, and what they make the client send again.
+extension RangeClient {
+    /// Takes an answer or news. Kinds that are not for a client are not its business.
+    package func receive(
+        _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress, now: Instant,
+        completions: CompletionList
+    ) {
+        do throws(ByteShortage) {
+            var reader = ByteReader(body)
+            if kind == .proposalResponse {
+                let response = try ProposalResponse(body, reader: &reader)
+                try receive(response, from: sender, body, &reader, now, completions)
+            } else if kind == .queryResponse {
+                let response = try QueryResponse(body, reader: &reader)
+                try receive(response, from: sender, body, &reader, now, completions)
+            } else if kind == .rangeMap {
+                let update = try RangeMapMessage.decode(body)
+                recordHomes(update, on: sender)
+                learn(update)
+            }
+        } catch {
+            damagedFrames += 1
+        }
+    }
+
+    private func receive(
+        _ response: ProposalResponse, from sender: WorkerAddress, _ body: RawSpan,
+        _ reader: inout ByteReader, _ now: Instant, _ completions: CompletionList
+    ) throws(ByteShortage) {
+        guard response.epoch == epoch, let route = routeByRange[response.range],
+            let index = route.inFlight.firstIndex(where: {
+                $0.number == response.number && $0.boundaryVersion == response.boundaryVersion
+                    && $0.range == response.range
+            })
+        else { return }
+        route.heardAt = now
+        switch response.status {
+        case .applied:
+            route.heardLeader(sender)
+            try complete(route.inFlight[index], body, &reader, completions)
+            progressed(route, index, now)
+        case .staleBoundary:
+            learn(try RangeDescriptor.decodeList(body, reader: &reader))
+            let isCurrent = response.boundaryVersion == route.descriptor.boundaryVersion
+            if isCurrent, response.nextNumber > 0, let tiles = newerTiles(of: route) {
+                let heirs = route.cut(into: tiles, next: response.nextNumber, by: splitter)
+                replace([route], with: heirs, in: response.range.store)
+            } else {
+                refused(route, now)
+            }
+        case .notLeader:
+            route.follow(hint: try reader.readHint(body), from: sender)
+            refused(route, now)
+        case .busy, .gap:
+            refused(route, now)
+        case .fenced:
+            fence(completions)
+        }
+    }
+
+    /// Hands out the results of a batch, copied once for all its commands.
+    private func complete(
+        _ batch: CommandBatch, _ body: RawSpan, _ reader: inout ByteReader,
+        _ completions: CompletionList
+    ) throws(ByteShortage) {
+        guard Int(try reader.readUInt32(body)) == batch.tokens.count else { throw ByteShortage() }
+        if batch.isAbandoned { return }
+        var check = reader
+        for _ in 0..<batch.tokens.count { _ = try check.takeLengthPrefixed32(body) }
+        let shift = completions.take(body.extracting(reader.offset..<check.end)) - reader.offset
+        for token in batch.tokens {
+            let result = try reader.takeLengthPrefixed32(body)
+            completions.append(
+                token: token, .done,
+                bytes: ByteRange(offset: Int(result.offset) + shift, count: Int(result.count)))
+        }
+    }
+
+    private func progressed(_ route: ClientRoute, _ index: Int, _ now: Instant) {
+        recycle(route.inFlight.remove(at: index))
+        route.attempts = 0
+        route.refusals = 0
+        route.isStopped = false
+        if route.inFlight.isEmpty {
+            route.retryAt = .distantFuture
+            follow(route)
+        } else if index == 0 {
+            awaitResponse(of: route, attempts: 0, now)
+        }
+        if !route.waiting.isEmpty { markDirty(route) }
+    }
+
+    /// Stops the lane and tries again soon, from its oldest number.
+    func refused(_ route: ClientRoute, _ now: Instant) {
+        route.isStopped = true
+        retry(route, by: min(route.retryAt, now + backoff(route.refusals, refused: true)))
+        route.refusals += 1
+        route.attempts = 0
+    }
+
+    /// Ends everything: what was proposed may have been applied, the rest was not.
+    private func fence(_ completions: CompletionList) {
+        isFenced = true
+        for store in routes {
+            for route in store {
+                for batch in route.inFlight where !batch.isAbandoned {
+                    for token in batch.tokens { completions.append(token: token, .unknown) }
+                }
+                for batch in route.waiting {
+                    for token in batch.tokens { completions.append(token: token, .unavailable) }
+                }
+                route.inFlight = []
+                route.waiting = []
+                route.waitingCommands = 0
+                route.waitingBytes = 0
+                route.retryAt = .distantFuture
+            }
+        }
+    }
+
+    private func receive(
+        _ response: QueryResponse, from sender: WorkerAddress, _ body: RawSpan,
+        _ reader: inout ByteReader, _ now: Instant, _ completions: CompletionList
+    ) throws(ByteShortage) {
+        let request = response.query.request
+        guard response.query.epoch == epoch, queries.query(request) != nil else { return }
+        let route = routeByRange[response.query.range]
+        // This node's own replica answers whoever leads, and whether or not that one lives.
+        let isOwnReplica = sender == homes[response.query.range]
+        if !isOwnReplica || sender == route?.descriptor.leader { route?.heardAt = now }
+        switch response.status {
+        case .answered:
+            if let route, !isOwnReplica, route.heardLeader(sender) {
+                // What is in flight may have gone to somebody who never answers.
+                route.mustResend = !route.inFlight.isEmpty
+                markDirty(route)
+            }
+            guard let closed = queries.remove(request) else { return }
+            let rest = body.extracting(reader.offset..<reader.end)
+            let start = completions.take(rest)
+            completions.append(
+                token: closed.query.token, .done,
+                bytes: ByteRange(offset: start, count: rest.byteCount),
+                outstanding: closed.outstanding)
+        case .staleBoundary:
+            learn(try RangeDescriptor.decodeList(body, reader: &reader))
+            askAgain(request, now)
+        case .notLeader:
+            route?.follow(hint: try reader.readHint(body), from: sender)
+            askAgain(request, now)
+        case .busy:
+            askAgain(request, now)
+        }
+    }
+}

@@ -1,0 +1,134 @@
+import Base
+
+/// The machine of the `system` range, as far as nodes are concerned: who belongs to the cluster and
+/// who lives.
+///
+/// Changed by commands (`NodeRegistryCommand`) and by entries that the range's leader writes of its
+/// own accord (`begin`, `fence`), as it hears of a node or does not: see `RangeHost+Liveness`.
+/// Every replica tells the loops of its node.
+///
+/// ```
+///  key:    1 | node u64            value:  version u8 = 2 | node's record (see Roster)
+///          2                               version u8 = 2 | voters of each range u8 | copies u8
+/// ```
+package final class NodeRegistryMachine: RangeMachine {
+    private static let nodes: UInt8 = 1
+    private static let bootstrap: UInt8 = 2
+    private static let formatVersion: UInt8 = 2
+
+    package private(set) var nodeRegistry = NodeRegistry()
+    /// Every loop of this node.
+    private let loops: [WorkerAddress]
+    /// The loops have not heard what was loaded.
+    private var isUntold = true
+
+    package init(loops: [WorkerAddress]) { self.loops = loops }
+
+    package func begin(
+        _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput
+    ) {
+        change(output) { $0.begin(node, epoch, at: position.index) }
+    }
+
+    package func fence(
+        _ node: NodeID, through epoch: LivenessEpoch, at position: ApplyPosition,
+        output: MachineOutput
+    ) {
+        change(output) { $0.end(node, through: epoch, at: position.index) }
+    }
+
+    package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {
+        var response = NodeRegistryResponse.malformed
+        if let command = try? NodeRegistryCommand(command) {
+            change(output) { nodeRegistry in
+                response = nodeRegistry.apply(command, at: position.index)
+                return response == .done
+            }
+        }
+        output.result.append(response.rawValue)
+    }
+
+    /// Stores what has changed, and tells of it.
+    private func change(_ output: MachineOutput, _ body: (inout NodeRegistry) -> Bool) {
+        let old = nodeRegistry
+        if body(&nodeRegistry), nodeRegistry != old {
+            isUntold = true
+            store(since: old, output)
+        }
+        tell(output)
+    }
+
+    private func store(since old: NodeRegistry, _ output: MachineOutput) {
+        for (node, known) in nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
+        where old[node] != known {
+            var value = ByteWriter(capacity: 64)
+            value.append(Self.formatVersion)
+            known.encode(into: &value)
+            output.writes.put(key: Self.key(node), value: value.array)
+        }
+        for node in old.nodes.keys.sorted() where nodeRegistry[node] == nil {
+            output.writes.delete(key: Self.key(node))
+        }
+        if nodeRegistry.votersMax != old.votersMax {
+            output.writes.put(
+                key: [Self.bootstrap],
+                value: [
+                    Self.formatVersion, UInt8(nodeRegistry.votersMax),
+                    UInt8(nodeRegistry.copiesMax),
+                ])
+        }
+    }
+
+    private static func key(_ node: NodeID) -> [UInt8] {
+        var key = ByteWriter(capacity: 9)
+        key.append(nodes)
+        key.append(bigEndian: node.rawValue)
+        return key.array
+    }
+
+    /// Every loop of this node hears the roster, unless it has.
+    func tell(_ output: MachineOutput) {
+        guard isUntold else { return }
+        isUntold = false
+        for loop in loops {
+            output.sendBuffer.send(.nodeRegistry, to: loop) { nodeRegistry.encode(into: &$0) }
+        }
+    }
+
+    package func load(key: RawSpan, value: RawSpan) {
+        var reader = ByteReader(key)
+        var fields = ByteReader(value)
+        guard let area = try? reader.readUInt8(key),
+            (try? fields.readUInt8(value)) == Self.formatVersion
+        else { return }
+        if area == Self.nodes, let node = try? reader.readUInt64(key),
+            let known = try? NodeRegistry.Node(value, reader: &fields)
+        {
+            nodeRegistry.restore(NodeID(node), known)
+        } else if area == Self.bootstrap, let votersMax = try? fields.readUInt8(value) {
+            nodeRegistry.restore(votersMax: Int(votersMax), copiesMax: fields.readCopies(value))
+        }
+    }
+
+    package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
+        tell(output)
+    }
+
+    package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
+        output.respond(ticket) { nodeRegistry.encode(into: &$0) }
+    }
+
+    // MARK: Nothing falls due, and the range is never cut
+
+    package func applyDue(at position: ApplyPosition, output: MachineOutput) {}
+    package var nextDue: WallTime { .distantFuture }
+    package func receive(
+        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
+    ) {}
+    package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {}
+    package func splitKey(near key: [UInt8]) -> [UInt8]? { nil }
+    package var middleKey: [UInt8]? { nil }
+    package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
+        invariantFailed("the system range is cut")
+    }
+}

@@ -1,0 +1,47 @@
+import Base
+import Raft
+
+/// The entry by which a range is recovered: one replica votes, the other survivors are learners.
+///
+/// In the log it is a change with one `update`, of that replica, and this context:
+/// ```
+///  its node u64 | lost nodes: count u32, u64 each
+/// ```
+struct ForcedConfigurationChange {
+    let replica: ReplicaID
+    let node: NodeID
+    let lost: Set<NodeID>
+
+    var change: ConfigurationChange {
+        var context = ByteWriter(capacity: 64)
+        context.append(bigEndian: node.rawValue)
+        context.append(nodes: lost)
+        return ConfigurationChange([ReplicaChange(.update, replica)], context: context.array)
+    }
+
+    /// The same on every replica, whatever the configuration was.
+    func apply(to group: RangeGroup) {
+        let others = group.members.nodes.filter {
+            $0.replica != replica && $0.node != node && !lost.contains($0.node)
+        }
+        let configuration = GroupConfiguration(voters: [replica], learners: others.map(\.replica))
+        group.node.replaceConfiguration(by: configuration)
+        group.members.follow(configuration, newcomers: [(replica, node)])
+    }
+}
+
+extension ForcedConfigurationChange {
+    /// Nil for an ordinary change.
+    init?(_ change: ConfigurationChange) {
+        guard let first = change.changes.first, first.kind == .update, first.replica != .none
+        else { return nil }
+        let found = change.context.withRawSpan { bytes -> ForcedConfigurationChange? in
+            var reader = ByteReader(bytes)
+            guard let node = try? reader.readUInt64(bytes), let lost = try? reader.readNodes(bytes)
+            else { return nil }
+            return ForcedConfigurationChange(replica: first.replica, node: NodeID(node), lost: lost)
+        }
+        guard let found else { return nil }
+        self = found
+    }
+}

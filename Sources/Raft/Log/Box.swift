@@ -1,0 +1,23 @@
+/// A large value that is seldom there, behind one pointer: who holds one pays for a pointer when he
+/// is copied, not for the value's parts.
+struct Box<Value> {
+    fileprivate indirect enum Slot {
+        case empty
+        case full(Value)
+    }
+
+    private var slot: Slot
+
+    init(_ value: Value? = nil) { slot = value.map { .full($0) } ?? .empty }
+
+    var isEmpty: Bool { if case .empty = slot { true } else { false } }
+
+    var value: Value? { if case .full(let value) = slot { value } else { nil } }
+}
+
+extension Box: Sendable where Value: Sendable {}
+extension Box.Slot: Sendable where Value: Sendable {}
+
+extension Box: Equatable where Value: Equatable {
+    static func == (left: Box, right: Box) -> Bool { left.value == right.value }
+}

@@ -1,0 +1,180 @@
+import Base
+import Broker
+import MQTT
+import Policy
+import TestKit
+import Testing
+
+@Suite("Requests and answers of the query door as bytes")
+struct NodeRequestFormatTests {
+    private static let session = AdminSessionName(
+        tenant: .standard, clientID: Array("anna".utf8))
+    private static let connection = AdminConnectionName(session: session, token: 0x1234_5678_9ABC)
+
+    static var message: AdminMessage {
+        var message = AdminMessage(topic: Array("a/b".utf8))
+        message.qos = .exactlyOnce
+        message.retain = true
+        message.expirySeconds = 60
+        message.publishedAt = 1_700_000_000_000
+        message.publisher = Array("api".utf8)
+        message.properties.payloadFormat = 1
+        message.properties.contentType = Array("text/plain".utf8)
+        message.properties.responseTopic = Array("answers".utf8)
+        message.properties.correlationData = [0, 255]
+        message.properties.userProperties = [
+            .init(name: Array("a".utf8), value: []), .init(name: Array("a".utf8), value: [0x62]),
+        ]
+        message.payload = Array("hello".utf8)
+        return message
+    }
+
+    private static var list: AdminList {
+        var list = AdminList(tenant: .standard)
+        list.pattern = Array("sensor-".utf8)
+        list.presence = .offline
+        list.cursor = [1, 2, 3]
+        list.limit = 17
+        return list
+    }
+
+    static var requests: [NodeRequest] {
+        let subscription = AdminSubscription(
+            filter: Array("a/#".utf8), options: SubscriptionOptions(rawValue: 0x2E),
+            subscriptionID: 9)
+        return [
+            .publish(AdminPublish(tenant: .standard, message: message)), .retainedList(list),
+            .retainedShow(.standard, topic: [0x61]), .retainedClear(.standard, topic: [0x61]),
+            .storedSessions(list), .connectedSessions(list), .session(session),
+            .connection(connection), .subscriptions(session, skip: 3),
+            .connectionSubscriptions(connection, skip: 0), .disconnect(connection),
+            .terminate(session, publishesWill: true), .subscribe(session, subscription),
+            .unsubscribe(session, filter: [0x61]),
+            .subscribeConnection(connection, subscription),
+            .unsubscribeConnection(connection, filter: [0x61]), .snapshot, .health,
+            .nodeRemove(NodeID(9), isForced: true),
+        ]
+    }
+
+    static var responses: [AdminResponse] {
+        var known = AdminSession(clientID: Array("anna".utf8))
+        known.user = Array("user".utf8)
+        known.isStored = true
+        known.isOnline = true
+        known.owner = .init(
+            address: WorkerAddress(node: NodeID(1), worker: WorkerIndex(3)), token: 77)
+        known.expirySeconds = 5
+        known.expiresAt = 6
+        known.hasWill = true
+        known.subscriptionCount = 7
+        known.queuedMessages = 8
+        known.queuedBytes = 9
+        var connected = AdminConnection()
+        connected.peer = "127.0.0.1:9"
+        connected.listener = "tcp"
+        connected.version = .v311
+        connected.isWebSocket = true
+        connected.keepAlive = 60
+        connected.connectedAt = 1_700_000_000_000
+        connected.inFlight = 1
+        connected.receiveMaximum = 65_535
+        var snapshot = MetricsSnapshot(worker: WorkerIndex(1))
+        snapshot[.publishesIn] = 5
+        var tenant = MetricsSnapshot.Tenant(name: "default")
+        tenant.events = [1: 2, 3: 4]
+        tenant.drops = [5: 6]
+        snapshot.tenants = [tenant]
+        var health = WorkerHealth(worker: WorkerIndex(0))
+        health.isDraining = true
+        health.isLate = true
+        health.leaderless = ["dist range 3"]
+        health.obstacles = ["a lease on the routes"]
+        return [
+            .refused(.notFound), .done, .published(.delivered),
+            .published(.noMatchingSubscribers), .published(.refused(.quotaExceeded)),
+            .retainedPage(
+                AdminRetainedPage(
+                    items: [.init(topic: [0x61], byteCount: 5, expiresAt: 0)], cursor: [1])),
+            .message(message, expiresAt: 8),
+            .sessionPage(AdminSessionPage(sessions: [known], cursor: [0])), .session(known),
+            .connection(connected),
+            .subscriptionPage(
+                [
+                    AdminSubscription(
+                        filter: [0x61], options: SubscriptionOptions(rawValue: 1))
+                ], hasMore: true),
+            .subscribed(maximumQoS: .atLeastOnce, isNew: true), .snapshot(snapshot),
+            .health(health),
+        ]
+    }
+
+    private static let address = WorkerAddress(node: NodeID(3), worker: WorkerIndex(2))
+
+    @Test("every request comes back from its letter as it was", arguments: requests)
+    func request(request: NodeRequest) {
+        let letter = request.letter(ticket: 42, to: Self.address)
+        let read = letter.withRawSpan { NodeRequest.decode(letter: $0) }
+        #expect(read?.ticket == 42 && read?.address == Self.address)
+        #expect(read?.request == request)
+    }
+
+    @Test("every answer comes back from its bytes as it was", arguments: responses)
+    func respond(response: AdminResponse) {
+        #expect(AdminResponse.decode(response.encoded) == response)
+    }
+
+    @Test("a letter that is cut or has more behind it asks nothing", arguments: requests)
+    func splitRequest(request: NodeRequest) {
+        let letter = request.letter(ticket: 1, to: Self.address)
+        for count in 19..<letter.count {
+            let read = Array(letter[..<count]).withRawSpan {
+                NodeRequest.decode(letter: $0)?.request
+            }
+            #expect(read == nil, "\(count) of \(letter.count) bytes")
+        }
+        let longer = (letter + [0]).withRawSpan { NodeRequest.decode(letter: $0)?.request }
+        #expect(longer == nil)
+    }
+
+    @Test("an answer that is cut is none", arguments: responses)
+    func splitResponse(response: AdminResponse) {
+        let bytes = response.encoded
+        for count in 0..<bytes.count {
+            #expect(AdminResponse.decode(Array(bytes[..<count])) == nil)
+        }
+    }
+
+    @Test(
+        "changed bytes are read as something or nothing, never trapped on",
+        arguments: Seed.series(8))
+    func mutations(seed: Seed) {
+        var random = SeededRandom(seed: seed.value)
+        for request in Self.requests {
+            for _ in 0..<50 {
+                var letter = request.letter(ticket: 1, to: Self.address)
+                letter[random.below(letter.count)] = UInt8(random.below(256))
+                _ = letter.withRawSpan { NodeRequest.decode(letter: $0)?.ticket }
+            }
+        }
+        for response in Self.responses {
+            for _ in 0..<50 {
+                var bytes = response.encoded
+                bytes[random.below(bytes.count)] = UInt8(random.below(256))
+                _ = AdminResponse.decode(bytes)
+            }
+        }
+    }
+
+    @Test("each figure has one row, and no two have one name")
+    func metricTable() {
+        #expect(
+            MetricTable.rows.map(\.metric).sorted { $0.rawValue < $1.rawValue } == MetricID.allCases
+        )
+        let metrics = MetricTable.rows.filter { $0.kind != .memory }
+        #expect(Set(metrics.map(\.name)).count == metrics.count)
+        let owners = MetricTable.memoryRows
+        #expect(Set(owners.map(\.name)).count == owners.count)
+        #expect(owners.allSatisfy { $0.kind == .memory })
+        #expect(metrics.count + owners.count == MetricTable.rows.count)
+    }
+}

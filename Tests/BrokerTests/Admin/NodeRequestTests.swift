@@ -1,0 +1,581 @@
+import Base
+import Broker
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+import Simulation
+import TestKit
+import Testing
+
+@Suite("The query door")
+struct NodeRequestTests {
+    private func name(_ clientID: String) -> AdminSessionName {
+        AdminSessionName(tenant: .standard, clientID: Array(clientID.utf8))
+    }
+
+    private func publish(
+        _ topic: String, _ payload: String, qos: QoS = .atLeastOnce,
+        change: (inout AdminMessage) -> Void = { _ in }
+    ) -> NodeRequest {
+        var message = AdminMessage(topic: Array(topic.utf8))
+        message.qos = qos
+        message.payload = Array(payload.utf8)
+        change(&message)
+        return .publish(AdminPublish(tenant: .standard, message: message))
+    }
+
+    /// A rig with connected clients: transient ones and one stored, each on another worker.
+    private func serving(
+        _ seed: UInt64, _ options: RigOptions = RigOptions()
+    ) -> (rig: Rig, admin: RigAdminClient, clients: [RigClient]) {
+        let rig = Rig(seed: seed, options)
+        let clients = ["one", "two", "stored"].map { RigClient(rig, $0) }
+        clients[0].connect(to: 0)
+        clients[1].connect(to: 1)
+        clients[2].connect(to: 2, cleanStart: false, expirySeconds: 300)
+        #expect(rig.settle(clients) { clients.allSatisfy(\.isConnected) })
+        return (rig, RigAdminClient(rig), clients)
+    }
+
+    private func session(_ admin: RigAdminClient, _ clientID: String) -> AdminSession? {
+        guard case .session(let session) = admin.ask(.session(name(clientID))) else { return nil }
+        return session
+    }
+
+    private func connectionName(_ session: AdminSession) -> (AdminConnectionName, worker: Int)? {
+        guard let owner = session.owner else { return nil }
+        let name = AdminSessionName(tenant: .standard, clientID: session.clientID)
+        return (
+            AdminConnectionName(session: name, token: owner.token),
+            Int(owner.address.worker.rawValue)
+        )
+    }
+
+    // MARK: Publish
+
+    @Test("a publish is answered once every receiver has it, in order, whatever the ranges do")
+    func publishes() {
+        var options = RigOptions()
+        options.hostFaultPercent = 10
+        let (rig, admin, clients) = serving(1, options)
+        let asked = [clients[1].subscribe(["t/+"]), clients[2].subscribe(["t/#"])]
+        #expect(
+            rig.settle(clients) {
+                clients[1].responses[asked[0]] != nil && clients[2].responses[asked[1]] != nil
+            })
+        for number in 0..<10 {
+            let response = admin.ask(publish("t/1", "\(number)"), while: clients)
+            #expect(response == .published(.delivered))
+        }
+        #expect(rig.settle(clients) { clients[2].received.count == 10 })
+        #expect(clients[1].received.map(\.payload) == (0..<10).map { "\($0)" })
+        #expect(clients[2].received.map(\.payload) == (0..<10).map { "\($0)" })
+        #expect(rig.rigWorkers.allSatisfy { $0.worker.load.trackers == 0 })
+    }
+
+    @Test("a QoS 1 publish for a stored session that is away is answered when it is stored")
+    func publishToAbsent() {
+        let (rig, admin, clients) = serving(2)
+        let asked = clients[2].subscribe(["t"])
+        #expect(rig.settle(clients) { clients[2].responses[asked] != nil })
+        clients[2].leave()
+        #expect(rig.settle(clients) { clients[2].link == nil })
+        #expect(admin.ask(publish("t", "kept")) == .published(.delivered))
+        #expect(session(admin, "stored")?.queuedMessages == 1)
+        #expect(session(admin, "stored")?.isOnline == false)
+    }
+
+    @Test("nobody subscribes: the answer says so")
+    func nobody() {
+        let (_, admin, _) = serving(3)
+        #expect(admin.ask(publish("nobody", "x")) == .published(.noMatchingSubscribers))
+        #expect(
+            admin.ask(publish("nobody", "x", qos: .atMostOnce))
+                == .published(.noMatchingSubscribers))
+    }
+
+    @Test(
+        "what may not be published is refused, and says why",
+        arguments: [
+            ("", AdminFailure.topicInvalid), ("a/+", .topicInvalid), ("a/#/b", .topicInvalid),
+            ("$SYS/broker/uptime", .topicInvalid), ("a\u{0}b", .topicInvalid),
+        ])
+    func badTopics(topic: String, refusal: AdminFailure) {
+        let (_, admin, _) = serving(4)
+        #expect(admin.ask(publish(topic, "x")) == .refused(refusal))
+    }
+
+    @Test("what a message may not carry is refused, and says why")
+    func badMessages() {
+        let (_, admin, _) = serving(5)
+        func refusal(_ change: (inout AdminMessage) -> Void) -> AdminResponse? {
+            admin.ask(publish("t", "x", change: change))
+        }
+        #expect(refusal { $0.topic = [0x61, 0xFF] } == .refused(.topicInvalid))
+        #expect(refusal { $0.properties.payloadFormat = 2 } == .refused(.propertyInvalid))
+        #expect(refusal { $0.properties.responseTopic = [0x23] } == .refused(.propertyInvalid))
+        #expect(refusal { $0.properties.responseTopic = [] } == .refused(.propertyInvalid))
+        #expect(refusal { $0.properties.contentType = [0xC0] } == .refused(.propertyInvalid))
+        #expect(
+            refusal {
+                $0.properties.userProperties = .init(
+                    repeating: .init(name: [], value: []), count: 101)
+            } == .refused(.propertyInvalid))
+        #expect(refusal { $0.payload = .init(repeating: 0, count: 9 << 20) } == .refused(.tooLarge))
+    }
+
+    // MARK: Retained
+
+    @Test(
+        "retained messages are listed page by page, shown with everything they carry, cleared once")
+    func retained() {
+        let (_, admin, _) = serving(6)
+        for number in 0..<25 {
+            let request = publish("r/\(number)", "payload \(number)") {
+                $0.retain = true
+                $0.expirySeconds = 3_600
+                $0.properties.contentType = Array("text/plain".utf8)
+                $0.properties.userProperties = [.init(name: [0x61], value: [0x62])]
+            }
+            #expect(admin.ask(request) == .published(.noMatchingSubscribers))
+        }
+        var list = AdminList(tenant: .standard)
+        list.pattern = Array("r/+".utf8)
+        list.limit = 4
+        var topics: Set<[UInt8]> = []
+        var count = 0
+        for _ in 0..<100 {
+            guard case .retainedPage(let page) = admin.ask(.retainedList(list)) else { break }
+            topics.formUnion(page.items.map(\.topic))
+            count += page.items.count
+            #expect(page.items.count <= 4)
+            list.cursor = page.cursor
+            if page.cursor.isEmpty { break }
+        }
+        #expect(count == 25)
+        #expect(topics.count == 25)
+        let topic = Array("r/7".utf8)
+        guard
+            case .message(let message, let expiresAt) = admin.ask(
+                .retainedShow(.standard, topic: topic))
+        else {
+            Issue.record("r/7 is not retained")
+            return
+        }
+        #expect(String(decoding: message.payload, as: UTF8.self) == "payload 7")
+        #expect(message.properties.contentType == Array("text/plain".utf8))
+        #expect(message.properties.userProperties == [.init(name: [0x61], value: [0x62])])
+        #expect(expiresAt > message.publishedAt)
+        #expect(admin.ask(.retainedClear(.standard, topic: topic)) == .done)
+        #expect(admin.ask(.retainedClear(.standard, topic: topic)) == .refused(.notFound))
+        #expect(admin.ask(.retainedShow(.standard, topic: topic)) == .refused(.notFound))
+    }
+
+    @Test("another tenant's retained message is not found")
+    func otherTenant() {
+        let (_, admin, _) = serving(7)
+        let request = publish("r", "x") { $0.retain = true }
+        #expect(admin.ask(request) == .published(.noMatchingSubscribers))
+        guard let other = TenantName("other") else { return }
+        let topic = Array("r".utf8)
+        #expect(admin.ask(.retainedShow(other, topic: topic)) == .refused(.notFound))
+        #expect(admin.ask(.retainedClear(other, topic: topic)) == .refused(.notFound))
+        #expect(
+            admin.ask(.retainedShow(.standard, topic: Array("+".utf8))) == .refused(.topicInvalid))
+    }
+
+    // MARK: Sessions
+
+    @Test(
+        "stored and transient sessions are listed once each, by prefix and presence, page by page")
+    func listsSessions() {
+        let (rig, admin, clients) = serving(8)
+        let more = (0..<12).map { RigClient(rig, "extra-\($0)") }
+        for (index, client) in more.enumerated() {
+            let isStored = index % 2 == 0
+            client.connect(to: index % 3, cleanStart: !isStored, expirySeconds: isStored ? 300 : 0)
+        }
+        #expect(rig.settle(clients + more) { more.allSatisfy(\.isConnected) })
+        more[0].leave()
+        #expect(rig.settle(clients + more) { more[0].link == nil })
+        func names(_ change: (inout AdminList) -> Void) -> [String] {
+            var list = AdminList(tenant: .standard)
+            list.limit = 2
+            change(&list)
+            return admin.sessions(list).map {
+                String(decoding: $0.clientID, as: UTF8.self)
+            }
+            .sorted()
+        }
+        #expect(
+            names { _ in } == (["one", "two", "stored"] + (0..<12).map { "extra-\($0)" }).sorted())
+        #expect(
+            names { $0.pattern = Array("extra-1".utf8) } == ["extra-1", "extra-10", "extra-11"])
+        #expect(names { $0.presence = .offline } == ["extra-0"])
+        #expect(names { $0.presence = .online }.count == 14)
+        #expect(names { $0.tenant = TenantName("other") ?? .standard } == [])
+    }
+
+    @Test("a session is shown with its connection, and who is not there is not found")
+    func showsSession() {
+        let (_, admin, clients) = serving(9)
+        for (worker, clientID) in ["one", "two", "stored"].enumerated() {
+            guard let session = session(admin, clientID),
+                let (name, position) = connectionName(session)
+            else {
+                Issue.record("\(clientID) is not found")
+                continue
+            }
+            #expect(session.isOnline)
+            #expect(session.isStored == (clientID == "stored"))
+            #expect(position == worker)
+            guard case .connection(let connection) = admin.ask(.connection(name), worker: position)
+            else {
+                Issue.record("no connection of \(clientID)")
+                continue
+            }
+            #expect(connection.version == .v5)
+            #expect(connection.peer.hasPrefix("127.0.0.1:"))
+            #expect(connection.connectedAt >= 1_700_000_000_000)
+            // Elsewhere it is not.
+            #expect(admin.ask(.connection(name), worker: (position + 1) % 3) == .refused(.moved))
+        }
+        #expect(admin.ask(.session(name("nobody"))) == .refused(.notFound))
+        #expect(clients.filter(\.isConnected).count == 3)
+    }
+
+    @Test(
+        """
+        [refusal D06] a disconnected client hears 0x98; its stored session stays, the \
+        transient one is gone
+        """
+    )
+    func disconnects() {
+        let (rig, admin, clients) = serving(10)
+        for client in [clients[0], clients[2]] {
+            guard let session = session(admin, client.clientID),
+                let (name, position) = connectionName(session)
+            else { return }
+            #expect(admin.ask(.disconnect(name), worker: position) == .done)
+            #expect(rig.settle(clients) { client.link == nil })
+            #expect(client.disconnect?.reasonCode == .administrativeAction)
+            #expect(rig.settle(clients) { self.session(admin, client.clientID)?.isOnline != true })
+            #expect(admin.ask(.disconnect(name), worker: position) == .refused(.moved))
+        }
+        #expect(session(admin, "one") == nil)
+        #expect(session(admin, "stored")?.isStored == true)
+    }
+
+    @Test("a terminated session is gone, stored or not, connected or not")
+    func terminates() {
+        let (rig, admin, clients) = serving(11)
+        for client in [clients[0], clients[2]] {
+            #expect(admin.ask(.terminate(name(client.clientID), publishesWill: false)) == .done)
+            #expect(rig.settle(clients) { client.link == nil })
+            #expect(rig.settle(clients) { self.session(admin, client.clientID) == nil })
+            #expect(
+                admin.ask(.terminate(name(client.clientID), publishesWill: false))
+                    == .refused(.notFound))
+        }
+    }
+
+    // MARK: Subscriptions on behalf
+
+    @Test("a subscription on behalf delivers, is shown, and ends, whatever the session")
+    func subscribesOnBehalf() {
+        let (rig, admin, clients) = serving(12)
+        let options = SubscriptionOptions(rawValue: 1)
+        for client in [clients[0], clients[2]] {
+            guard let session = session(admin, client.clientID),
+                let (name, position) = connectionName(session)
+            else { return }
+            let wanted = AdminSubscription(
+                filter: Array("on/behalf/#".utf8), options: options, subscriptionID: 5)
+            func subscribe() -> AdminResponse? {
+                session.isStored
+                    ? admin.ask(.subscribe(name.session, wanted))
+                    : admin.ask(.subscribeConnection(name, wanted), worker: position)
+            }
+            #expect(subscribe() == .subscribed(maximumQoS: .atLeastOnce, isNew: true))
+            #expect(subscribe() == .subscribed(maximumQoS: .atLeastOnce, isNew: false))
+            let shown =
+                session.isStored
+                ? admin.ask(.subscriptions(name.session, skip: 0))
+                : admin.ask(.connectionSubscriptions(name, skip: 0), worker: position)
+            #expect(shown == .subscriptionPage([wanted], hasMore: false))
+            #expect(
+                admin.ask(publish("on/behalf/1", "x"), while: clients) == .published(.delivered))
+            #expect(rig.settle(clients) { client.received.last?.payload == "x" })
+            #expect(client.received.last?.subscriptionIDs == [5])
+            func unsubscribe() -> AdminResponse? {
+                session.isStored
+                    ? admin.ask(.unsubscribe(name.session, filter: wanted.filter))
+                    : admin.ask(
+                        .unsubscribeConnection(name, filter: wanted.filter), worker: position)
+            }
+            #expect(unsubscribe() == .done)
+            #expect(unsubscribe() == .refused(.notFound))
+            // The route goes a moment later; a message on it reaches nobody.
+            #expect(
+                rig.settle(clients) {
+                    admin.ask(publish("on/behalf/1", "y")) == .published(.noMatchingSubscribers)
+                })
+            #expect(client.received.last?.payload == "x")
+        }
+        #expect(clients.flatMap(\.complaints) == [])
+    }
+
+    @Test("a stored session that is away is subscribed, and finds what came meanwhile")
+    func subscribesAbsent() {
+        let (rig, admin, clients) = serving(13)
+        clients[2].leave()
+        #expect(rig.settle(clients) { clients[2].link == nil })
+        let wanted = AdminSubscription(
+            filter: Array("away".utf8), options: SubscriptionOptions(rawValue: 2))
+        #expect(
+            admin.ask(.subscribe(name("stored"), wanted))
+                == .subscribed(maximumQoS: .exactlyOnce, isNew: true))
+        #expect(admin.ask(publish("away", "kept")) == .published(.delivered))
+        clients[2].connect(to: 0, cleanStart: false, expirySeconds: 300)
+        #expect(rig.settle(clients) { clients[2].received.map(\.payload) == ["kept"] })
+        #expect(admin.ask(.subscribe(name("nobody"), wanted)) == .refused(.notFound))
+    }
+
+    @Test("a stored session is subscribed on behalf where its tenant sets no limit to speak of")
+    func subscribesWithoutLimit() throws {
+        let rig = try SettingRig(["MaxTopicFiltersPerInbox": "\(Int.max)"])
+        _ = rig.connect("stored", expiry: 300)
+        let wanted = AdminSubscription(
+            filter: Array("a".utf8), options: SubscriptionOptions(rawValue: 1))
+        #expect(
+            RigAdminClient(rig.rig).ask(.subscribe(name("stored"), wanted))
+                == .subscribed(maximumQoS: .atLeastOnce, isNew: true))
+    }
+
+    /// Whether an inbox of a worker has recorded a change that nobody has completed.
+    private func hasUnfinished(_ rigWorker: RigWorker) -> Bool {
+        var unfinished = 0
+        rigWorker.worker.host.forEachMachine { _, machine in
+            unfinished += (machine as? InboxMachine)?.metrics.unfinished ?? 0
+        }
+        return unfinished > 0
+    }
+
+    /// The first of a hundred names that a worker leads the range of.
+    private func name(
+        ledBy address: RigWorker, _ store: StoreKind, _ key: ([UInt8]) -> [UInt8]
+    ) throws -> String {
+        let found = (0..<100).map { "name-\($0)" }.first {
+            address.worker.host.isLeading(store, at: key(Array($0.utf8)))
+        }
+        return try #require(found)
+    }
+
+    private func inboxKey(_ clientID: [UInt8]) -> [UInt8] {
+        InboxKeys.routingKey(SessionName(tenant: Array("default".utf8), clientID: clientID))
+    }
+
+    private func routeKey(_ filter: [UInt8]) -> [UInt8] {
+        DistKeys.routingKey(tenant: Array("default".utf8), filter: filter)
+    }
+
+    @Test("a SUBSCRIBE whose connection ends half-way holds up none of its filters")
+    func endsHalfWay() throws {
+        let rig = Rig(seed: 19)
+        let clientID = try name(ledBy: rig.rigWorkers[0], .inbox, inboxKey)
+        let free = try name(ledBy: rig.rigWorkers[2], .dist, routeKey)
+        let client = RigClient(rig, clientID)
+        func wait(_ span: Duration) {
+            let end = rig.now + span
+            _ = rig.settle([client], 100_000) { rig.now >= end }
+        }
+        client.connect(to: 2, cleanStart: false, expirySeconds: 300)
+        #expect(rig.settle([client]) { client.isConnected })
+        // Another change of one filter is recorded, and stays unfinished for now.
+        let other = AdminSubscription(
+            filter: Array("busy".utf8), options: SubscriptionOptions(rawValue: 1))
+        _ = RigAdminClient(rig).post(.subscribe(name(clientID), other), to: 1)
+        try #require(rig.run { hasUnfinished(rig.rigWorkers[0]) })
+        rig.isolated = [1]
+        _ = client.subscribe([free, "busy"])
+        wait(.seconds(1))
+        // The inbox answers the next try when the connection has gone.
+        rig.isolated = [0, 1]
+        wait(.milliseconds(500))
+        client.cut()
+        wait(.milliseconds(100))
+        rig.isolated = []
+        client.connect(to: 2, cleanStart: false, expirySeconds: 300)
+        #expect(rig.settle([client]) { client.isConnected })
+        let start = rig.now
+        let again = client.subscribe([free])
+        #expect(rig.settle([client]) { client.responses[again] == [.grantedQoS2] })
+        #expect(rig.now - start < .seconds(10))
+    }
+
+    @Test("a subscription on behalf whose route comes late has the QoS that was granted")
+    func routeComesLate() throws {
+        let rig = try SettingRig(["MaximumQoS": "1"])
+        let rigWorkers = rig.rig.rigWorkers
+        let filter = Array("late/#".utf8)
+        let far = try #require(
+            rigWorkers.firstIndex { $0.worker.host.isLeading(.dist, at: routeKey(filter)) })
+        let near = (far + 1) % rigWorkers.count
+        let clientID = try name(ledBy: rigWorkers[near], .inbox, inboxKey)
+        let reader = rig.connect(clientID, to: near, expiry: 600)
+        let other = rig.connect("other", to: near)
+        #expect(rig.subscribe(other, "other/#") == "0x1")
+        rigWorkers[far].worker.host.fault = FaultKnob(percent: 100, splitsMax: 0, seed: 1)
+        // What the range was sent it will get in the end; what waits behind that is given up.
+        #expect(rig.unsubscribe(other, "other/#") == "0x0")
+        rig.pass(5_000)
+        let admin = RigAdminClient(rig.rig)
+        let wanted = AdminSubscription(filter: filter, options: SubscriptionOptions(rawValue: 2))
+        let ticket = admin.post(.subscribe(name(clientID), wanted), to: near)
+        rig.settle(100_000) { !admin.responses(ticket).isEmpty }
+        #expect(admin.responses(ticket) == [.refused(.unavailable)])
+        rigWorkers[far].worker.host.fault = nil
+        rig.pass(5_000)
+        try rig.set(["MaximumQoS": "2"])
+        _ = rig.publish(rig.connect("publisher"), "late/a", qos: .exactlyOnce)
+        rig.settle { !reader.received.isEmpty }
+        #expect(reader.received.first?.qos == .atLeastOnce)
+    }
+
+    @Test("a change that waits too long for an earlier one is refused, and never made")
+    func givesUpOnBusyFilter() throws {
+        let (rig, admin, clients) = serving(15)
+        func wanted(_ qos: UInt8) -> AdminSubscription {
+            AdminSubscription(
+                filter: Array("busy".utf8), options: SubscriptionOptions(rawValue: qos))
+        }
+        let key = InboxKeys.routingKey(
+            SessionName(tenant: Array("default".utf8), clientID: Array("stored".utf8)))
+        let home = try #require(
+            rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: key) })
+        let carrier = (home + 1) % rig.rigWorkers.count
+        let first = admin.post(.subscribe(name("stored"), wanted(1)), to: carrier)
+        // The inbox has the change; who is to carry it out never hears of that.
+        try #require(rig.run { hasUnfinished(rig.rigWorkers[home]) })
+        rig.isolated = [carrier]
+        let start = rig.now
+        let second = admin.post(.subscribe(name("stored"), wanted(2)), to: home)
+        _ = rig.run(100_000) { admin.respond(second, by: home) != nil }
+        #expect(admin.respond(second, by: home) == .refused(.busy))
+        #expect(rig.now - start >= NodeRequestLimits.changeWaitsMax)
+        rig.isolated = []
+        #expect(rig.settle(clients) { admin.respond(first, by: carrier) != nil })
+        #expect(
+            admin.ask(.subscriptions(name("stored"), skip: 0))
+                == .subscriptionPage([wanted(1)], hasMore: false))
+    }
+
+    @Test(
+        "a filter that is none is refused",
+        arguments: ["", "a/#/b", "a+", "$share/g", "$share/+/a", "a\u{0}"])
+    func badFilters(filter: String) {
+        let (_, admin, _) = serving(14)
+        let wanted = AdminSubscription(
+            filter: Array(filter.utf8), options: SubscriptionOptions(rawValue: 0))
+        #expect(admin.ask(.subscribe(name("stored"), wanted)) == .refused(.filterInvalid))
+    }
+
+    @Test("a shared subscription on behalf brings what waits in the group's inbox")
+    func sharesOnBehalf() {
+        let (rig, admin, clients) = serving(18)
+        let asked = clients[2].subscribe(["$share/g/jobs"])
+        #expect(rig.settle(clients) { clients[2].responses[asked] != nil })
+        clients[2].leave()
+        #expect(rig.settle(clients) { clients[2].link == nil })
+        clients[1].publish("jobs", "waiting", qos: .atLeastOnce)
+        #expect(rig.settle(clients) { clients[1].sending.isEmpty })
+        guard let known = session(admin, "one"), let (name, position) = connectionName(known) else {
+            Issue.record("one is not found")
+            return
+        }
+        let wanted = AdminSubscription(
+            filter: Array("$share/g/jobs".utf8), options: SubscriptionOptions(rawValue: 1))
+        #expect(
+            admin.ask(.subscribeConnection(name, wanted), worker: position)
+                == .subscribed(maximumQoS: .atLeastOnce, isNew: true))
+        #expect(rig.settle(clients) { clients[0].received.map(\.payload) == ["waiting"] })
+    }
+
+    // MARK: Figures
+
+    @Test("figures tell what is there, health that all ranges are led")
+    func snapshot() {
+        let (_, admin, clients) = serving(15)
+        var connected: UInt64 = 0
+        var stored: UInt64 = 0
+        for worker in 0..<3 {
+            guard case .snapshot(let snapshot) = admin.ask(.snapshot, worker: worker) else {
+                continue
+            }
+            connected += snapshot[.sessionsLive]
+            stored += snapshot[.storedSessions]
+            #expect(snapshot[.rangesLed] > 0)
+            #expect(snapshot[.rangesWithoutLeader] == 0)
+            #expect(snapshot.tenants.map(\.name) == ["default"])
+            #expect(snapshot.tenants.first?.events[EventKind.clientConnected.rawValue] == 1)
+            guard case .health(let health) = admin.ask(.health, worker: worker) else { continue }
+            #expect(health == WorkerHealth(worker: WorkerIndex(UInt16(worker))))
+        }
+        #expect(connected == UInt64(clients.count))
+        #expect(stored == 1)
+    }
+
+    // MARK: Other nodes
+
+    @Test("what a session's place is asked is passed on to its node, and so is the answer")
+    func elsewhere() throws {
+        var options = RigOptions()
+        options.nodes = 2
+        options.workers = 2
+        let rig = Rig(seed: 17, options)
+        let client = RigClient(rig, "far")
+        client.connect(to: 3)
+        #expect(rig.settle([client]) { client.isConnected })
+        let admin = RigAdminClient(rig)
+        let known = try #require(session(admin, "far"))
+        let owner = try #require(known.owner)
+        #expect(owner.address == rig.rigWorkers[3].worker.address)
+        let name = AdminConnectionName(session: name("far"), token: owner.token)
+        guard case .connection = admin.ask(.connection(name), worker: 3, at: 0) else {
+            Issue.record("nothing is known of the connection")
+            return
+        }
+        guard
+            case .sessionPage(let page) = admin.ask(
+                .connectedSessions(AdminList(tenant: .standard)), worker: 2, at: 1)
+        else {
+            Issue.record("the other node lists nothing")
+            return
+        }
+        #expect(AdminWorkerCursor(page.cursor)?.worker == WorkerIndex(1) && page.sessions.isEmpty)
+        #expect(admin.ask(.disconnect(name), worker: 3, at: 0, while: [client]) == .done)
+        #expect(rig.settle([client]) { client.link == nil })
+        #expect(admin.ask(.disconnect(name), worker: 3, at: 0) == .refused(.moved))
+        let nowhere = WorkerAddress(node: NodeID(99), worker: WorkerIndex(0))
+        NodeRequest.health.letter(ticket: 1_000, to: nowhere).withUnsafeBytes {
+            rig.rigWorkers[0].worker.receiveOutside($0)
+        }
+        #expect(admin.responses(1_000) == [.refused(.moved)])
+    }
+
+    @Test("a letter that makes no sense is answered or counted, never obeyed")
+    func nonsense() {
+        let (rig, admin, _) = serving(16)
+        let worker = rig.rigWorkers[0].worker
+        for bytes: [UInt8] in [[9, 9, 9], [1], [2] + Array(repeating: 0, count: 20)] {
+            bytes.withUnsafeBytes { worker.receiveOutside($0) }
+        }
+        #expect(worker.metrics.damagedFrames == 3)
+        var unknown = NodeRequest.health.letter(ticket: 99, to: worker.address)
+        unknown[unknown.count - 1] = 200
+        unknown.withUnsafeBytes { worker.receiveOutside($0) }
+        #expect(admin.responses(99) == [.refused(.malformed)])
+    }
+}

@@ -1,0 +1,38 @@
+import Broker
+import Testing
+
+@Suite("What a stored session's queue holds")
+struct QueueDepthEstimateTests {
+    @Test("what was found, replayed and pushed is owed until it is finished or gone")
+    func owed() {
+        var depthEstimate = QueueDepthEstimate(messages: 2, bytes: 20)
+        depthEstimate.add(100)
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (3, 120))
+        depthEstimate.finish(FinishedEntries(messages: 1, bytes: 10))
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (2, 110))
+        depthEstimate.forget(1)
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (1, 55))
+        depthEstimate.forget(7)
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (0, 0))
+        depthEstimate.finish(FinishedEntries(messages: 1, bytes: 5))
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (0, 0))
+    }
+
+    @Test("a full queue takes another replayed message when another one has gone, no sooner")
+    func refused() {
+        var depthEstimate = QueueDepthEstimate(messages: 0, bytes: 0)
+        for _ in 0..<4 { depthEstimate.add(10) }
+        depthEstimate.refuse(10, isFull: true)
+        depthEstimate.refuse(10, isFull: true)
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (4, 20))
+        depthEstimate.finish(FinishedEntries(messages: 1, bytes: 10))
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (2, 10))
+        // Nobody would ever finish the last one.
+        depthEstimate.finish(FinishedEntries(messages: 1, bytes: 10))
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (0, 0))
+        depthEstimate.add(10)
+        depthEstimate.add(10)
+        depthEstimate.refuse(10, isFull: false)
+        #expect((depthEstimate.messages, depthEstimate.bytes) == (1, 10))
+    }
+}

@@ -1,0 +1,151 @@
+import Base
+import Broker
+import MQTT
+import Simulation
+import Testing
+
+/// Who subscribes while a message is being retained gets it once, or again behind an older one.
+struct ReplayedVersionsTests {
+    private static func at(_ seconds: Int) -> Instant { .zero + .seconds(100 + seconds) }
+
+    @Test("a message is had once it was noted, but not with a higher QoS")
+    func noted() {
+        var versions = ReplayedVersions(generationMax: 8)
+        versions.note(1, version: 5, qos: 1, now: Self.at(0))
+        let responses = [(1, 5, 0), (1, 5, 1), (1, 5, 2), (1, 6, 0), (2, 5, 0)].map {
+            versions.recordLive(UInt64($0), version: UInt64($1), qos: UInt8($2), now: Self.at(0))
+        }
+        #expect(responses == [true, true, false, false, false])
+    }
+
+    @Test("when an older one of the topic comes live, the newer one follows it")
+    func olderBetween() {
+        var versions = ReplayedVersions(generationMax: 8)
+        versions.note(1, version: 5, qos: 1, now: Self.at(0))
+        versions.note(1, version: 4, qos: 2, now: Self.at(0))
+        let responses = [5, 4, 5].map {
+            versions.recordLive(1, version: $0, qos: 1, now: Self.at(0))
+        }
+        #expect(responses == [true, false, false])
+    }
+
+    @Test("it is remembered for at least the span, and not for much longer")
+    func forgotten() {
+        let span = ReplayedVersions.spanSeconds
+        var versions = ReplayedVersions(generationMax: 8)
+        versions.note(1, version: 5, qos: 1, now: Self.at(0))
+        versions.note(2, version: 5, qos: 1, now: Self.at(span - 1))
+        let responses = [(1, span - 1), (2, 2 * span - 2), (2, 3 * span)].map { key, moment in
+            versions.recordLive(UInt64(key), version: 5, qos: 1, now: Self.at(moment))
+        }
+        #expect(responses == [true, true, false])
+        let isEmpty = versions.isEmpty
+        #expect(isEmpty)
+    }
+
+    @Test("however many there are, two generations are kept")
+    func bounded() {
+        var versions = ReplayedVersions(generationMax: 8)
+        for key in 0..<100 { versions.note(UInt64(key), version: 5, qos: 1, now: Self.at(0)) }
+        let kept = (0..<100).filter {
+            versions.recordLive(UInt64($0), version: 5, qos: 1, now: Self.at(0))
+        }
+        #expect(kept.count >= 8 && kept.count <= 16)
+        #expect(kept.last == 99)
+    }
+
+    @Test("a copy in the queue is left out if it, or a newer message, has come live since")
+    func overtakenCopy() {
+        var copies = ReplayedCopies()
+        for topic in 1...3 as ClosedRange<UInt64> { copies.begin(topic, version: 5) }
+        copies.begin(1, version: 5)
+        copies.recordLive(1, version: 6)
+        copies.recordLive(2, version: 4)
+        copies.recordLive(4, version: 6)
+        let responses = [1, 1, 2, 3, 4].map { copies.end($0) }
+        #expect(responses == [true, true, false, false, false])
+        #expect(copies.isEmpty)
+    }
+
+    @Test("until a copy has been sent, the same message is no repeat if it comes live")
+    func awaitedCopy() {
+        var copies = ReplayedCopies()
+        copies.begin(1, version: 5)
+        copies.begin(1, version: 5)
+        copies.begin(2, version: 5)
+        let before = (1...3).map { copies.isAwaited(UInt64($0)) }
+        #expect(before == [true, true, false])
+        copies.recordLive(2, version: 5)
+        let isLeftOut = [1, 2].map { copies.end(UInt64($0)) }
+        #expect(isLeftOut == [false, true])
+        #expect(!copies.isAwaited(1))
+        copies.cancel(1)
+        #expect(copies.isEmpty)
+    }
+
+    @Test("a copy of an older version does not stand for the newer one's")
+    func olderCopy() {
+        var copies = ReplayedCopies()
+        copies.begin(1, version: 5)
+        copies.begin(1, version: 6)
+        let isLeftOut = copies.end(1)
+        #expect(!isLeftOut && copies.isAwaited(1))
+        let isNextLeftOut = copies.end(1)
+        #expect(!isNextLeftOut && copies.isEmpty)
+    }
+
+    @Test("a message is not lost between its retained copy and its live one if a newer one comes")
+    func newerBetween() throws {
+        let stage = try RigStage { $0.lateMailPercent = 60 }
+        let publisher = stage.client("publisher", to: 1)
+        let subscribers = (0..<3).map { stage.client("subscriber-\($0)", to: $0, expiry: 600) }
+        for subscriber in subscribers {
+            #expect(stage.subscribe(subscriber, "a/#") == [.grantedQoS2])
+        }
+        for number in 0..<120 {
+            let topic = "a/\(number)"
+            for subscriber in subscribers { _ = subscriber.subscribe([topic]) }
+            stage.pass([publisher] + subscribers, turns: number % 3)
+            publisher.publish(topic, "older", qos: .atLeastOnce, retain: true)
+            stage.pass([publisher] + subscribers, turns: number % 5)
+            publisher.publish(topic, "newer", retain: true)
+            stage.settle([publisher] + subscribers) { publisher.sending.isEmpty }
+        }
+        stage.pass([publisher] + subscribers, turns: 200)
+        for subscriber in subscribers {
+            let had = Set(subscriber.received.filter { $0.payload == "older" }.map(\.topic))
+            #expect(had.count == 120, "\(120 - had.count) are missing")
+        }
+    }
+
+    @Test("what is retained comes before what is newer; what is published meanwhile comes in order")
+    func inOrder() throws {
+        let stage = try RigStage { $0.lateMailPercent = 60 }
+        let publisher = stage.client("publisher", to: 1)
+        let subscribers = (0..<3).map { stage.client("subscriber-\($0)", to: $0) }
+        // Topics lie in ranges of all workers.
+        for topic in (0..<40).map({ "a/\($0)" }) {
+            publisher.publish(topic, "0", qos: .atLeastOnce, retain: true)
+            stage.settle([publisher]) { publisher.sending.isEmpty }
+            for subscriber in subscribers { _ = subscriber.subscribe([topic]) }
+            for number in 1...6 {
+                publisher.publish(topic, "\(number)", qos: .atLeastOnce, retain: true)
+                stage.pass([publisher] + subscribers, turns: 1)
+            }
+            stage.settle([publisher] + subscribers) {
+                subscribers.allSatisfy {
+                    $0.received.last?.topic == topic && $0.received.last?.payload == "6"
+                }
+            }
+            for subscriber in subscribers {
+                let all = subscriber.received.filter { $0.topic == topic }
+                    .map { ($0.payload, $0.isRetained) }
+                let live = all.filter { !$0.1 }.map(\.0)
+                #expect(live == Set(live).sorted())
+                if let position = all.firstIndex(where: \.1) {
+                    #expect(all[..<position].allSatisfy { $0.0 < all[position].0 })
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,104 @@
+import Base
+import Broker
+import Foundation
+import MQTT
+import Policy
+import TestKit
+import Testing
+
+@Suite("The query door of a node", .serialized)
+struct AdminGatewayTests {
+    private let patience = Double(Patience.seconds)
+
+    /// Asks and waits for the answer on this thread.
+    private func ask(
+        _ adminGateway: AdminGateway, _ request: NodeRequest,
+        _ target: AdminGateway.Target = .any(0)
+    ) -> AdminResponse? {
+        let responses = Guarded<[AdminResponse]>([])
+        let isThere = DispatchSemaphore(value: 0)
+        adminGateway.ask(request, target) { response in
+            responses.withLock { $0.append(response) }
+            isThere.signal()
+        }
+        guard isThere.wait(timeout: .now() + patience) == .success else { return nil }
+        return responses.withLock { $0.first }
+    }
+
+    @Test("a request from another thread is answered, and leaves nothing open")
+    func responses() throws {
+        let node = try ServingNode()
+        let client = WireClient(port: node.port)
+        client.send(ConnectOutcome.connect(.v5, "watched"))
+        #expect(HostileRow.respond(client, .v5) == .connack(0))
+        let name = AdminSessionName(tenant: .standard, clientID: Array("watched".utf8))
+        guard case .session(let session) = ask(node.adminGateway, .session(name)),
+            let owner = session.owner
+        else {
+            Issue.record("the session is not found")
+            return
+        }
+        let connection = AdminConnectionName(session: name, token: owner.token)
+        guard
+            case .connection(let shown) = ask(
+                node.adminGateway, .connection(connection), .address(owner.address))
+        else {
+            Issue.record("its connection is not found")
+            return
+        }
+        #expect(shown.peer.hasPrefix("127.0.0.1:"))
+        #expect(shown.listener == "tcp")
+        #expect(!shown.isWebSocket)
+        guard
+            case .snapshot(let snapshot) = ask(
+                node.adminGateway, .snapshot, .address(owner.address))
+        else {
+            Issue.record("no figures")
+            return
+        }
+        #expect(snapshot[.sessionsLive] >= 1)
+        #expect(snapshot[.bytesIn] > 0)
+        #expect(snapshot[.turns] > 0)
+        #expect(ask(node.adminGateway, .disconnect(connection), .address(owner.address)) == .done)
+        #expect(HostileRow.respond(client, .v5) == .disconnect(0x98))
+        #expect(node.adminGateway.openCount == 0)
+    }
+
+    @Test("what is too large, for another node or beyond the limit is refused at once")
+    func limits() throws {
+        let node = try ServingNode()
+        var message = AdminMessage(topic: [0x61])
+        message.payload = [UInt8](repeating: 0, count: NodeRequestLimits.requestBytesMax)
+        let publish = NodeRequest.publish(AdminPublish(tenant: .standard, message: message))
+        #expect(ask(node.adminGateway, publish) == .refused(.tooLarge))
+        let elsewhere = WorkerAddress(node: NodeID(99), worker: WorkerIndex(0))
+        #expect(ask(node.adminGateway, .health, .address(elsewhere)) == .refused(.moved))
+        let absent = WorkerAddress(node: node.adminGateway.node, worker: WorkerIndex(999))
+        #expect(ask(node.adminGateway, .health, .address(absent)) == .refused(.moved))
+        // Large requests one after the other fill the door before the loops take them, or they are
+        // answered: never more is open than may be, and all are answered in the end.
+        message.payload = [UInt8](repeating: 0, count: NodeRequestLimits.requestBytesMax / 4)
+        let large = NodeRequest.publish(AdminPublish(tenant: .standard, message: message))
+        let count = Guarded(0)
+        let isDone = DispatchSemaphore(value: 0)
+        for _ in 0..<100 {
+            node.adminGateway.ask(large, .any(0)) { _ in
+                if count.withLock({
+                    $0 += 1; return $0 == 100
+                }) {
+                    isDone.signal()
+                }
+            }
+        }
+        #expect(isDone.wait(timeout: .now() + patience) == .success)
+        #expect(node.adminGateway.openCount == 0)
+    }
+
+    @Test("a node that has ended refuses what is asked")
+    func stopped() throws {
+        let node = try ServingNode()
+        let adminGateway = node.adminGateway
+        node.stop()
+        #expect(ask(adminGateway, .health) == .refused(.stopped))
+    }
+}

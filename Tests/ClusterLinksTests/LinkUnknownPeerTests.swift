@@ -1,0 +1,173 @@
+import Base
+import Cluster
+import EventLoops
+import TestKit
+import Testing
+
+@Suite("Strangers at the links' port")
+struct LinkStrangerTests {
+    private func rig(_ poller: PollerKind, isBootstrapping: Bool = false) throws -> LinkRig {
+        let rig = try LinkRig(poller, nodes: 1) {
+            $0.isBootstrapping = isBootstrapping
+            $0.handshakeTime = .milliseconds(200)
+            $0.pendingHandshakesMax = 4
+        }
+        // Nobody listens there: the peer is played by the test.
+        for handler in rig.nodes[0].handlers {
+            handler.links.setPeer(NodeID(2), at: .ip(PeerAddress(.v4Loopback, port: 1)))
+        }
+        return rig
+    }
+
+    private func connections(_ rig: LinkRig) -> Int {
+        rig.nodes[0].loops.reduce(0) { $0 + $1.connectionCount }
+    }
+
+    private func identity(
+        node: UInt64 = 2, worker: UInt16 = 0, life: UInt64 = 5,
+        cluster: ClusterID = LinkRig.cluster
+    ) -> LinkIdentity {
+        LinkIdentity(
+            address: WorkerAddress(node: NodeID(node), worker: WorkerIndex(worker)),
+            incarnation: LivenessEpoch(life), cluster: cluster)
+    }
+
+    private func bytes(_ hello: LinkHello) -> [UInt8] {
+        var writer = ByteWriter()
+        LinkFormat.encode(hello, into: &writer)
+        return writer.array
+    }
+
+    /// Says a hello, byte by byte or whole, and returns the client and what it was answered.
+    private func greet(
+        _ rig: LinkRig, _ hello: LinkHello, inPieces: Bool = false
+    ) -> (client: LoopbackClient, verdict: LinkVerdict?) {
+        let client = LoopbackClient(port: rig.nodes[0].port)
+        if inPieces {
+            for byte in bytes(hello) {
+                client.send([byte])
+                rig.run(turns: 3) { false }
+            }
+        } else {
+            client.send(bytes(hello))
+        }
+        rig.run {
+            client.read()
+            return client.isEnded || client.failure != nil || client.received.count >= 49
+        }
+        guard
+            case .whole(let welcome, _) = client.take().withUnsafeBytes({ LinkFormat.welcome($0) })
+        else { return (client, nil) }
+        return (client, welcome.verdict)
+    }
+
+    @Test("a greeting is answered with the reason why not", arguments: PollerKind.backends)
+    func verdicts(poller: PollerKind) throws {
+        let rig = try rig(poller)
+        let own = NodeID(1)
+        var newer = LinkHello(identity(), to: own)
+        (newer.version, newer.compatibleFrom) = (9, 8)
+        var compatible = LinkHello(identity(), to: own)
+        compatible.version = 9
+        let foreign = identity(cluster: ClusterID(high: 7, low: 8))
+        let cases: [(LinkHello, LinkVerdict)] = [
+            (LinkHello(identity(), to: own), .welcome), (compatible, .welcome),
+            (newer, .version), (LinkHello(foreign, to: own), .foreignCluster),
+            (LinkHello(identity(), to: NodeID(3)), .wrongNode),
+            (LinkHello(identity(node: 4), to: own), .unknownNode),
+            (LinkHello(identity(node: 1), to: own), .duplicateID),
+            (LinkHello(identity(worker: 5000), to: own), .limit),
+        ]
+        for (hello, verdict) in cases {
+            for inPieces in [false, true] {
+                let response = greet(rig, hello, inPieces: inPieces)
+                #expect(response.verdict == verdict)
+                response.client.close()
+            }
+        }
+        let told = rig.nodes[0].handlers.flatMap(\.events).contains {
+            if case .turnedAway(_?, _) = $0 { true } else { false }
+        }
+        #expect(told, "nobody was told of a stranger")
+    }
+
+    @Test("a copy of a running node is turned away, also if it passes for a later life")
+    func copy() throws {
+        let rig = try LinkRig(.epoll, nodes: 2)
+        rig.meet()
+        #expect(
+            rig.run {
+                rig.nodes[0].handlers.allSatisfy { handler in
+                    handler.events.contains { if case .reachable = $0 { true } else { false } }
+                }
+            })
+        let hello = LinkHello(identity(life: 99), to: NodeID(1), from: .ip(.v4Loopback, port: 9))
+        #expect(greet(rig, hello).verdict == .duplicateID)
+    }
+
+    @Test(
+        "an old life of a node is turned away behind a new one, except before there is a cluster",
+        arguments: [(false, LinkVerdict.outdated), (true, .welcome)])
+    func outdated(isBootstrapping: Bool, verdict: LinkVerdict) throws {
+        let rig = try rig(.epoll, isBootstrapping: isBootstrapping)
+        rig.nodes[0].stalled = nil
+        // Whichever loop accepts: each meets the new life first.
+        for _ in 0..<40 { _ = greet(rig, LinkHello(identity(life: 6), to: NodeID(1))) }
+        #expect(greet(rig, LinkHello(identity(life: 5), to: NodeID(1))).verdict == verdict)
+    }
+
+    @Test(
+        "random bytes end a connection and cost nothing", arguments: PollerKind.backends,
+        Seed.series(6))
+    func randomBytes(poller: PollerKind, seed: Seed) throws {
+        let rig = try rig(poller)
+        var random = seed.random()
+        for round in 0..<120 {
+            let client = LoopbackClient(port: rig.nodes[0].port)
+            var sent: [UInt8] = []
+            // A third begins as a node would.
+            if round % 3 > 0 {
+                sent = bytes(LinkHello(identity(), to: NodeID(1)))
+                if round % 3 == 2 { sent[random.below(sent.count)] ^= 1 << UInt8(random.below(8)) }
+            }
+            sent += (0..<random.below(3000)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            client.send(sent)
+            rig.run(turns: random.below(20)) { false }
+            if random.chance(percent: 50) { client.reset() } else { client.close() }
+        }
+        #expect(rig.run { connections(rig) == 0 })
+        #expect(rig.nodes[0].handlers.allSatisfy { $0.blocks.isEmpty })
+        #expect(rig.nodes[0].loops.reduce(0) { $0 + $1.blockBytes } < 100_000)
+    }
+
+    @Test("frames that no node sends end the link", arguments: PollerKind.backends)
+    func damagedFrames(poller: PollerKind) throws {
+        let rig = try rig(poller)
+        let huge: [UInt8] = [0xFF, 0xFF, 0xFF, 0xFF, 0, 0, 0, 0, 2]
+        let wrongCheck: [UInt8] = [0, 0, 0, 5, 1, 2, 3, 4, 6]
+        let tooShort: [UInt8] = [0, 0, 0, 1, 0]
+        for bytes in [huge, wrongCheck, tooShort] {
+            let (client, verdict) = greet(rig, LinkHello(identity(), to: NodeID(1)))
+            #expect(verdict == .welcome)
+            client.send(bytes)
+            rig.run {
+                client.read()
+                return client.isEnded || client.failure != nil
+            }
+            #expect(client.isEnded || client.failure != nil)
+        }
+    }
+
+    @Test("the silent are closed, and few may be silent at once", arguments: PollerKind.backends)
+    func silent(poller: PollerKind) throws {
+        let rig = try rig(poller)
+        let clients = (0..<40).map { _ in LoopbackClient(port: rig.nodes[0].port) }
+        rig.run(turns: 200) { false }
+        #expect(connections(rig) <= 2 * 4 + 3)
+        rig.run {
+            for client in clients { client.read() }
+            return clients.allSatisfy { $0.isEnded || $0.failure != nil }
+        }
+        #expect(clients.allSatisfy { $0.isEnded || $0.failure != nil })
+    }
+}

@@ -1,0 +1,89 @@
+import Base
+import Cluster
+import TestKit
+import Testing
+
+/// A cluster begins once, by the consent of all.
+struct BootstrapTests {
+    /// A node with its disk, which keeps the stage.
+    private struct InitialMember {
+        var disk = BootstrapStage.willing
+        var machine: BootstrapMachine?
+        var isRefused = false
+    }
+
+    private static let ids = (1...3).map { NodeID($0) }
+
+    private static func start(_ initialMember: inout InitialMember, _ id: NodeID) {
+        initialMember.machine = BootstrapMachine(
+            stage: initialMember.disk, others: ids.filter { $0 != id })
+    }
+
+    /// Carries out what a machine wants.
+    private static func advance(_ initialMember: inout InitialMember) {
+        switch initialMember.machine?.next {
+        case .consent:
+            initialMember.disk = .consented
+            initialMember.machine?.consent()
+        case .begin: initialMember.disk = .bootstrapped
+        case .refuse: initialMember.isRefused = true
+        case .wait, nil: break
+        }
+    }
+
+    @Test(
+        "whatever is lost and whoever restarts, all begin, after all have consented",
+        arguments: Seed.series(20))
+    func begins(seed: Seed) {
+        var random = SeededRandom(seed: seed.value)
+        var initialMembers = Dictionary(
+            uniqueKeysWithValues: Self.ids.map { ($0, InitialMember()) })
+        for id in Self.ids { Self.start(&initialMembers[id]!, id) }
+        for _ in 0..<2_000 {
+            let from = Self.ids[random.below(3)]
+            let to = Self.ids[random.below(3)]
+            if random.chance(percent: 5) { Self.start(&initialMembers[from]!, from) }
+            // A node that serves answers as one that has founded.
+            if from != to, !random.chance(percent: 30) {
+                let said = initialMembers[from]!.disk
+                initialMembers[to]!.machine?.hear(from, said)
+            }
+            Self.advance(&initialMembers[to]!)
+            if initialMembers.values.contains(where: { $0.disk == .bootstrapped }) {
+                #expect(initialMembers.values.allSatisfy { $0.disk >= .consented })
+            }
+        }
+        #expect(initialMembers.values.allSatisfy { $0.disk == .bootstrapped && !$0.isRefused })
+    }
+
+    @Test("who comes with an empty disk to a cluster that has begun is refused")
+    func lostDisk() {
+        var machine = BootstrapMachine(stage: .willing, others: [NodeID(2), NodeID(3)])
+        machine.hear(NodeID(2), .consented)
+        #expect(machine.next == .wait)
+        #expect(machine.missing == [NodeID(3)])
+        machine.hear(NodeID(3), .bootstrapped)
+        #expect(machine.next == .refuse)
+    }
+
+    @Test("who has consented begins once another has founded the cluster, whoever is away")
+    func lateInitialMember() {
+        var machine = BootstrapMachine(stage: .consented, others: [NodeID(2), NodeID(3)])
+        machine.hear(NodeID(2), .consented)
+        #expect(machine.next == .wait)
+        machine.hear(NodeID(2), .bootstrapped)
+        #expect(machine.next == .begin)
+    }
+
+    @Test("news have their bytes")
+    func format() {
+        let frame = BootstrapStatus.frame(.consented, kind: 61)
+        #expect(frame == [0, 0, 0, 3, 61, 1, 2])
+        let stage = frame.withUnsafeBytes { BootstrapStatus.stage(in: $0, kind: 61) }
+        #expect(stage == .consented)
+        let other = [UInt8](repeating: 9, count: 7).withUnsafeBytes {
+            BootstrapStatus.stage(in: $0, kind: 61)
+        }
+        #expect(other == nil)
+    }
+}

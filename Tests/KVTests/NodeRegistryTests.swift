@@ -1,0 +1,336 @@
+import Base
+import KV
+import TestKit
+import Testing
+
+@Suite("The roster: who belongs to a cluster, and who lives")
+struct NodeRegistryTests {
+    /// A machine of the `system` range, and what it has told and stored.
+    private final class Rig {
+        let output = MachineOutput(sendBuffer: SendBuffer())
+        let engine = MemoryEngine()
+        var machine = NodeRegistryMachine(loops: [
+            WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
+        ])
+        var index: UInt64 = 0
+
+        private var position: ApplyPosition {
+            index += 1
+            return ApplyPosition(
+                index: index, time: WallTime(milliseconds: index), term: 1, isLeader: true)
+        }
+
+        func apply(_ command: NodeRegistryCommand) -> NodeRegistryResponse? {
+            output.result.removeAll()
+            command.encoded.withRawSpan { machine.apply($0, at: position, output: output) }
+            engine.apply(output.writes)
+            let response = output.result.array.first.flatMap { NodeRegistryResponse(rawValue: $0) }
+            output.removeAll()
+            return response
+        }
+
+        func begin(_ node: UInt64, _ epoch: UInt64) {
+            machine.begin(
+                NodeID(node), LivenessEpoch(epoch), at: position, output: output)
+            engine.apply(output.writes)
+            output.removeAll()
+        }
+
+        func end(_ node: UInt64, _ epoch: UInt64) {
+            machine.fence(
+                NodeID(node), through: LivenessEpoch(epoch), at: position, output: output)
+            engine.apply(output.writes)
+            output.removeAll()
+        }
+
+        /// The same from what is stored, as a start or another node has it.
+        func reload() {
+            machine = NodeRegistryMachine(loops: [])
+            engine.scan(.all) { key, value in
+                machine.load(key: key, value: value)
+                return true
+            }
+        }
+
+        static func address(_ node: UInt64) -> ListenAddress {
+            .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: node))
+        }
+
+        /// Nodes 1 to `count`, all living.
+        static func bootstrapped(_ count: UInt64 = 3) -> Rig {
+            let rig = Rig()
+            #expect(
+                rig.apply(
+                    .found((1...count).map { (NodeID($0), address($0)) }, votersMax: 3)) == .done)
+            for node in 1...count { rig.begin(node, 1) }
+            return rig
+        }
+    }
+
+    @Test("the first founder's word counts, and everything survives a restart")
+    func bootstrap() {
+        let rig = Rig.bootstrapped()
+        #expect(rig.apply(.found([(NodeID(9), Rig.address(9))], votersMax: 5)) == .done)
+        let nodeRegistry = rig.machine.nodeRegistry
+        #expect(
+            nodeRegistry.votersMax == 3 && nodeRegistry.all(.stays).map(\.rawValue) == [1, 2, 3])
+        #expect(nodeRegistry.alive.count == 3)
+        rig.reload()
+        #expect(rig.machine.nodeRegistry == nodeRegistry)
+    }
+
+    @Test("a node joins, moves and comes back, and is one node all the time")
+    func joining() {
+        let rig = Rig.bootstrapped()
+        #expect(rig.apply(.admit(NodeID(4), Rig.address(4))) == .done)
+        #expect(rig.machine.nodeRegistry[NodeID(4)]?.isOver == true)
+        rig.begin(4, 1)
+        rig.end(4, 1)
+        #expect(rig.apply(.admit(NodeID(4), Rig.address(44))) == .done)
+        rig.begin(4, 2)
+        #expect(rig.machine.nodeRegistry[NodeID(4)]?.address == Rig.address(44))
+        #expect(rig.machine.nodeRegistry.isAlive(NodeID(4), LivenessEpoch(2)))
+        #expect(rig.machine.nodeRegistry.nodes.count == 4)
+    }
+
+    @Test("who has left is gone when its life is over, and is never let in again")
+    func leaving() {
+        let rig = Rig.bootstrapped()
+        #expect(rig.apply(.left(NodeID(3))) == .unknown)
+        #expect(rig.apply(.leave(NodeID(3))) == .done)
+        #expect(rig.machine.nodeRegistry[NodeID(3)]?.standing == .leaves)
+        #expect(rig.apply(.left(NodeID(3))) == .done)
+        #expect(rig.apply(.leave(NodeID(3))) == .done)
+        #expect(rig.machine.nodeRegistry[NodeID(3)]?.standing == .left)
+        rig.reload()
+        rig.end(3, 1)
+        #expect(rig.machine.nodeRegistry[NodeID(3)]?.standing == .gone)
+        rig.begin(3, 2)
+        #expect(rig.machine.nodeRegistry[NodeID(3)]?.isOver == true)
+        #expect(rig.apply(.admit(NodeID(3), Rig.address(3))) == .gone)
+        #expect(rig.apply(.leave(NodeID(3))) == .unknown)
+        rig.reload()
+        #expect(rig.machine.nodeRegistry.all(.gone) == [NodeID(3)])
+    }
+
+    @Test("who dies while others do not have its votes yet comes back, and goes on leaving")
+    func deathWhileLeaving() {
+        let rig = Rig.bootstrapped(2)
+        #expect(rig.apply(.leave(NodeID(1))) == .done)
+        // It was silent: the other one ends its life, and its word comes too late.
+        rig.end(1, 1)
+        #expect(rig.apply(.left(NodeID(1))) == .dead)
+        #expect(rig.machine.nodeRegistry[NodeID(1)]?.standing == .leaves)
+        #expect(rig.apply(.admit(NodeID(1), Rig.address(1))) == .done)
+        rig.begin(1, 2)
+        #expect(rig.machine.nodeRegistry.isAlive(NodeID(1), LivenessEpoch(2)))
+        #expect(rig.apply(.left(NodeID(1))) == .done)
+        rig.end(1, 2)
+        #expect(rig.machine.nodeRegistry.all(.gone) == [NodeID(1)])
+    }
+
+    @Test("who leaves and starts again may end its own earlier life, or be removed once it is dead")
+    func restartWhileLeaving() {
+        let rig = Rig.bootstrapped()
+        rig.end(3, 1)
+        #expect(rig.apply(.leave(NodeID(1))) == .done)
+        rig.end(1, 1)
+        rig.begin(1, 2)
+        #expect(rig.machine.nodeRegistry[NodeID(1)]?.standing == .leaves)
+        #expect(rig.machine.nodeRegistry.alive == [NodeID(1), NodeID(2)])
+        #expect(rig.apply(.remove(NodeID(1))) == .alive)
+        rig.end(1, 2)
+        #expect(rig.apply(.remove(NodeID(1))) == .done)
+        #expect(rig.machine.nodeRegistry.all(.gone) == [NodeID(1)])
+    }
+
+    @Test("standings and commands are stored as earlier versions know them")
+    func format() {
+        #expect(
+            [NodeRegistry.Standing.stays, .leaves, .gone, .left].map(\.rawValue) == [0, 1, 2, 3])
+        let node: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 9]
+        #expect(NodeRegistryCommand.leave(NodeID(9)).encoded == [1, 3] + node)
+        #expect(NodeRegistryCommand.remove(NodeID(9)).encoded == [1, 4] + node)
+        #expect(NodeRegistryCommand.left(NodeID(9)).encoded == [1, 5] + node)
+    }
+
+    @Test("the living leave, the dead are removed, and somebody stays")
+    func refusals() {
+        let rig = Rig.bootstrapped(2)
+        #expect(rig.apply(.remove(NodeID(2))) == .alive)
+        #expect(rig.apply(.remove(NodeID(7))) == .unknown)
+        rig.end(2, 1)
+        #expect(rig.apply(.leave(NodeID(2))) == .dead)
+        #expect(rig.apply(.leave(NodeID(1))) == .last)
+        #expect(rig.apply(.remove(NodeID(2))) == .done)
+        #expect(rig.apply(.remove(NodeID(2))) == .unknown)
+    }
+
+    @Test("an expelled node has gone with all its lives, whether it was known or not")
+    func expelled() {
+        let rig = Rig.bootstrapped()
+        for node in [2, 9] as [UInt64] {
+            rig.end(node, NodeRegistry.allLives.rawValue)
+            rig.begin(node, 5_000)
+            #expect(rig.apply(.admit(NodeID(node), Rig.address(node))) == .gone)
+            #expect(rig.machine.nodeRegistry[NodeID(node)]?.ended.rawValue ?? 0 > 100)
+        }
+        #expect(rig.machine.nodeRegistry.alive == [NodeID(1), NodeID(3)])
+    }
+
+    @Test("a full roster forgets who went first, and nobody else")
+    func limit() {
+        let rig = Rig.bootstrapped(2)
+        for node in 3...UInt64(RangeLimits.replicasMax) {
+            #expect(rig.apply(.admit(NodeID(node), Rig.address(node))) == .done)
+        }
+        #expect(rig.apply(.admit(NodeID(5_000), Rig.address(1))) == .full)
+        #expect(rig.apply(.remove(NodeID(20))) == .done)
+        #expect(rig.apply(.remove(NodeID(10))) == .done)
+        #expect(rig.apply(.admit(NodeID(5_000), Rig.address(1))) == .done)
+        #expect(rig.machine.nodeRegistry[NodeID(20)] == nil)
+        #expect(rig.machine.nodeRegistry[NodeID(10)]?.standing == .gone)
+        let count = rig.machine.nodeRegistry.nodes.count
+        #expect(count == RangeLimits.replicasMax)
+        rig.reload()
+        #expect(rig.machine.nodeRegistry.nodes.count == count)
+    }
+
+    @Test("bytes that are no command change nothing")
+    func malformed() {
+        let rig = Rig.bootstrapped()
+        let before = rig.machine.nodeRegistry
+        for bytes in [[], [1], [1, 9], [2, 1], [1, 2, 0], [1, 1, 3, 255, 255]] as [[UInt8]] {
+            bytes.withRawSpan {
+                rig.machine.apply(
+                    $0, at: ApplyPosition(index: 99, time: .zero, term: 1, isLeader: true),
+                    output: rig.output)
+            }
+            #expect(rig.output.result.array.last == NodeRegistryResponse.malformed.rawValue)
+        }
+        #expect(rig.machine.nodeRegistry == before)
+    }
+
+    // MARK: Placement
+
+    private static func address(
+        _ rig: Rig, _ number: UInt64, away: Set<NodeID> = [], voting: [NodeID] = [],
+        store: StoreKind = .retain
+    ) -> (voters: [NodeID], learners: [NodeID]) {
+        Placement.members(
+            of: RangeID(store: store, number: number), nodeRegistry: rig.machine.nodeRegistry,
+            away: away,
+            voting: voting, following: [])
+    }
+
+    @Test("each of a few nodes has a replica, an odd number votes, and all get as many")
+    func placement() {
+        for count in 1...7 as ClosedRange<UInt64> {
+            let rig = Rig.bootstrapped(count)
+            var votes: [NodeID: Int] = [:]
+            for number in 0..<count * 10 {
+                let (voters, learners) = Self.address(rig, number)
+                #expect(Set(voters + learners).count == Int(count))
+                #expect(voters.count == [1, 1, 3][min(Int(count), 3) - 1])
+                for node in voters { votes[node, default: 0] += 1 }
+            }
+            #expect(Set(votes.values).count == 1 && votes.count == Int(count))
+        }
+    }
+
+    @Test("of many nodes all have the roster, the same seven the routes, and voters the sessions")
+    func placementOfMany() {
+        let rig = Rig.bootstrapped(10)
+        func holders(_ store: StoreKind, away: Set<NodeID> = []) -> [Set<NodeID>] {
+            (0..<10 as Range<UInt64>).map {
+                let (voters, learners) = Self.address(rig, $0, away: away, store: store)
+                #expect(voters.count == 3)
+                return Set(voters + learners)
+            }
+        }
+        #expect(holders(.system).allSatisfy { $0.count == 10 })
+        #expect(Set(holders(.dist)) == [Set((1...7).map { NodeID($0) })])
+        #expect(Set(holders(.dist, away: [NodeID(1)])) == [Set((2...8).map { NodeID($0) })])
+        #expect(Set(holders(.retain)).map(\.count) == Array(repeating: 7, count: 10))
+        #expect(Set(holders(.inbox)).map(\.count) == Array(repeating: 3, count: 10))
+    }
+
+    @Test("the number of copies outlives a start, and is seven where the founders named none")
+    func copies() throws {
+        let command = NodeRegistryCommand.found(
+            [(NodeID(1), Rig.address(1))], votersMax: 3, copiesMax: 4)
+        let rig = Rig()
+        #expect(rig.apply(command) == .done)
+        rig.reload()
+        #expect(rig.machine.nodeRegistry.copiesMax == 4)
+        let earlier = Array(command.encoded.dropLast())
+        #expect(earlier.withRawSpan { try? NodeRegistryCommand($0) }?.encoded == earlier + [7])
+    }
+
+    @Test("of two nodes the one that votes goes on doing so; what three voted in is shared")
+    func placementOfTwo() {
+        let rig = Rig.bootstrapped(2)
+        let all = [NodeID(1), NodeID(2), NodeID(3)]
+        var votes: Set<NodeID> = []
+        for number in 0..<8 as Range<UInt64> {
+            for node in all.prefix(2) {
+                let (voters, learners) = Self.address(rig, number, voting: [node])
+                #expect(voters == [node] && learners.count == 1)
+            }
+            votes.formUnion(Self.address(rig, number, voting: all).voters)
+        }
+        #expect(votes.count == 2)
+    }
+
+    @Test("where the last node that stays is removed, nobody else gets a vote")
+    func placementOfNobody() {
+        let rig = Rig.bootstrapped(2)
+        #expect(rig.apply(.leave(NodeID(1))) == .done)
+        rig.end(2, 1)
+        #expect(rig.apply(.remove(NodeID(2))) == .done)
+        let (voters, learners) = Self.address(rig, 1, voting: [NodeID(1)])
+        #expect(voters.isEmpty && learners == [NodeID(1)])
+    }
+
+    @Test("leaders are spread over the voters, and the next one leads where one is dead")
+    func leaders() {
+        let rig = Rig.bootstrapped(3)
+        func leader(_ number: UInt64) -> NodeID? {
+            Placement.leader(among: Self.address(rig, number).voters, rig.machine.nodeRegistry)
+        }
+        #expect(Set((0..<3).map(leader)).count == 3)
+        let (dead, other) = (leader(0), leader(1))
+        rig.end(dead?.rawValue ?? 0, 1)
+        #expect(leader(0) == other && leader(1) == other)
+    }
+
+    @Test("who leaves keeps a copy and has no vote; who has gone has neither")
+    func placementOfLeaving() {
+        let rig = Rig.bootstrapped(4)
+        for command in [NodeRegistryCommand.leave(NodeID(2)), .left(NodeID(2))] {
+            #expect(rig.apply(command) == .done)
+            for number in 0..<8 as Range<UInt64> {
+                let (voters, learners) = Self.address(rig, number)
+                #expect(voters.count == 3 && learners == [NodeID(2)])
+            }
+        }
+        rig.end(2, 1)
+        #expect(Self.address(rig, 1).learners.isEmpty)
+    }
+
+    @Test("who is away for long loses its votes only to others who can take them")
+    func placementOfAbsent() {
+        let rig = Rig.bootstrapped(4)
+        let absent = NodeID(1)
+        for number in 0..<8 as Range<UInt64> {
+            let (voters, learners) = Self.address(
+                rig, number, away: [absent], voting: [absent, NodeID(2), NodeID(3)])
+            #expect(voters.count == 3 && learners == [absent])
+        }
+        let three = Rig.bootstrapped(3)
+        let all = [absent, NodeID(2), NodeID(3)]
+        #expect(Set(Self.address(three, 1, away: [absent], voting: all).voters) == Set(all))
+        // It has no vote to keep: nobody waits for it to get one.
+        #expect(Self.address(three, 1, away: [absent], voting: [NodeID(2)]).voters.count == 2)
+    }
+}

@@ -1,0 +1,264 @@
+import Base
+import KV
+import RangeSimulation
+import Testing
+
+/// The consensus of three nodes for one range. Logs are written at once, mail arrives with the next
+/// tick.
+private final class Trio {
+    final class Member {
+        let node: NodeID
+        let sendBuffer = SendBuffer()
+        let machine: ConsensusMachine
+        let log: PromptLog
+        var isLeading = false
+        var isDown = false
+        /// Proposals that were refused.
+        var refusals = 0
+
+        init(_ node: NodeID) throws {
+            self.node = node
+            let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: node)
+            log = try PromptLog(SimulatedDisk(seed: node.rawValue), as: identity)
+            machine = ConsensusMachine(
+                address: WorkerAddress(node: node, worker: .consensus), sendBuffer: sendBuffer,
+                logPort: log,
+                recovery: log.recovery)
+        }
+
+        var home: WorkerAddress { WorkerAddress(node: node, worker: WorkerIndex(0)) }
+
+        func receive(_ kind: KV.MessageKind, _ encode: (inout ByteWriter) -> Void) {
+            var writer = ByteWriter()
+            encode(&writer)
+            machine.receive(kind, writer.array.span.bytes, from: home)
+        }
+
+        func endTurn() { log.endTurn(of: machine) }
+
+        func propose() {
+            receive(.entryProposal) { writer in
+                writer.append(rangeID: Trio.range)
+                writer.append(UInt8(7))
+            }
+        }
+    }
+
+    static let range = RangeID(store: .inbox, number: 1)
+    let members: [Member]
+
+    init() throws {
+        members = try (1...3).map { try Member(NodeID($0)) }
+        let start = OpenedReplica(
+            covered: CoveredEntries(range: Self.range, index: 1, term: 1),
+            members: GroupMembers(voters: members.map(\.node)),
+            history: TermHistory(from: LogPosition(index: 1, term: 1)))
+        for member in members { member.receive(.replicaOpened) { start.encode(into: &$0) } }
+    }
+
+    func tick(_ count: Int) {
+        for _ in 0..<count {
+            let running = members.filter { !$0.isDown }
+            for member in running {
+                member.machine.tick(wallTime: .zero)
+                member.endTurn()
+            }
+            for member in running { deliverMail(of: member) }
+        }
+    }
+
+    private func deliverMail(of sender: Member) {
+        for block in sender.sendBuffer.blocks {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
+                if block.address == sender.home {
+                    if kind == .entryRefused { sender.refusals += 1 }
+                    guard kind == .leadership else { return }
+                    var reader = ByteReader(body)
+                    sender.isLeading = (try? Leadership(body, reader: &reader))?.isHere ?? false
+                } else {
+                    let receiver = members.first { $0.node == block.address.node && !$0.isDown }
+                    receiver?.machine.receive(
+                        kind, body, from: WorkerAddress(node: sender.node, worker: .consensus))
+                }
+            }
+            block.bytes.removeAll()
+        }
+    }
+
+    /// The leader's home wishes that a member leads.
+    func favour(_ member: Member) {
+        leader?.receive(.reconfigureRequest) {
+            ReconfigureRequest(
+                range: Self.range, voters: members.map(\.node), learners: [], leader: member.node
+            ).encode(into: &$0)
+        }
+    }
+
+    /// Who leads, and nobody else does.
+    var leader: Member? {
+        let leading = members.filter(\.isLeading)
+        return leading.count == 1 ? leading[0] : nil
+    }
+}
+
+/// A node that ends in good order: nobody has to notice that it is gone.
+struct EndingTests {
+    @Test("who ends gives away what it leads at once, and gets nothing back")
+    func handsOver() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let first = try #require(trio.leader)
+        first.machine.beginShutdown()
+        // A fraction of an election timeout.
+        trio.tick(6)
+        let heir = try #require(trio.leader)
+        #expect(heir !== first)
+        trio.favour(first)
+        trio.tick(100)
+        #expect(trio.leader === heir)
+    }
+
+    @Test("who ends hands over to a node that has everything that is committed", arguments: 0...1)
+    func passesOverTheLate(late: Int) throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let leader = try #require(trio.leader)
+        let others = trio.members.filter { $0 !== leader }
+        others[late].log.isHanging = true
+        leader.propose()
+        trio.tick(4)
+        leader.machine.beginShutdown()
+        trio.tick(10)
+        #expect(trio.leader === others[1 - late])
+    }
+
+    @Test("a node that ends knows when others lead what it has led")
+    func knowsItsHeirs() {
+        let stage = LeaderStage(.inbox)
+        #expect(stage.leadsForOthers)
+        stage.follow(2)
+        #expect(!stage.leadsForOthers)
+    }
+
+    @Test("a leader that is to go hands over to a node that is there, and goes on until then")
+    func passesOverTheDead() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let leader = try #require(trio.leader)
+        let others = trio.members.filter { $0 !== leader }
+        others[0].isDown = true
+        trio.tick(30)
+        func leave(to heir: Trio.Member) {
+            let learners = trio.members.map(\.node).filter { $0 != heir.node }
+            leader.receive(.reconfigureRequest) {
+                ReconfigureRequest(range: Trio.range, voters: [heir.node], learners: learners)
+                    .encode(into: &$0)
+            }
+        }
+        leave(to: others[0])
+        trio.tick(2)
+        leader.propose()
+        trio.tick(2)
+        #expect(leader.refusals == 0)
+        leave(to: others[1])
+        trio.tick(20)
+        #expect(trio.leader === others[1])
+    }
+
+    @Test("where all end, somebody goes on leading")
+    func allEnd() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        for member in trio.members { member.machine.beginShutdown() }
+        trio.tick(6)
+        let leader = try #require(trio.leader)
+        trio.tick(100)
+        #expect(trio.leader === leader)
+    }
+}
+
+/// A node whose disk does not answer: what it leads would stand still, though others have it all.
+struct HangingDiskTests {
+    @Test("who cannot write gives away what it leads, and may lead again once it can")
+    func handsOver() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let first = try #require(trio.leader)
+        first.log.isHanging = true
+        first.propose()
+        trio.tick(100)
+        let heir = try #require(trio.leader)
+        #expect(heir !== first)
+        trio.favour(first)
+        trio.tick(100)
+        #expect(trio.leader === heir)
+        first.log.isHanging = false
+        trio.tick(100)
+        trio.favour(first)
+        trio.tick(100)
+        #expect(trio.leader === first)
+    }
+
+    @Test("who writes slowly goes on leading")
+    func slow() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let leader = try #require(trio.leader)
+        for _ in 0..<10 {
+            leader.log.isHanging = true
+            leader.propose()
+            trio.tick(30)
+            #expect(trio.leader === leader)
+            leader.log.isHanging = false
+            trio.tick(1)
+        }
+        #expect(trio.leader === leader && leader.refusals == 0)
+    }
+
+    @Test("where nobody can write, somebody goes on leading")
+    func allHang() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let leader = try #require(trio.leader)
+        for member in trio.members { member.log.isHanging = true }
+        leader.propose()
+        trio.tick(200)
+        #expect(trio.leader === leader && leader.machine.metrics.refusals == 0)
+    }
+}
+
+/// A new leader whom a living node does not answer, though others may reach that one.
+struct ApartTests {
+    private func recordSilence(to member: Trio.Member) {
+        member.receive(.nodeSilent) { $0.append(bigEndian: UInt64(4)) }
+    }
+
+    @Test("who does not reach a node gives away what it leads, and may lead again after a time")
+    func handsOver() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let first = try #require(trio.leader)
+        recordSilence(to: first)
+        trio.tick(20)
+        let heir = try #require(trio.leader)
+        #expect(heir !== first)
+        trio.favour(first)
+        trio.tick(100)
+        #expect(trio.leader === heir)
+        let tick = ConsensusOptions().tick
+        trio.tick(Int(RangeLimits.absenceMax.nanoseconds / tick.nanoseconds))
+        trio.favour(first)
+        trio.tick(100)
+        #expect(trio.leader === first)
+    }
+
+    @Test("where nobody reaches it, somebody goes on leading")
+    func allApart() throws {
+        let trio = try Trio()
+        trio.tick(100)
+        let leader = try #require(trio.leader)
+        for member in trio.members { recordSilence(to: member) }
+        trio.tick(200)
+        #expect(trio.leader === leader)
+    }
+}

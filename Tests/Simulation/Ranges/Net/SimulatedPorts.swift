@@ -1,0 +1,199 @@
+import Base
+import KV
+
+/// The log's writer thread: what has queued up is one write and one sync, and complete when that
+/// has taken its time.
+package final class SimulatedLogPort: LogPort {
+    private let log: EntryLog
+    private var waiting: [LogBatch] = []
+    private var syncing: [LogBatch] = []
+    private var syncedAt = 0
+    /// As safe as they were to be; taken by the cluster loop in its next turn.
+    private(set) var written: [LogBatch] = []
+
+    package init(_ log: EntryLog) { self.log = log }
+
+    package var isIdle: Bool { waiting.isEmpty && syncing.isEmpty && written.isEmpty }
+
+    package func write(_ batch: LogBatch) { waiting.append(batch) }
+
+    /// What the node's shell asks for where the log has grown too long.
+    func moveTails(by consensus: ConsensusMachine) {
+        consensus.moveTails(of: log.rangesPinningOldest, logBytes: log.byteCount)
+    }
+
+    package func takeWritten() -> [LogBatch] {
+        defer { written = [] }
+        return written
+    }
+
+    /// The order is that of `LogWriter`. `latency`: steps that a sync takes.
+    package func work(at step: Int, latency: Int) throws(StoreError) {
+        if !syncing.isEmpty {
+            guard step >= syncedAt else { return }
+            try log.sync()
+            written += syncing
+            syncing = []
+            if log.hasCompacted { try log.removeCovered() }
+        }
+        guard !waiting.isEmpty else { return }
+        let group = waiting
+        waiting = []
+        try log.append(group)
+        written += group.filter { !$0.isDurable }
+        syncing = group.filter(\.isDurable)
+        syncedAt = step + latency
+    }
+}
+
+/// The state store's threads: reads are answered in any order, a checkpoint is written at one
+/// moment and known to be at a later one.
+package final class SimulatedStateStorePort: StateStorePort {
+    private enum Job {
+        case read([[UInt8]], ticket: UInt64)
+        case ingest(Checkpoint)
+        case install(RangeID, KeyBounds?)
+        case remove(RangeID, KeyBounds)
+        case load(KeyBounds)
+        /// What was done a while ago is known.
+        case tell((RangeHost) -> Void)
+    }
+
+    private let store: MemoryStateStore
+    private let stage: SnapshotStage
+    private var jobs: [(step: Int, job: Job)] = []
+    private var random: SeededRandom
+    /// Of the worker's last turn.
+    private var step = 0
+    var delayMax = 20
+
+    package var isIdle: Bool { jobs.isEmpty }
+
+    package init(_ store: MemoryStateStore, _ stage: SnapshotStage, seed: UInt64) {
+        self.store = store
+        self.stage = stage
+        random = SeededRandom(seed: seed)
+    }
+
+    package func read(_ range: StoreKind, _ keys: [[UInt8]], ticket: UInt64) {
+        add(.read(keys.map { [range.rawValue] + $0 }, ticket: ticket))
+    }
+
+    package func write(_ checkpoint: Checkpoint) { add(.ingest(checkpoint)) }
+
+    package func release(_ checkpoint: Checkpoint) {}
+
+    package func install(_ range: RangeID, replacing bounds: KeyBounds?) {
+        add(.install(range, bounds))
+    }
+    package func remove(_ range: RangeID, _ bounds: KeyBounds) { add(.remove(range, bounds)) }
+    package func load(_ bounds: KeyBounds) { add(.load(bounds)) }
+
+    private func add(_ job: Job) { jobs.append((step + 1 + random.below(delayMax), job)) }
+
+    /// Does what is due by now, and tells the host.
+    package func deliver(to host: RangeHost, at step: Int) {
+        self.step = step
+        let due = jobs.filter { $0.step <= step }
+        jobs.removeAll { $0.step <= step }
+        for (_, job) in due {
+            switch job {
+            case .read(let keys, let ticket): host.completeRead(ticket, store.get(keys))
+            case .ingest(let checkpoint):
+                store.ingest(checkpoint)
+                add(.tell { $0.completeCheckpoint() })
+            case .install(let range, let bounds):
+                let state = sure { () throws(StoreError) in
+                    try stage.install(range, replacing: bounds)
+                }
+                add(.tell { $0.completeInstall(range, state) })
+            case .remove(let range, let bounds):
+                sure { () throws(StoreError) in try stage.remove(range, bounds) }
+                add(.tell { $0.completeRemoval(range) })
+            case .load(let bounds):
+                host.completeLoad(
+                    store.scan(bounds, ScanLimits(bytesMax: 1_024, rowsMax: 16)))
+            case .tell(let tell): tell(host)
+            }
+        }
+    }
+}
+
+/// The thread that moves snapshots: one job after the other.
+package final class SimulatedSnapshotPort: SnapshotPort {
+    private let stage: SnapshotStage
+    private var jobs: [(step: Int, job: (SnapshotStage, ConsensusMachine) -> Void)] = []
+    private var random: SeededRandom
+    private var step = 0
+
+    package var isIdle: Bool { jobs.isEmpty }
+
+    package init(_ stage: SnapshotStage, seed: UInt64) {
+        self.stage = stage
+        random = SeededRandom(seed: seed)
+    }
+
+    package func read(_ range: RangeID, number: UInt64, at offset: UInt64) {
+        add { stage, consensus in
+            consensus.completeRead(
+                number,
+                sure { () throws(StoreError) in
+                    try stage.read(range, number: number, at: offset)
+                })
+        }
+    }
+
+    package func close(_ number: UInt64) { add { stage, _ in stage.close(number) } }
+
+    package func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {
+        add { stage, consensus in
+            let verdict = sure { () throws(StoreError) in
+                try stage.take(part, of: range, number: number)
+            }
+            consensus.completeTake(range, number: number, end: part.end, verdict)
+        }
+    }
+
+    package func drop(_ range: RangeID) { add { stage, _ in stage.drop(range) } }
+
+    private func add(_ job: @escaping (SnapshotStage, ConsensusMachine) -> Void) {
+        jobs.append((max(step + 1 + random.below(8), jobs.last?.step ?? 0), job))
+    }
+
+    /// Does what is due by now.
+    package func work(for consensus: ConsensusMachine, at step: Int) {
+        self.step = step
+        while let next = jobs.first, next.step <= step {
+            jobs.removeFirst()
+            next.job(stage, consensus)
+        }
+    }
+}
+
+/// The simulated store never fails.
+private func sure<R>(_ body: () throws(StoreError) -> R) -> R {
+    do throws(StoreError) {
+        return try body()
+    } catch {
+        preconditionFailure("the simulated store says \(error)")
+    }
+}
+
+extension MemoryStateStore {
+    func ingest(_ checkpoint: Checkpoint) {
+        ingest { writer in
+            checkpoint.forEachRow { key, value in
+                if let value {
+                    writer.put(key, RawSpan(_unsafeBytes: value))
+                } else {
+                    writer.delete(key)
+                }
+            }
+        }
+    }
+
+    /// Every row in the bounds, in key order.
+    func forEachRow(in bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> Void) {
+        scan(bounds, ScanLimits(bytesMax: .max, rowsMax: .max)).forEach(body)
+    }
+}

@@ -1,0 +1,164 @@
+import Base
+import Broker
+import MQTT
+import Policy
+
+/// A stored session whose subscriptions come and go, by its client and by the operator in turn.
+///
+/// In the end they must be what was last agreed on, and messages must come by these and no others.
+package final class ResubscribingClient {
+    private enum Errand {
+        /// Asked by the client, on a connection.
+        case client(packetID: UInt16, connection: Int)
+        /// Asked at a worker of the query door, which always answers, unless its node dies.
+        case admin(ticket: UInt64, worker: Int, life: Int)
+    }
+
+    private struct Change {
+        var filter: String
+        var isWanted: Bool
+        var errand: Errand
+    }
+
+    /// What is known of a filter.
+    private enum Standing {
+        case wanted
+        case unwanted
+        /// Nobody has said what became of its last change.
+        case unknown
+    }
+
+    private static let filters = ["w/0", "w/+", "w/1/#"]
+    private static let options = SubscriptionOptions(
+        maximumQoS: .atLeastOnce, noLocal: false, retainAsPublished: false, retainHandling: .send)
+    private static let topics = ["w/0", "w/1", "w/1/2"]
+    /// Steps in which a command arrives whose outcome nobody knows.
+    private static let commandSteps = 200
+
+    package let client: RigClient
+    private let rig: Rig
+    private let admin: RigAdminClient
+    private var change: Change?
+    /// Before it, a change of unknown outcome may still be made.
+    private var restsUntil = 0
+    private var standings: [String: Standing] = [:]
+    /// Changes that were agreed on.
+    package private(set) var changes = 0
+
+    package init(_ rig: Rig, _ admin: RigAdminClient, _ name: String) {
+        self.rig = rig
+        self.admin = admin
+        client = RigClient(rig, name)
+        for filter in Self.filters { standings[filter] = .unwanted }
+    }
+
+    private var name: AdminSessionName {
+        AdminSessionName(tenant: .standard, clientID: Array(client.clientID.utf8))
+    }
+
+    /// Nothing is under way, and everything is known.
+    package var isSettled: Bool {
+        client.isConnected && change == nil && !standings.values.contains(.unknown)
+    }
+
+    package func act(_ step: Int, isQuiet: Bool, _ random: inout SeededRandom) {
+        client.receive()
+        if client.link == nil {
+            let worker = random.below(rig.rigWorkers.count)
+            client.connect(to: worker, cleanStart: false, expirySeconds: 3_600)
+        }
+        // What a node sends that is cut off arrives when it is not any more.
+        if rig.isHoldingMail { restsUntil = max(restsUntil, step + Self.commandSteps) }
+        if let change {
+            see(change, step)
+        } else if step < restsUntil, standings.values.contains(.unknown) {
+            return
+        } else if let unknown = Self.filters.first(where: { standings[$0] == .unknown }) {
+            begin(unknown, isWanted: true, &random)
+        } else if !isQuiet, random.chance(percent: 10) {
+            let filter = Self.filters[random.below(Self.filters.count)]
+            begin(filter, isWanted: standings[filter] == .unwanted, &random)
+        }
+        if !isQuiet, client.isConnected, random.below(1_000) < 3 { client.cut() }
+    }
+
+    private func begin(_ filter: String, isWanted: Bool, _ random: inout SeededRandom) {
+        // Its session is made by its first connection.
+        guard client.isConnected else { return }
+        let errand: Errand
+        if random.chance(percent: 50) {
+            let packetID =
+                isWanted
+                ? client.subscribe([filter], qos: .atLeastOnce) : client.unsubscribe([filter])
+            errand = .client(packetID: packetID, connection: client.connectionCount)
+        } else {
+            let worker = random.below(rig.rigWorkers.count)
+            guard rig.isServing(worker / rig.options.workers) else { return }
+            let subscription = AdminSubscription(
+                filter: Array(filter.utf8), options: Self.options)
+            let ticket = admin.post(
+                isWanted
+                    ? .subscribe(name, subscription)
+                    : .unsubscribe(name, filter: Array(filter.utf8)),
+                to: worker)
+            errand = .admin(ticket: ticket, worker: worker, life: rig.life(of: worker))
+        }
+        change = Change(filter: filter, isWanted: isWanted, errand: errand)
+    }
+
+    private func see(_ change: Change, _ step: Int) {
+        switch change.errand {
+        case .client(let packetID, let connection):
+            if let codes = client.responses[packetID], connection == client.connectionCount {
+                end(change, isDone: codes.allSatisfy { !$0.isFailure }, step)
+            } else if connection != client.connectionCount || !client.isConnected {
+                end(change, isDone: false, step)
+            }
+        case .admin(let ticket, let worker, let life):
+            switch admin.respond(ticket, by: worker) {
+            case .subscribed, .done: end(change, isDone: true, step)
+            case .refused(.notFound) where !change.isWanted: end(change, isDone: true, step)
+            case nil where rig.life(of: worker) == life: break
+            default: end(change, isDone: false, step)
+            }
+        }
+    }
+
+    private func end(_ change: Change, isDone: Bool, _ step: Int) {
+        standings[change.filter] = isDone ? change.isWanted ? .wanted : .unwanted : .unknown
+        if isDone { changes += 1 } else { restsUntil = step + Self.commandSteps }
+        self.change = nil
+    }
+
+    /// Looks at the session when everything is over, with messages of its own.
+    package func verify(_ journal: inout Journal) {
+        let wanted = Self.filters.filter { standings[$0] == .wanted }
+        guard case .subscriptionPage(let page, _) = admin.ask(.subscriptions(name, skip: 0)) else {
+            return journal.fail("\(client.clientID): nobody says what it has subscribed to")
+        }
+        let found = page.map { String(decoding: $0.filter, as: UTF8.self) }
+        if Set(found) != Set(wanted) {
+            journal.fail("\(client.clientID) has subscribed to \(found), not to \(wanted)")
+        }
+        for topic in Self.topics {
+            var message = AdminMessage(topic: Array(topic.utf8))
+            message.qos = .atLeastOnce
+            message.payload = Array("last \(client.clientID)".utf8)
+            _ = admin.ask(
+                .publish(AdminPublish(tenant: .standard, message: message)), while: [client])
+        }
+        _ = rig.run(500) {
+            client.receive()
+            return false
+        }
+        for topic in Self.topics {
+            let isOwed = wanted.contains { Journal.matches($0, topic) }
+            let count = client.received.filter {
+                $0.topic == topic && $0.payload == "last \(client.clientID)"
+            }.count
+            if (count > 0) != isOwed {
+                journal.fail("\(client.clientID) with \(wanted) got \(count) of \(topic)")
+            }
+        }
+    }
+}

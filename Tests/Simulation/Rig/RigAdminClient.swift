@@ -1,0 +1,72 @@
+import Base
+import Broker
+
+/// The query door of a rig: letters go straight to a worker, answers are read from its port.
+package final class RigAdminClient {
+    private let rig: Rig
+    private var nextTicket: UInt64 = 1
+
+    package init(_ rig: Rig) { self.rig = rig }
+
+    /// Hands a request over, to its worker or to another that passes it on; its answer is found
+    /// with `responses`.
+    package func post(_ request: NodeRequest, to worker: Int, at asked: Int? = nil) -> UInt64 {
+        let ticket = nextTicket
+        nextTicket += 1
+        let rigWorker = rig.rigWorkers[asked ?? worker]
+        rig.beginTurn(asked ?? worker)
+        let letter = request.letter(ticket: ticket, to: rig.rigWorkers[worker].worker.address)
+        letter.withUnsafeBytes { rigWorker.worker.receiveOutside($0) }
+        return ticket
+    }
+
+    /// Every answer with this ticket: there must be one.
+    package func responses(_ ticket: UInt64) -> [AdminResponse] {
+        rig.rigWorkers.flatMap { $0.port.adminResponses.filter { $0.ticket == ticket } }
+            .compactMap { AdminResponse.decode($0.response) }
+    }
+
+    /// What a worker has answered; nil if nothing yet.
+    package func respond(_ ticket: UInt64, by worker: Int) -> AdminResponse? {
+        rig.rigWorkers[worker].port.adminResponses.last { $0.ticket == ticket }
+            .flatMap { AdminResponse.decode($0.response) }
+    }
+
+    /// Asks and waits; nil if no answer comes.
+    package func ask(
+        _ request: NodeRequest, worker: Int = 0, at asked: Int? = nil,
+        while clients: [RigClient] = []
+    ) -> AdminResponse? {
+        let ticket = post(request, to: worker, at: asked)
+        let isAnswered = rig.run {
+            for client in clients { client.receive() }
+            return !self.responses(ticket).isEmpty
+        }
+        return isAnswered ? responses(ticket).first : nil
+    }
+
+    /// All pages of a list: of the ranges, then of the first node's workers.
+    package func sessions(_ list: AdminList) -> [AdminSession] {
+        pages(of: list) { (.storedSessions($0), WorkerIndex(0)) }
+            + pages(of: list) {
+                (.connectedSessions($0), AdminWorkerCursor($0.cursor)?.worker ?? WorkerIndex(0))
+            }
+    }
+
+    private func pages(
+        of list: AdminList, _ request: (AdminList) -> (NodeRequest, WorkerIndex)
+    ) -> [AdminSession] {
+        var list = list
+        var found: [AdminSession] = []
+        for _ in 0..<1_000 {
+            let (query, worker) = request(list)
+            guard case .sessionPage(let page) = ask(query, worker: Int(worker.rawValue)) else {
+                return found
+            }
+            found += page.sessions
+            if page.cursor.isEmpty { return found }
+            list.cursor = page.cursor
+        }
+        return found
+    }
+}
