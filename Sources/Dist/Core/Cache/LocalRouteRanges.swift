@@ -126,7 +126,7 @@ extension RouteCache {
         let isReadable = responseWriter.withSpan {
             draft.merge($0, ByteRange(offset: 0, count: $0.byteCount))
         }
-        invariant(isReadable, "the receivers of \(matched) cannot be read")
+        invariant(isReadable, "cannot parse the receivers of matched filters \(matched)")
         makeRoomForShared()
         let position = matched.withUnsafeBytes { hasher.hash($0, salt: metrics.responses) }
         draft.spreadTurns(position)

@@ -206,7 +206,7 @@ struct RouteItem {
 extension ByteWriter {
     /// Length u16 and bytes; the caller has checked the length.
     mutating func append(string16 bytes: UnsafeRawBufferPointer) {
-        invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes behind a 16-bit length")
+        invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes overflow a 16-bit length prefix")
         append(bigEndian: UInt16(truncatingIfNeeded: bytes.count))
         append(bytes)
     }

@@ -95,7 +95,7 @@ package struct FieldReader {
 extension ByteWriter {
     /// Appends bytes behind a 16-bit length; longer ones are a fault of the caller.
     mutating func append(bytes16 bytes: UnsafeRawBufferPointer) {
-        invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes behind a 16-bit length")
+        invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes overflow a 16-bit length prefix")
         append(bigEndian: UInt16(truncatingIfNeeded: bytes.count))
         append(bytes)
     }
@@ -114,7 +114,7 @@ extension ByteWriter {
     mutating func append<Element>(
         list16 list: [Element], _ element: (inout ByteWriter, Element) -> Void
     ) {
-        invariant(list.count <= 0xFFFF, "\(list.count) elements behind a 16-bit count")
+        invariant(list.count <= 0xFFFF, "\(list.count) elements overflow a 16-bit count prefix")
         append(bigEndian: UInt16(truncatingIfNeeded: list.count))
         for one in list { element(&self, one) }
     }

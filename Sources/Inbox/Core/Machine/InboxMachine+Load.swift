@@ -22,7 +22,7 @@ extension InboxMachine {
                 var row = FieldReader(rawValue)
                 invariant(
                     fields.isFine && kind != nil && row.u8() == InboxLimits.formatVersion,
-                    "a stored row of \(rawKey.count) and \(rawValue.count) bytes is not ours")
+                    "unrecognized inbox row: key \(rawKey.count), value \(rawValue.count) bytes")
                 guard let kind else { return }
                 let name = SessionName(tenant: tenant, clientID: clientID)
                 var index = find(name)
@@ -33,7 +33,7 @@ extension InboxMachine {
                 }
                 load(index, kind, &fields, &row)
                 schedule(index)
-                invariant(row.isFine, "a stored row of kind \(kind) is cut short")
+                invariant(row.isFine, "inbox row of kind \(kind) is truncated or malformed")
             }
         }
     }

@@ -282,7 +282,7 @@ extension InboxMachine {
         _ output: MachineOutput
     ) -> UInt64 {
         guard let parts = sessions[index].pointee.parts else {
-            invariantFailed("a read for a record that has nothing to be read for")
+            invariantFailed("read requested for an inbox record that has no queue or outbox")
         }
         parts.session = index
         lastReadToken += 1

@@ -127,7 +127,7 @@ struct OwnerTable: ~Copyable {
 
     private mutating func number(of address: WorkerAddress) -> UInt16 {
         if let known = addresses.firstIndex(of: address) { return UInt16(known) }
-        invariant(addresses.count < 0xFFFF, "more places than a cluster has workers")
+        invariant(addresses.count < 0xFFFF, "owner table exceeds 65,535 distinct loop addresses")
         addresses.append(address)
         return UInt16(addresses.count - 1)
     }
