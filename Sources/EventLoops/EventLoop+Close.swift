@@ -128,7 +128,7 @@ extension EventLoop {
     /// io_uring: a request of this connection has ended.
     func operationEnded(_ index: Int32) {
         let record = table[index]
-        invariant(record.pointee.operations > 0, "a request ended twice")
+        invariant(record.pointee.operations > 0, "io_uring request completed twice")
         record.pointee.operations -= 1
         if record.pointee.operations == 0, record.pointee.flags.contains(.tearing) {
             release(index)

@@ -58,20 +58,20 @@ package enum ConnectFailure: Error, Equatable, Sendable, CustomStringConvertible
         case .timeout: self = .timeout
         case .handshakeFailed(let text): self = .handshake(text)
         case .closedByUs: self = .closedByUs
-        case .peerClosed: self = .handshake("the server closed during the handshake")
-        case .inputLimit: self = .handshake("the server sent too much")
+        case .peerClosed: self = .handshake("the server closed the connection during the handshake")
+        case .inputLimit: self = .handshake("the server sent too much handshake data")
         }
     }
 
     package var description: String {
         switch self {
-        case .refused: "nobody listens there"
+        case .refused: "connection refused"
         case .unreachable(let errno): "unreachable: " + System.describe(errno)
-        case .timeout: "no answer in time"
+        case .timeout: "connection timed out"
         case .handshake(let text): text
-        case .exhausted(let errno): "nothing left here: " + System.describe(errno)
-        case .tableFull: "the loop holds as many connections as it may"
-        case .closedByUs: "given up"
+        case .exhausted(let errno): "out of local resources: " + System.describe(errno)
+        case .tableFull: "the loop's connection limit is reached"
+        case .closedByUs: "connection attempt cancelled"
         case .broken(let errno): System.describe(errno)
         }
     }

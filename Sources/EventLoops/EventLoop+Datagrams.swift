@@ -25,7 +25,7 @@ extension EventLoop {
         _ address: PeerAddress
     ) throws(LoopError) -> (socket: Int, address: PeerAddress) {
         guard datagramSockets.count < options.datagramSocketsMax else {
-            throw .cannotListen(on: "\(address)", reason: "the loop has no room for a socket")
+            throw .cannotListen(on: "\(address)", reason: "too many UDP sockets on this loop")
         }
         let descriptor = apus_datagram_socket(address.address.isV4 ? AF_INET : AF_INET6)
         guard descriptor >= 0 else { throw unopened(address, descriptor) }
@@ -46,7 +46,7 @@ extension EventLoop {
     }
 
     private func unopened(_ address: PeerAddress, _ result: Int32) -> LoopError {
-        .cannotListen(on: "\(address) (datagrams)", reason: System.describe(-result))
+        .cannotListen(on: "\(address) (UDP)", reason: System.describe(-result))
     }
 
     /// False if the kernel did not take it: counted, and lost.

@@ -114,12 +114,12 @@ extension EventLoop {
     ) {
         invariant(
             range.lowerBound >= 0 && range.upperBound <= block.count,
-            "\(range) of \(block.count) shared bytes")
+            "range \(range) exceeds a shared block of \(block.count) bytes")
         if range.count <= Self.shareMin {
             return append(connection, UnsafeRawBufferPointer(rebasing: block.bytes[range]))
         }
         guard let record = findOpen(connection) else { return }
-        invariant(!record.pointee.flags.contains(.claimed), "a shared block inside a claim")
+        invariant(!record.pointee.flags.contains(.claimed), "appendShared during a claim")
         block.retain()
         let tail = record.pointee.outputTail
         link(
@@ -153,7 +153,7 @@ extension EventLoop {
         }
         let block = pool.take(atLeast: size)
         let base = block.baseAddress.unsafelyUnwrapped
-        invariant(block.count <= Int32.max, "\(count) bytes of output at once")
+        invariant(block.count <= Int32.max, "output block of \(count) bytes is too large")
         link(
             record,
             OutputSegment(

@@ -75,16 +75,17 @@ package struct LoopOptions: Sendable {
 
     /// Relations that the code relies on.
     func check() {
-        invariant(workers > 0 && workers < Int(UInt16.max), "\(workers) workers")
+        invariant(workers > 0 && workers < Int(UInt16.max), "invalid loop count \(workers)")
         // An index must fit the 28 bits that a poller's token has for it.
         invariant(
-            connectionsMax > 0 && connectionsMax < 1 << 28, "\(connectionsMax) connections a loop")
+            connectionsMax > 0 && connectionsMax < 1 << 28,
+            "invalid connection limit \(connectionsMax) per loop")
         // A small kept tail is copied to the front of the read buffer; room must remain behind it.
-        invariant(readSize >= 4 * EventLoop.smallTailMax, "read size \(readSize)")
-        invariant(outputLow < outputHigh, "watermarks \(outputLow), \(outputHigh)")
+        invariant(readSize >= 4 * EventLoop.smallTailMax, "read size \(readSize) is too small")
+        invariant(outputLow < outputHigh, "low watermark \(outputLow) >= high \(outputHigh)")
         invariant(
             uringBufferCount & (uringBufferCount - 1) == 0 && uringBufferCount <= 32768,
-            "\(uringBufferCount) buffers")
+            "io_uring buffer count \(uringBufferCount) must be a power of two up to 32768")
     }
 }
 

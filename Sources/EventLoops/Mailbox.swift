@@ -113,7 +113,7 @@ struct Mailbox: ~Copyable {
         _ count: Int, to worker: WorkerIndex, pool: inout BlockPool
     ) -> UnsafeMutableRawPointer {
         if Int(worker.rawValue) >= workers {
-            invariantFailed("mail to loop \(worker.rawValue) of \(workers)")
+            invariantFailed("mail to loop \(worker.rawValue), but there are \(workers) loops")
         }
         let draft = drafts + Int(worker.rawValue)
         if let block = draft.pointee.block,
@@ -128,7 +128,7 @@ struct Mailbox: ~Copyable {
         _ draft: UnsafeMutablePointer<Draft>, _ count: Int, pool: inout BlockPool
     ) -> UnsafeMutableRawPointer {
         let needed = draft.pointee.count + count + MailBlock.headerSize
-        invariant(needed <= MailBlock.countMax, "\(needed) bytes of mail kept for one loop")
+        invariant(needed <= MailBlock.countMax, "mail backlog of \(needed) bytes is too large")
         let larger = pool.take(atLeast: max(needed, draft.pointee.capacity * 2, 4096))
         let base = larger.baseAddress.unsafelyUnwrapped
         if let block = draft.pointee.block {

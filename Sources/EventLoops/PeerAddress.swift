@@ -60,7 +60,7 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
 
     /// Calls `body` with the address in the kernel's form. Not for Unix sockets.
     func withKernelForm<R>(_ body: (UnsafePointer<sockaddr>, UInt32) -> R) -> R {
-        invariant(!isUnix, "a Unix socket has no address of this form")
+        invariant(!isUnix, "a Unix socket has no IP socket address")
         var storage = sockaddr_storage()
         storage.ss_family = sa_family_t(address.isV4 ? AF_INET : AF_INET6)
         let size =

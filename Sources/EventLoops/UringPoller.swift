@@ -43,7 +43,7 @@ struct UringPoller {
         let text = System.describe(error)
         switch error {
         case EINVAL, ENOSYS: return text + "; io_uring needs Linux 6.1 or newer"
-        case ENOMEM: return text + "; raise the limit of locked memory (ulimit -l)"
+        case ENOMEM: return text + "; raise the locked memory limit (ulimit -l)"
         case EPERM: return text + "; a seccomp filter or kernel.io_uring_disabled forbids it"
         default: return text
         }
@@ -160,7 +160,7 @@ struct UringPoller {
         if apus_uring_room(&state.pointee.uring) { return }
         submit()
         invariant(
-            apus_uring_room(&state.pointee.uring), "the kernel takes no requests from the ring")
+            apus_uring_room(&state.pointee.uring), "io_uring submission queue is still full")
     }
 
     private func submit() {

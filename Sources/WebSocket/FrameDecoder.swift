@@ -57,7 +57,7 @@ package struct FrameDecoder {
     ) -> FrameEvent {
         guard let base = buffer.baseAddress, phase != .closed else { return .exhausted }
         invariant(
-            window.rawStart <= buffer.count, "\(window) in a buffer of \(buffer.count) bytes")
+            window.rawStart <= buffer.count, "\(window) exceeds a \(buffer.count)-byte buffer")
         while true {
             if remaining > 0 { movePayload(base, end: buffer.count) }
             let read = window.rawStart

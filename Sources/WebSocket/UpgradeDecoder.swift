@@ -145,12 +145,12 @@ package enum UpgradeRefusal: Equatable, Sendable {
     package var reason: String {
         switch self {
         case .badRequest(let reason): reason
-        case .originNotAllowed: "pages of this origin may not connect"
-        case .pathNotFound: "there is no MQTT at this path"
-        case .methodNotAllowed: "a WebSocket is opened with GET"
-        case .upgradeRequired: "this port speaks WebSocket, version 13"
+        case .originNotAllowed: "this origin is not allowed"
+        case .pathNotFound: "no MQTT endpoint at this path"
+        case .methodNotAllowed: "a WebSocket upgrade must use GET"
+        case .upgradeRequired: "this port requires a WebSocket upgrade (version 13)"
         case .headerTooLarge: "the request header is too large"
-        case .versionNotSupported: "a WebSocket is opened with HTTP/1.1"
+        case .versionNotSupported: "a WebSocket upgrade must use HTTP/1.1"
         }
     }
 }

@@ -27,7 +27,7 @@ struct UpgradeFields {
         var lineCount = 0
         while start < end - 2 {
             guard let line = lineEnd(bytes, from: start) else {
-                return .badRequest("a line of the header has a control character")
+                return .badRequest("a header line contains a control character")
             }
             let refusal =
                 lineCount == 0
@@ -52,12 +52,12 @@ struct UpgradeFields {
     ) -> UpgradeRefusal? {
         guard let first = line.first(where: { bytes.byte($0) == 0x20 }),
             let last = line.last(where: { bytes.byte($0) == 0x20 }), first < last
-        else { return .badRequest("the request line has not three parts") }
+        else { return .badRequest("malformed request line") }
         method = line.lowerBound..<first
         target = first + 1..<last
         let version = last + 1..<line.upperBound
         guard !target.isEmpty, target.allSatisfy({ bytes.byte($0) > 0x20 }) else {
-            return .badRequest("the request line has not three parts")
+            return .badRequest("malformed request line")
         }
         guard HeaderText.equals(bytes, version, Array("HTTP/1.1".utf8), ignoringCase: false) else {
             let name = Array("HTTP/".utf8)
@@ -73,7 +73,7 @@ struct UpgradeFields {
         guard let colon = line.first(where: { bytes.byte($0) == UInt8(ascii: ":") }),
             colon > line.lowerBound,
             (line.lowerBound..<colon).allSatisfy({ HeaderText.isTokenByte(bytes.byte($0)) })
-        else { return .badRequest("a header field has no proper name") }
+        else { return .badRequest("invalid header field name") }
         let name = line.lowerBound..<colon
         let value = HeaderText.trimmed(bytes, colon + 1..<line.upperBound)
         note(bytes, name, value)
@@ -169,8 +169,8 @@ struct UpgradeFields {
         guard HeaderText.equals(bytes, method, Array("GET".utf8), ignoringCase: false) else {
             return .methodNotAllowed
         }
-        guard !hasBody else { return .badRequest("a request for a WebSocket has no body") }
-        guard hostCount == 1 else { return .badRequest("a request names one host") }
+        guard !hasBody else { return .badRequest("an upgrade request must not have a body") }
+        guard hostCount == 1 else { return .badRequest("exactly one Host header is required") }
         let path = bytes.extracting(path(bytes)).array
         guard options.paths.contains(path) else { return .pathNotFound }
         guard hasUpgrade, hasConnectionUpgrade,
@@ -180,7 +180,7 @@ struct UpgradeFields {
         guard subprotocol != .none || !options.requiresSubprotocol else {
             return .badRequest(
                 offersSubprotocol
-                    ? "no subprotocol offered is mqtt or mqttv3.1"
+                    ? "none of the offered subprotocols is mqtt or mqttv3.1"
                     : "Sec-WebSocket-Protocol must offer mqtt or mqttv3.1")
         }
         return nil

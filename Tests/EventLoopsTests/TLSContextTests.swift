@@ -45,14 +45,14 @@ struct TLSContextTests {
             ("No such file", fault { $0.certificates[0].key = missing }),
             ("no PEM certificate", fault { $0.certificates[0].chain = empty }),
             ("no PEM private key", fault { $0.certificates[0].key = empty }),
-            ("does not belong", fault { $0.certificates[0].key = other.key }),
+            ("does not match", fault { $0.certificates[0].key = other.key }),
             ("is encrypted", fault { $0.certificates[0].key = sealed }),
             ("needs a certificate", fault { $0.certificates = [] }),
-            ("no cipher", fault { $0.ciphers = "NONSENSE" }),
+            ("no known cipher", fault { $0.ciphers = "NONSENSE" }),
             ("unknown cipher suite", fault { $0.cipherSuites = "NONSENSE" }),
             ("1 to 255 bytes", fault { $0.protocols = [""] }),
-            ("nobody is trusted", fault { $0.clientCertificates = .required }),
-            ("none are asked for", fault { $0.clientAuthorities = authority.certificate }),
+            ("no CA is configured", fault { $0.clientCertificates = .required }),
+            ("are disabled", fault { $0.clientAuthorities = authority.certificate }),
             (
                 "no PEM certificate",
                 fault {

@@ -257,6 +257,6 @@ struct CheckingTests {
         let error = #expect(throws: ScenarioError.self) {
             try Throughput(.pair, .brief(gone)).run(RunMemory())
         }
-        #expect(error?.description.contains("nobody listens there") == true)
+        #expect(error?.description.contains("connection refused") == true)
     }
 }

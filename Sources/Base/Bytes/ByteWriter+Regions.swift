@@ -5,7 +5,7 @@ extension ByteWriter {
     package mutating func append(
         count: Int, filledBy fill: (UnsafeMutableRawPointer) -> Void
     ) {
-        invariant(count >= 0, "append of \(count) bytes")
+        invariant(count >= 0, "negative append size \(count)")
         reserve(count)
         fill(base + countStorage)
         countStorage &+= count
@@ -16,7 +16,7 @@ extension ByteWriter {
     package mutating func openGap(_ count: Int, at offset: Int) {
         invariant(
             count >= 0 && offset >= 0 && offset <= countStorage,
-            "gap of \(count) at \(offset) of \(countStorage)")
+            "invalid gap of \(count) bytes at offset \(offset) in \(countStorage) bytes")
         reserve(count)
         let position = base + offset
         memmoveBytes(to: position + count, from: position, count: countStorage - offset)

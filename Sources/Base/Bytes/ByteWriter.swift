@@ -49,13 +49,13 @@ package struct ByteWriter: ~Copyable {
     /// Drops everything behind the first `count` bytes.
     @inlinable
     package mutating func truncate(to count: Int) {
-        invariant(count <= countStorage, "truncate to \(count) of \(countStorage)")
+        invariant(count <= countStorage, "cannot truncate \(countStorage) bytes to \(count)")
         countStorage = count
     }
 
     /// Drops the first `count` bytes; the others move.
     package mutating func removeFirst(_ count: Int) {
-        invariant(count <= countStorage, "remove \(count) of \(countStorage)")
+        invariant(count <= countStorage, "cannot remove \(count) of \(countStorage) bytes")
         countStorage -= count
         base.copyMemory(from: base + count, byteCount: countStorage)
     }
@@ -120,7 +120,7 @@ package struct ByteWriter: ~Copyable {
     /// Appends a 16-bit length and the bytes; the caller has checked that they fit.
     @inlinable
     package mutating func append(lengthPrefixed16 bytes: RawSpan) {
-        invariant(bytes.byteCount <= 0xFFFF, "\(bytes.byteCount) bytes behind a 16-bit length")
+        invariant(bytes.byteCount <= 0xFFFF, "\(bytes.byteCount) bytes exceed a 16-bit length")
         append(bigEndian: UInt16(truncatingIfNeeded: bytes.byteCount))
         append(bytes)
     }
@@ -128,7 +128,7 @@ package struct ByteWriter: ~Copyable {
     /// Appends a 16-bit length and the bytes; the caller has checked that they fit.
     @inlinable
     package mutating func append(lengthPrefixed16 bytes: [UInt8]) {
-        invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes behind a 16-bit length")
+        invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes exceed a 16-bit length")
         append(bigEndian: UInt16(truncatingIfNeeded: bytes.count))
         append(bytes)
     }
@@ -147,7 +147,7 @@ package struct ByteWriter: ~Copyable {
     ) {
         invariant(
             offset >= 0 && offset + MemoryLayout<I>.size <= countStorage,
-            "patch at \(offset) of \(countStorage)")
+            "patch at offset \(offset) is outside the \(countStorage) bytes written")
         base.storeBytes(of: value.bigEndian, toByteOffset: offset, as: I.self)
     }
 }

@@ -45,7 +45,7 @@ package struct PlainWindow: Equatable, Sendable {
     ) -> Int {
         invariant(
             consumed >= 0 && consumed <= Int(plain) && rawStart <= buffer.count,
-            "\(consumed) consumed of \(self) in \(buffer.count) bytes")
+            "cannot consume \(consumed) bytes of \(self) in a \(buffer.count)-byte buffer")
         plain &-= UInt32(truncatingIfNeeded: consumed)
         guard gap > 0, plain &>> 2 <= gap, let base = buffer.baseAddress else { return consumed }
         let front = base + consumed

@@ -14,11 +14,11 @@ package final class AuthenticatedCipher {
     private let opening: OpaquePointer
 
     package init(key: [UInt8]) {
-        invariant(key.count == Self.keyByteCount, "a key of \(key.count) bytes")
+        invariant(key.count == Self.keyByteCount, "invalid AES key size \(key.count)")
         guard let sealing = EVP_CIPHER_CTX_new(), let opening = EVP_CIPHER_CTX_new(),
             EVP_EncryptInit_ex(sealing, EVP_aes_256_gcm(), nil, key, nil) == 1,
             EVP_DecryptInit_ex(opening, EVP_aes_256_gcm(), nil, key, nil) == 1
-        else { invariantFailed("OpenSSL has no AES-256-GCM") }
+        else { invariantFailed("OpenSSL does not support AES-256-GCM") }
         self.sealing = sealing
         self.opening = opening
     }
@@ -54,7 +54,7 @@ package final class AuthenticatedCipher {
                 isSealed
                 && EVP_CIPHER_CTX_ctrl(
                     sealing, EVP_CTRL_AEAD_GET_TAG, Int32(Self.tagByteCount), output + count) == 1
-            invariant(isSealed, "OpenSSL did not seal \(count) bytes")
+            invariant(isSealed, "OpenSSL failed to encrypt \(count) bytes")
         }
     }
 

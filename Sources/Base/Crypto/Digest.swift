@@ -31,7 +31,7 @@ package enum Digest {
                     input.baseAddress, input.count, output.baseAddress, nil, function, nil)
             }
         }
-        invariant(status == 1, "OpenSSL refused a hash of \(bytes.byteCount) bytes")
+        invariant(status == 1, "OpenSSL failed to hash \(bytes.byteCount) bytes")
         return digest
     }
 }

@@ -9,7 +9,7 @@ package enum KeyedDigest {
         let key = key.isEmpty ? [0] : key
         let result = HMAC(
             EVP_sha256(), key, Int32(key.count), bytes, bytes.count, &digest, nil)
-        invariant(result != nil, "OpenSSL refused a keyed hash of \(bytes.count) bytes")
+        invariant(result != nil, "OpenSSL HMAC failed on \(bytes.count) bytes")
         return digest
     }
 

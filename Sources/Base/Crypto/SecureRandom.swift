@@ -10,7 +10,7 @@ package enum SecureRandom {
         var bytes = [UInt8](repeating: 0, count: count)
         // A system without entropy cannot serve: salts and keys would be guessable.
         invariant(
-            RAND_bytes(&bytes, Int32(count)) == 1, "no \(count) random bytes from the system")
+            RAND_bytes(&bytes, Int32(count)) == 1, "cannot get \(count) secure random bytes")
         return bytes
     }
 

@@ -23,7 +23,7 @@ package func invariantFailed(
 /// Ends the process because the world has failed it and going on would break a promise: a disk that
 /// did not keep what it took. At once, so that nothing more is acknowledged; says why.
 package func endProcess(because reason: String) -> Never {
-    var text = "apus ends: \(reason)\n"
+    var text = "apus is exiting: \(reason)\n"
     text.withUTF8 { _ = write(STDERR_FILENO, $0.baseAddress, $0.count) }
     _exit(74)
 }

@@ -109,18 +109,18 @@ package enum Directory {
     package static func space(at path: String) throws(FileError) -> Space {
         var space = Space(available: 0, total: 0)
         try check(
-            apus_disk_space(path, &space.available, &space.total), path, "ask the free space of")
+            apus_disk_space(path, &space.available, &space.total), path, "get the free space")
         return space
     }
 
     /// Takes every right from group and others, if the directory belongs to this process's user.
     package static func makePrivate(_ path: String) throws(FileError) {
         let mode = apus_file_permissions(path)
-        try check(mode, path, "look at")
+        try check(mode, path, "stat")
         guard mode & 0o077 != 0 else { return }
         let code = apus_file_set_permissions(path, UInt32(mode) & 0o700)
         // The root of a volume may be somebody else's. What is made in it is private by itself.
-        if code != -EPERM { try check(code, path, "make private") }
+        if code != -EPERM { try check(code, path, "restrict permissions") }
     }
 
     private static func check(

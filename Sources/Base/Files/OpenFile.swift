@@ -74,7 +74,7 @@ package struct OpenFile: ~Copyable {
 
     package func size() throws(FileError) -> Int {
         let size = apus_file_size(descriptor)
-        try check(Int32(clamping: min(size, 0)), "look at")
+        try check(Int32(clamping: min(size, 0)), "stat")
         return Int(size)
     }
 
@@ -94,7 +94,7 @@ package struct OpenFile: ~Copyable {
 
     /// Takes disk space for a file of that size beforehand; its end stays where it is.
     package func reserve(_ size: Int) throws(FileError) {
-        try check(apus_file_reserve(descriptor, Int64(size)), "reserve space for")
+        try check(apus_file_reserve(descriptor, Int64(size)), "reserve space")
     }
 
     /// False if somebody else holds the lock, which ends with the open file, or its process.

@@ -89,7 +89,7 @@ package struct BlockArena: ~Copyable {
         let units = max(1, (bytes + 7) >> 3)
         if units <= exactClasses { return (units - 1, units) }
         let bits = Int.bitWidth - (units - 1).leadingZeroBitCount
-        invariant(bits <= chunkShift, "a block of \(bytes) bytes")
+        invariant(bits <= chunkShift, "block of \(bytes) bytes is too large")
         return (exactClasses + bits - 8, 1 << bits)
     }
 

@@ -39,7 +39,7 @@ package struct RingQueue<Element: BitwiseCopyable>: ~Copyable {
     @inlinable @inline(__always)
     func slot(_ position: Int) -> Int {
         invariant(
-            UInt(bitPattern: position) < UInt(storedCount), "a position beyond the queue's end")
+            UInt(bitPattern: position) < UInt(storedCount), "queue position out of bounds")
         return Int((head &+ UInt32(truncatingIfNeeded: position)) & (capacity &- 1))
     }
 

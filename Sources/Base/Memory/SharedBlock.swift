@@ -65,7 +65,7 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     @inlinable
     package func release() {
         let before = apus_atomic_sub_u32(counter, 1)
-        invariant(before > 0, "shared block released after its end")
+        invariant(before > 0, "shared block released too many times")
         if before == 1 { base.deallocate() }
     }
 

@@ -32,7 +32,7 @@ package struct SlotList: ~Copyable {
     package var byteCount: Int { block.map { (Self.headerWords + Int($0[1])) * 4 } ?? 0 }
 
     package subscript(position: Int) -> UInt32 {
-        invariant(position >= 0 && position < count, "position \(position) of \(count)")
+        invariant(position >= 0 && position < count, "position \(position) not in 0..<\(count)")
         if let block { return block[Self.headerWords + position] }
         return UInt32(truncatingIfNeeded: word >> 1)
     }
@@ -52,7 +52,7 @@ package struct SlotList: ~Copyable {
     }
 
     package mutating func append(_ number: UInt32) {
-        invariant(number < 1 << 31, "number \(number) has 32 bits")
+        invariant(number < 1 << 31, "number \(number) does not fit in 31 bits")
         if word == 0 {
             word = UInt(number) << 1 | 1
             return
@@ -79,7 +79,7 @@ package struct SlotList: ~Copyable {
     /// The last number takes the place of the one removed.
     package mutating func remove(at position: Int) {
         let count = count
-        invariant(position >= 0 && position < count, "position \(position) of \(count)")
+        invariant(position >= 0 && position < count, "position \(position) not in 0..<\(count)")
         guard let block else {
             word = 0
             return

@@ -25,7 +25,7 @@ package struct SPSCRing: @unchecked Sendable {
     package static func allocate(capacity: Int) -> SPSCRing {
         invariant(
             capacity > 0 && capacity & (capacity - 1) == 0,
-            "ring capacity \(capacity) is no power of two")
+            "ring capacity \(capacity) is not a power of two")
         let bytes = (words + capacity) * 8
         let raw = UnsafeMutableRawPointer.allocate(byteCount: bytes, alignment: 128)
         return SPSCRing(

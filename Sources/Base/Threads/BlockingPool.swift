@@ -19,7 +19,9 @@ package final class BlockingPool: @unchecked Sendable {
     private var threads: [pthread_t] = []
 
     package init(threadCount: Int, queueLimit: Int) {
-        invariant(threadCount > 0 && queueLimit > 0, "\(threadCount) threads, \(queueLimit) jobs")
+        invariant(
+            threadCount > 0 && queueLimit > 0,
+            "invalid pool size: \(threadCount) threads, queue limit \(queueLimit)")
         self.queueLimit = queueLimit
         mutex = .allocate(capacity: 1)
         wake = .allocate(capacity: 1)

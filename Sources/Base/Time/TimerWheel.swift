@@ -106,7 +106,7 @@ package struct TimerWheel: ~Copyable {
     package mutating func schedule(
         at deadline: Instant, token: UInt64, kind: UInt32 = 0
     ) -> TimerID {
-        invariant(kind <= UInt16.max, "timer kind \(kind)")
+        invariant(kind <= UInt16.max, "timer kind \(kind) does not fit in 16 bits")
         let index = freeNode()
         let node = node(index)
         // Rounded up, so that no timer fires early.

@@ -7,7 +7,7 @@ extension EventLoop {
         guard let proxy = listeners[Int(table[index].pointee.listener)].proxy,
             proxy.trusts(arrival.peer.ip)
         else {
-            let reason = "\(arrival.peer) is in no trusted network and may send no PROXY header"
+            let reason = "\(arrival.peer) may not send a PROXY header: not in a trusted network"
             return doom(index, .handshakeFailed(reason), flush: false)
         }
     }

@@ -40,7 +40,7 @@ final class ClientTrust {
     static func load(_ options: TLSServerOptions) throws(TLSError) -> ClientTrust? {
         guard let path = try authoritiesPath(options) else { return nil }
         guard let store = X509_STORE_new() else {
-            throw TLSLoader.failure("OpenSSL gives no certificate store", "free memory")
+            throw TLSLoader.failure("cannot create an OpenSSL certificate store", "free memory")
         }
         let trust = ClientTrust(store: store, isRequired: options.clientCertificates == .required)
         trust.digest = Array(options.clientCertificates.rawValue.utf8)
@@ -53,21 +53,21 @@ final class ClientTrust {
         guard options.clientCertificates != .none else {
             guard options.clientAuthorities == nil, options.revocationLists.isEmpty else {
                 throw TLSLoader.failure(
-                    "authorities for clients' certificates are given, but none are asked for",
+                    "client CAs or CRLs are configured, but client certificates are disabled",
                     "set clientCertificate to optional or required")
             }
             return nil
         }
         guard let path = options.clientAuthorities else {
             throw TLSLoader.failure(
-                "clients' certificates are asked for, but nobody is trusted to sign them",
-                "give a file of authorities")
+                "client certificates are enabled, but no CA is configured to verify them",
+                "specify a PEM file with the clients' CAs")
         }
         return path
     }
 
     private func addAuthorities(_ path: String) throws(TLSError) {
-        let file = try TLSFile(path, remedy: "give the PEM certificates of the clients' CAs")
+        let file = try TLSFile(path, remedy: "specify a PEM file with the clients' CAs")
         digest = Digest.sha256(digest + file.bytes)
         authorities = try file.certificates()
         for authority in authorities {
@@ -86,7 +86,7 @@ final class ClientTrust {
     }
 
     private func addLists(_ path: String) throws(TLSError) {
-        let file = try TLSFile(path, remedy: "give a PEM revocation list of the clients' CA")
+        let file = try TLSFile(path, remedy: "specify a PEM CRL issued by the clients' CA")
         digest = Digest.sha256(digest + file.bytes)
         let added = try file.revocationLists()
         lists += added

@@ -16,7 +16,7 @@ extension EventLoop {
         record.pointee.stage = .handshake
         let listener = listeners[Int(record.pointee.listener)]
         guard let store = listener.tls, let slot = tls.open(store.current) else {
-            invariantFailed("a connection without TLS in its handshake")
+            invariantFailed("TLS handshake on a listener without a TLS context")
         }
         record.pointee.stageSlot = slot
         tls.setArrival(slot, arrival)
@@ -78,7 +78,7 @@ extension EventLoop {
     /// Replaces the plain part of the output chain by what TLS makes of it.
     func sealOutput(_ index: Int32) {
         guard !sealPlain(table[index]) else { return }
-        doom(index, .handshakeFailed("TLS: nothing can be sealed"), flush: false)
+        doom(index, .handshakeFailed("TLS: cannot encrypt output"), flush: false)
     }
 
     /// False if the session cannot send any more: what it has not sealed is dropped.

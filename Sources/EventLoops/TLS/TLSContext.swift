@@ -70,7 +70,7 @@ package final class TLSContext: @unchecked Sendable {
         guard !options.certificates.isEmpty else {
             throw TLSError(
                 file: "", problem: "a TLS listener needs a certificate",
-                remedy: "give certificate and key files")
+                remedy: "specify certificate and key files")
         }
         try checkProtocols(options.protocols)
         var loader = TLSLoader()
@@ -112,7 +112,7 @@ package final class TLSContext: @unchecked Sendable {
         _ keys: [TLSSharedKey], isServer: Bool
     ) throws(TLSError) -> TLSContext {
         guard !keys.isEmpty else {
-            throw TLSError(file: "", problem: "no shared key is given", remedy: "give one")
+            throw TLSError(file: "", problem: "no shared key is configured", remedy: "add one")
         }
         var loader = TLSLoader()
         do {
@@ -134,8 +134,8 @@ package final class TLSContext: @unchecked Sendable {
     private static func checkProtocols(_ protocols: [String]) throws(TLSError) {
         for name in protocols where name.isEmpty || name.utf8.count > 255 {
             throw TLSError(
-                file: "", problem: "an application protocol has 1 to 255 bytes",
-                remedy: "give names such as mqtt")
+                file: "", problem: "an ALPN protocol name must be 1 to 255 bytes long",
+                remedy: "use a name such as mqtt")
         }
     }
 

@@ -224,7 +224,7 @@ package final class TLSEngine {
         let session = sessions[pointer: slot]
         session.pointee.handshakeBytes &+= UInt32(clamping: received)
         guard session.pointee.handshakeBytes <= UInt32(clamping: limits.handshakeBytesMax) else {
-            return fail(slot, "more than \(limits.handshakeBytesMax) bytes of handshake")
+            return fail(slot, "handshake exceeds \(limits.handshakeBytesMax) bytes")
         }
         let result = SSL_do_handshake(session.pointee.ssl)
         guard result != 1 else {
@@ -377,7 +377,7 @@ package final class TLSEngine {
                 return "certificate refused: " + String(cString: text)
             }
         }
-        guard let text = ERR_reason_error_string(error) else { return "the peer broke off" }
+        guard let text = ERR_reason_error_string(error) else { return "aborted by the peer" }
         return String(cString: text)
     }
 

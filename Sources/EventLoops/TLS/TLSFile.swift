@@ -44,12 +44,12 @@ struct TLSFile {
         }
         if let key { return key }
         guard String(decoding: bytes, as: UTF8.self).contains("ENCRYPTED") else {
-            throw TLSError(file: path, problem: "no PEM private key in it", remedy: remedy)
+            throw TLSError(file: path, problem: "no PEM private key found", remedy: remedy)
         }
         throw TLSError(
             file: path,
-            problem: "the key is encrypted" + (password == nil ? "" : " with another password"),
-            remedy: "put its password into the listener's keyPasswordFile")
+            problem: "the key is encrypted" + (password == nil ? "" : " with a different password"),
+            remedy: "put its password in the listener's keyPasswordFile")
     }
 
     /// Every block with this label, or an error: a CA or a CRL is never dropped silently.
@@ -71,11 +71,11 @@ struct TLSFile {
             blocks.forEach(free)
             throw TLSError(
                 file: path,
-                problem: "a PEM \(name) in it is damaged (\(blocks.count) could be read)",
+                problem: "a PEM \(name) is damaged (\(blocks.count) could be read)",
                 remedy: "repair or remove it")
         }
         guard !blocks.isEmpty else {
-            throw TLSError(file: path, problem: "no PEM \(name) in it", remedy: remedy)
+            throw TLSError(file: path, problem: "no PEM \(name) found", remedy: remedy)
         }
         return blocks
     }

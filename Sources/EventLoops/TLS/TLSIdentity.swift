@@ -4,7 +4,7 @@ import COpenSSL
 
 /// One of our own certificates with its chain and private key. Lives while contexts are built.
 final class TLSIdentity {
-    private static let remedy = "give a PEM file with the certificate first, then its chain"
+    private static let remedy = "specify a PEM file with the certificate first, then its chain"
     /// Days before the end of a certificate from which its expiry is reported.
     private static let noticeDays = 30
 
@@ -25,12 +25,12 @@ final class TLSIdentity {
 
     static func load(_ files: TLSCertificateFiles) throws(TLSError) -> TLSIdentity {
         let identity = TLSIdentity(files, try TLSFile(files.chain, remedy: remedy).certificates())
-        identity.key = try TLSFile(files.key, remedy: "give the PEM private key of \(files.chain)")
+        identity.key = try TLSFile(files.key, remedy: "use the PEM private key of \(files.chain)")
             .key(password: files.keyPassword)
         guard X509_check_private_key(identity.certificates[0], identity.key) == 1 else {
             throw TLSLoader.failure(
-                files.key, "the key does not belong to the first certificate of \(files.chain)",
-                "give the key that the certificate was made for")
+                files.key, "the key does not match the first certificate in \(files.chain)",
+                "specify the key that matches the certificate")
         }
         return identity
     }
@@ -51,7 +51,7 @@ final class TLSIdentity {
             )
         else { throw TLSLoader.failure(files.chain, TLSLoader.opensslReason(), Self.remedy) }
         guard SSL_CTX_use_PrivateKey(context, key) == 1 else {
-            throw TLSLoader.failure(files.key, TLSLoader.opensslReason(), "give another key")
+            throw TLSLoader.failure(files.key, TLSLoader.opensslReason(), "use a different key")
         }
     }
 
@@ -72,7 +72,7 @@ final class TLSIdentity {
         }
         var status = stat()
         if stat(files.key, &status) == 0, status.st_mode & 0o004 != 0 {
-            warnings.append("\(files.key): everybody may read the private key; chmod 600 it")
+            warnings.append("\(files.key): the private key is world-readable; chmod 600 it")
         }
         return warnings
     }

@@ -62,7 +62,7 @@ struct TLSLoader {
         _ method: OpaquePointer?, _ minimum: TLSVersion
     ) throws(TLSError) -> OpaquePointer {
         guard let context = SSL_CTX_new(method) else {
-            throw Self.failure("OpenSSL gives no context", "see its configuration file")
+            throw Self.failure("cannot create a TLS context", "check openssl.cnf")
         }
         contexts.append(context)
         let modes =
@@ -74,7 +74,7 @@ struct TLSLoader {
             context, Self.noRenegotiation | Self.noCompression | Self.serverPreference)
         guard apus_tls_set_version_min(context, Self.number(minimum)) != 0 else {
             throw Self.failure(
-                "OpenSSL does not speak TLS \(minimum.rawValue)", "choose another version")
+                "OpenSSL does not support TLS \(minimum.rawValue)", "choose another version")
         }
         return context
     }
@@ -96,7 +96,7 @@ struct TLSLoader {
     ) throws(TLSError) {
         if let ciphers = options.ciphers, SSL_CTX_set_cipher_list(context, ciphers) != 1 {
             throw Self.failure(
-                "no cipher of \"\(ciphers)\" is known", "see `openssl ciphers -v`")
+                "no known cipher in \"\(ciphers)\"", "see `openssl ciphers -v`")
         }
         if let suites = options.cipherSuites, SSL_CTX_set_ciphersuites(context, suites) != 1 {
             throw Self.failure(
@@ -125,7 +125,7 @@ struct TLSLoader {
         }
         if let authorities = options.authorities {
             let trusted = try TLSFile(
-                authorities, remedy: "give the PEM certificates of the server's authorities"
+                authorities, remedy: "specify a PEM file with the server's CAs"
             ).certificates()
             for certificate in trusted {
                 X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate)
@@ -151,7 +151,7 @@ struct TLSLoader {
         let context = try make(method, .v1_3)
         guard SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256") == 1 else {
             throw Self.failure(
-                "OpenSSL has no TLS_AES_128_GCM_SHA256", "see its configuration file")
+                "OpenSSL does not support TLS_AES_128_GCM_SHA256", "check openssl.cnf")
         }
         if isServer {
             SSL_CTX_set_num_tickets(context, 0)
@@ -177,8 +177,8 @@ struct TLSLoader {
 
     static func opensslReason() -> String {
         guard let text = ERR_reason_error_string(ERR_peek_last_error()) else {
-            return "OpenSSL refuses it"
+            return "rejected by OpenSSL"
         }
-        return "OpenSSL refuses it: " + String(cString: text)
+        return "rejected by OpenSSL: " + String(cString: text)
     }
 }

@@ -17,7 +17,7 @@ package struct TLSSharedKey: Sendable {
         invariant(
             secret.count == Self.secretByteCount && !identity.isEmpty
                 && identity.count <= Self.identityBytesMax,
-            "a shared key of \(secret.count) bytes named by \(identity.count)")
+            "invalid shared key: \(secret.count)-byte secret, \(identity.count)-byte identity")
         self.identity = identity
         self.secret = secret
     }

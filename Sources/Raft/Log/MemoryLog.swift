@@ -81,7 +81,7 @@ extension MemoryLog {
         guard let first = new.first?.index, let last = new.last?.index, last >= firstIndex else {
             return
         }
-        invariant(first <= lastIndex + 1, "entries from \(first) on behind \(lastIndex)")
+        invariant(first <= lastIndex + 1, "log gap: entry \(first) follows \(lastIndex)")
         if first == lastIndex + 1, entries.isEmpty {
             entries = new
             byteCount = Self.byteCount(new[...])
@@ -107,7 +107,8 @@ extension MemoryLog {
     /// Notes a snapshot of the own state machine, and the configuration for the next start.
     package func note(_ snapshot: RaftSnapshot) {
         invariant(
-            snapshot.last.index <= lastIndex, "snapshot of \(snapshot.last.index) in \(lastIndex)")
+            snapshot.last.index <= lastIndex,
+            "snapshot index \(snapshot.last.index) is past the last index \(lastIndex)")
         latest = snapshot
         configuration = snapshot.configuration
     }

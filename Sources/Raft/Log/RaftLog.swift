@@ -37,7 +37,7 @@ struct RaftLog: ~Copyable {
         do throws(LogReadError) {
             last = EntryID(term: try stable.term(at: lastIndex), index: lastIndex)
         } catch {
-            invariantFailed("no term of the last entry \(lastIndex): \(error)")
+            invariantFailed("cannot read the term of the last entry \(lastIndex): \(error)")
         }
         lastStable = last
     }
@@ -139,7 +139,8 @@ extension RaftLog {
     /// Appends entries; what stood at their indexes and behind goes.
     mutating func append(_ entries: [RaftEntry]) {
         guard let first = entries.first, let end = entries.last else { return }
-        invariant(first.index > committed, "entry \(first.index) below commit \(committed)")
+        invariant(
+            first.index > committed, "append at \(first.index) overwrites commit \(committed)")
         unstable.append(entries, from: first.index)
         if first.index <= lastStable.index { lastStable = EntryID(term: 0, index: 0) }
         last = end.id
@@ -178,14 +179,14 @@ extension RaftLog {
     /// Raises the commit index; the caller has seen that the log reaches so far.
     mutating func commit(upTo index: UInt64) {
         guard index > committed else { return }
-        invariant(index <= last.index, "commit \(index) in a log that ends at \(last.index)")
+        invariant(index <= last.index, "commit \(index) is past the last index \(last.index)")
         committed = index
     }
 
     /// Sets the commit index that was persisted. It need not be on disk when a snapshot is, and
     /// then lags behind it.
     mutating func restoreCommit(_ index: UInt64) {
-        invariant(index <= last.index, "commit \(index) of a log that ends at \(last.index)")
+        invariant(index <= last.index, "stored commit \(index) is past last index \(last.index)")
         committed = max(committed, index)
     }
 
@@ -202,7 +203,7 @@ extension RaftLog {
     /// Notes that entries were handed out to be applied.
     mutating func accept(applying entries: [RaftEntry], fromUnstable: Bool) {
         guard let index = entries.last?.index else { return }
-        invariant(index <= committed, "applying \(index) of \(committed)")
+        invariant(index <= committed, "applying \(index) is past commit \(committed)")
         applying = index
         applyingWeight &+= applyingWeightMax == .max ? 0 : entries.weight
         // If there were more, the next one weighs too much.

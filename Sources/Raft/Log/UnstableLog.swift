@@ -62,7 +62,8 @@ struct UnstableLog: ~Copyable {
     /// Entries of a range that lies here, up to a weight.
     func part(_ range: Range<UInt64>, weightMax: UInt64) -> [RaftEntry] {
         invariant(
-            range.lowerBound >= offset && range.upperBound <= end, "\(range) of \(offset)..<\(end)")
+            range.lowerBound >= offset && range.upperBound <= end,
+            "range \(range) is outside the unstable log \(offset)..<\(end)")
         let start = Int(range.lowerBound - offset)
         let count = entries.countWithin(weightMax, from: start, to: start + range.count)
         return entries.part(start..<start + count)

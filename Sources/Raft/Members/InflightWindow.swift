@@ -29,7 +29,7 @@ package struct InflightWindow: Sendable {
 
     /// Notes an append. The caller has seen that there is room, and indexes rise.
     package mutating func add(lastIndex: UInt64, byteCount: UInt64) {
-        invariant(!isFull, "an append too many: \(count) are in flight")
+        invariant(!isFull, "append to a full window: \(count) are in flight")
         if count == ring.count { grow() }
         var slot = start + count
         if slot >= ring.count { slot -= ring.count }

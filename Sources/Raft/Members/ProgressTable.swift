@@ -14,7 +14,7 @@ package struct ProgressTable: ~Copyable, Sendable {
     package init(
         _ configuration: GroupConfiguration, lastIndex: UInt64, inflights: InflightWindow
     ) {
-        invariant(configuration.isConsistent, "configuration \(configuration)")
+        invariant(configuration.isConsistent, "inconsistent configuration \(configuration)")
         self.configuration = configuration
         self.inflights = inflights
         members = configuration.members.ids.map {

@@ -106,7 +106,7 @@ extension ReplicaProgress {
         case .probe:
             if entryCount > 0 { isFlowPaused = true }
         case .snapshot:
-            invariantFailed("an append to \(id), which waits for a snapshot")
+            invariantFailed("append sent to \(id) while it waits for a snapshot")
         }
         sentCommit = commit
     }

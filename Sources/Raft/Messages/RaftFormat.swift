@@ -24,7 +24,7 @@ extension RaftMessage {
 
     /// Only what may leave the node; the shell does the rest itself.
     package func encode(into writer: inout ByteWriter) {
-        invariant(kind.isForNetwork, "\(kind) on its way to another node")
+        invariant(kind.isForNetwork, "\(kind) must not be sent to another node")
         writer.append(Self.version)
         writer.append(kind.rawValue)
         var flags = isRejected ? Flags.isRejected : 0

@@ -21,7 +21,7 @@ extension RaftNode {
 
     /// Takes everything that is to be done into a batch that is used again and again.
     package mutating func takeReady(into ready: inout Ready) {
-        invariant(completions.isEmpty, "a second batch without advance")
+        invariant(completions.isEmpty, "ready() called again before advance()")
         ready.entries = log.unstable.nextEntries()
         ready.committedEntries = log.nextCommitted(fromUnstable: appliesUnstable)
         ready.snapshot = log.unstable.nextSnapshot()
@@ -115,7 +115,7 @@ extension RaftNode {
 
     /// The last batch is persisted, sent and applied. Not with asynchronous storage.
     package mutating func advance() {
-        invariant(!options.hasAsynchronousStorage, "advance with asynchronous storage")
+        invariant(!options.hasAsynchronousStorage, "advance() called with asynchronous storage")
         // What these bring about may leave completions for the next batch, not for this one.
         var done: [RaftMessage] = []
         swap(&done, &completions)

@@ -6,7 +6,7 @@ extension RaftNode {
     /// Appends an entry in a new term and declares the whole log committed. As always, entries are
     /// applied once they are on disk.
     package mutating func force(_ change: ConfigurationChange, term newTerm: UInt64) {
-        invariant(newTerm > term, "\(id) imposes an entry of term \(newTerm) in term \(term)")
+        invariant(newTerm > term, "\(id): forced term \(newTerm) must exceed term \(term)")
         becomeFollower(term: newTerm, leader: .none)
         log.append([
             RaftEntry(

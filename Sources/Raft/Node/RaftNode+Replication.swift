@@ -82,7 +82,7 @@ extension RaftNode {
                     + "unavailable")
             return false
         }
-        invariant(snapshot.last.index > 0, "an empty snapshot to \(replica)")
+        invariant(snapshot.last.index > 0, "cannot send an empty snapshot to \(replica)")
         lines.debug(
             "\(id) [firstindex: \(log.firstIndex), commit: \(log.committed)] sent snapshot[index: "
                 + "\(snapshot.last.index), term: \(snapshot.last.term)] to \(replica) "

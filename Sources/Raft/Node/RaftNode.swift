@@ -170,7 +170,7 @@ extension RaftNode {
     }
 
     mutating func becomeCandidate() {
-        invariant(role != .leader, "a leader stands for election")
+        invariant(role != .leader, "a leader cannot become a candidate")
         reset(term: term + 1)
         vote = id
         role = .candidate
@@ -179,7 +179,7 @@ extension RaftNode {
 
     /// Changes neither term nor vote.
     mutating func becomePreCandidate() {
-        invariant(role != .leader, "a leader asks for votes")
+        invariant(role != .leader, "a leader cannot become a pre-candidate")
         table.resetVotes()
         leader = .none
         role = .preCandidate
@@ -187,12 +187,12 @@ extension RaftNode {
     }
 
     mutating func becomeLeader() {
-        invariant(role == .candidate, "\(role) becomes leader")
+        invariant(role == .candidate, "\(role) cannot become leader")
         reset(term: term)
         leader = id
         role = .leader
         guard let own = table.position(of: id) else {
-            invariantFailed("\(id) leads without being a member")
+            invariantFailed("\(id) became leader but is not a member")
         }
         table.members[own].becomeReplicate()
         table.members[own].isRecentlyActive = true

@@ -55,15 +55,15 @@ package struct RaftOptions: Sendable {
 
     /// What is wrong with the options, if anything.
     package var fault: String? {
-        if id == .none || id.isLocalThread { return "\(id) is no replica" }
+        if id == .none || id.isLocalThread { return "\(id) is not a valid replica id" }
         if heartbeatTicks <= 0 || electionTicks <= heartbeatTicks {
-            return "an election timeout is longer than a heartbeat, and both take a tick"
+            return "heartbeatTicks must be positive and less than electionTicks"
         }
         if inflightCountMax <= 0 || inflightByteCountMax == 0 {
-            return "no append may ever be in flight"
+            return "the limits on appends in flight must be positive"
         }
         if (readMode == .lease || isQuiescenceAllowed) && !checksQuorum {
-            return "leases and quiescence need the leader to check its quorum"
+            return "lease reads and quiescence require checksQuorum"
         }
         return nil
     }
