@@ -151,7 +151,7 @@ struct SnapshotStageTests {
             parts[1], of: Self.range, number: 5, freeBytes: 0)
         #expect(verdict == .postponed)
         let next = try rig.target.take(parts[1], of: Self.range, number: 5)
-        #expect(next == .refused("nobody waits for it"))
+        #expect(next == .refused("no matching transfer is in progress"))
     }
 
     @Test("a snapshot waits while another range has its keys")

@@ -79,7 +79,7 @@ package final class DataDirectory: Sendable {
             throw StoreError(
                 .foreign, path,
                 "holds data of cluster \(identity.cluster) and cannot join \(cluster); "
-                    + "to give that data up, start with an empty directory")
+                    + "to discard that data, start with an empty directory")
         }
         identity.cluster = cluster
         try Self.write(identity, path)
@@ -184,7 +184,8 @@ package final class DataDirectory: Sendable {
                 let own = ["lock", "identity", "identity.new", "format.new"]
                 if let other = names.first(where: { !own.contains($0) && $0 != "lost+found" }) {
                     throw FileError(
-                        path: path, problem: "holds \(other) and no format: choose an empty one")
+                        path: path,
+                        problem: "holds \(other) but no format file: use an empty directory")
                 }
                 return nil
             }

@@ -126,8 +126,8 @@ extension ConsensusMachine {
         }
         invariant(
             found?.compacted.index ?? 0 <= covered.index,
-            "\(covered.range): the log begins behind \(found?.compacted.index ?? 0), the state "
-                + "ends with \(covered.index)")
+            "\(covered.range): the log starts after \(found?.compacted.index ?? 0), but the state "
+                + "ends at \(covered.index)")
         // A snapshot may have taken the state where the log had not been, or had other entries.
         guard let found, found.reaches(covered) else {
             let vote = found?.vote

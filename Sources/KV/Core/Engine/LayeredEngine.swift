@@ -36,7 +36,7 @@ package final class LayeredEngine: Engine {
 
     /// Hands out what has changed, to be written below; later changes go into a new layer.
     func freeze() -> MemoryEngine {
-        invariant(frozen == nil, "a layer is frozen while the one before is still being written")
+        invariant(frozen == nil, "cannot freeze a layer while the previous one is being written")
         let layer = top
         frozen = layer
         top = MemoryEngine(isLayer: true)
@@ -46,7 +46,7 @@ package final class LayeredEngine: Engine {
     /// What lies below in the bounds has been replaced: nothing here is newer. Not while a layer is
     /// frozen.
     func forget(_ bounds: KeyBounds) {
-        invariant(frozen == nil, "rows are replaced while a layer with them is being written")
+        invariant(frozen == nil, "cannot replace rows while a frozen layer is being written")
         top.forget(bounds)
     }
 

@@ -173,7 +173,7 @@ package final class MemoryEngine: Engine {
     private static func block(
         _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ flags: UInt32
     ) -> UnsafeMutableRawPointer {
-        invariant(value.count <= Int(lengthMask), "a value of \(value.count) bytes")
+        invariant(value.count <= Int(lengthMask), "value too large: \(value.count) bytes")
         let block = UnsafeMutableRawPointer.allocate(
             byteCount: 8 + key.count + value.count, alignment: 8)
         block.storeBytes(of: UInt32(truncatingIfNeeded: key.count), as: UInt32.self)

@@ -110,7 +110,7 @@ extension RangeHost {
             replica.time = max(replica.time, time)
             if !replica.isLeading { replica.clock.hear(time, at: now, wallTime) }
         } catch {
-            invariantFailed("an entry of \(replica.descriptor.id) has no head")
+            invariantFailed("an entry of \(replica.descriptor.id) has no header")
         }
         forEachItem(in: bytes, from: reader.offset, replica) { inner in
             applied += apply(
@@ -211,7 +211,7 @@ extension RangeHost {
             replica.machine.apply(
                 bytes.extracting(command.range), at: position, output: output)
             let size = output.result.count
-            invariant(size <= RangeLimits.resultBytesMax, "a result of \(size) bytes")
+            invariant(size <= RangeLimits.resultBytesMax, "result too large: \(size) bytes")
             results.append(bigEndian: UInt32(truncatingIfNeeded: size))
             results.append(output.result.bytes)
             hold = max(hold, output.holdResponseUntil ?? 0)

@@ -79,7 +79,7 @@ extension RangeHost {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         var reader = ByteReader(bytes)
         guard let permit = try? ReadPermit(bytes, reader: &reader) else {
-            invariantFailed("a permit of \(replica.descriptor.id) cannot be read")
+            invariantFailed("a read permit of \(replica.descriptor.id) cannot be read")
         }
         for position in replica.waitingQueries.indices
         where replica.waitingQueries[position].number <= permit.number {

@@ -145,7 +145,7 @@ extension RangeHost {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         var reader = ByteReader(bytes)
         guard let update = try? Leadership(bytes, reader: &reader) else {
-            invariantFailed("news of \(replica.descriptor.id) cannot be read")
+            invariantFailed("leadership update of \(replica.descriptor.id) cannot be read")
         }
         replica.leaderNode = update.leader
         let isNewTerm = update.term > replica.descriptor.leaderTerm

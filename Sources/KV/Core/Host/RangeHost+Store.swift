@@ -53,7 +53,7 @@ extension RangeHost {
         guard var read = openReads.removeValue(forKey: ticket),
             let replica = replicaByID[read.range]
         else { return }
-        invariant(values.count == read.missing.count, "\(values.count) values of a read")
+        invariant(values.count == read.missing.count, "wrong value count: \(values.count)")
         // What the store said may be from before the checkpoint, whose layer is no longer here.
         guard read.checkpoints == metrics.checkpoints else {
             replica.reads.append((read.token, read.keys))

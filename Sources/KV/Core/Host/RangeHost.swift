@@ -230,7 +230,7 @@ package final class RangeHost {
 
     func take(_ replica: RangeReplica) {
         invariant(
-            replicaByID[replica.descriptor.id] == nil, "\(replica.descriptor.id) is here twice")
+            replicaByID[replica.descriptor.id] == nil, "\(replica.descriptor.id) is already hosted")
         lastReplica += 1
         replica.number = lastReplica
         homeChanges += 1

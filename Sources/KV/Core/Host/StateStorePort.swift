@@ -109,7 +109,7 @@ package struct AppliedState {
         logTerm = replica.logTerm
         history = replica.history
         summary = replica.machine.summary
-        invariant(summary.count <= RangeLimits.summaryBytesMax, "\(summary.count) bytes beside")
+        invariant(summary.count <= RangeLimits.summaryBytesMax, "summary size \(summary.count)")
     }
 
     /// Where the range's rows lie in the state store.

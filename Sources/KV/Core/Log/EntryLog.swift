@@ -71,7 +71,7 @@ package final class EntryLog {
         for batch in batches where batch.finish() > 0 { parts.append(batch.bytes) }
         guard parts.count > 1 else { return }
         let length = parts.reduce(0) { $0 + $1.count }
-        invariant(length <= Int(UInt32.max), "a group of \(length) bytes")
+        invariant(length <= Int(UInt32.max), "log group too large: \(length) bytes")
         if let size = sizes.last?.size, size + length > segmentBytesMax, !isFresh {
             try sync()
             try beginSegment()
@@ -140,7 +140,7 @@ package final class EntryLog {
             do throws(LogTable.Contradiction) {
                 try table.apply(record, in: segment)
             } catch {
-                invariantFailed("the entry log was given \(error.problem)")
+                invariantFailed("inconsistent log record: \(error.problem)")
             }
         }
     }

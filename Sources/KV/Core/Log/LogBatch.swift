@@ -105,7 +105,7 @@ package final class LogBatch: @unchecked Sendable {
     private func endRecord() {
         guard openRecord >= 0 else { return }
         let body = openRecord + LogRecord.headBytes
-        invariant(writer.count - body <= Int(UInt32.max), "a record of \(writer.count) bytes")
+        invariant(writer.count - body <= Int(UInt32.max), "record too large: \(writer.count)")
         if writer.bytes[openRecord + 8] == LogRecord.Kind.entries.rawValue {
             // Behind the range id (9 bytes) and the first index (8).
             writer.patch(bigEndian: openCount, at: body + 17)

@@ -64,7 +64,7 @@ struct LogReader {
         _ bytes: RawSpan, _ reader: SegmentReader
     ) throws(StoreError) -> Fault? {
         guard let head = try readHead(bytes, reader.number) else {
-            return Fault(offset: 0, problem: "the head of the segment is damaged", group: 0)
+            return Fault(offset: 0, problem: "the segment header is damaged", group: 0)
         }
         checkChain(head)
         do throws(Fault) {
@@ -112,10 +112,10 @@ struct LogReader {
     private mutating func checkChain(_ head: SegmentHead) {
         guard let previous = sizes.last else { return }
         if previous.number + 1 != head.number {
-            report(head.number, 0, "segment \(head.number - 1) before it is missing")
+            report(head.number, 0, "the previous segment, \(head.number - 1), is missing")
             isLost = true
         } else if UInt64(previous.size) != head.previousSize, !isLost {
-            report(previous.number, previous.size, "the segment had \(head.previousSize) bytes")
+            report(previous.number, previous.size, "expected size: \(head.previousSize) bytes")
             isLost = true
         }
     }
@@ -139,7 +139,7 @@ struct LogReader {
             for (id, range) in summary.ranges { table.ranges[id]?.isDamaged = range.isDamaged }
             return
         }
-        if !isLost { report(number, offset, "the summary contradicts the segments before") }
+        if !isLost { report(number, offset, "the summary contradicts earlier segments") }
         table = summary
         positions = [:]
         isLost = false
@@ -168,7 +168,7 @@ struct LogReader {
                 try table.apply(record, in: reader.number)
                 positions[id] = nil
             case .vote: try table.apply(record, in: reader.number)
-            case .summary: throw .init(problem: "a summary stands in the middle of a segment")
+            case .summary: throw .init(problem: "unexpected summary in the middle of a segment")
             }
         } catch {
             throw Fault(offset: offset, problem: error.problem)
@@ -186,7 +186,7 @@ struct LogReader {
         }
         let incomplete = table.ranges.filter { $0.value.isMissingEntries }.count
         if incomplete > 0, recovery.damage.isEmpty, let first = sizes.first {
-            report(first.number, 0, "entries of \(incomplete) ranges are in no segment")
+            report(first.number, 0, "log entries of \(incomplete) ranges are missing")
         }
     }
 

@@ -81,7 +81,7 @@ struct LogTable: Equatable {
             try change(id) { range throws(Contradiction) in
                 guard count > 0, first > range.compacted.index, first <= range.last.index + 1 else {
                     throw Contradiction(
-                        problem: "\(count) entries from \(first) on behind \(range.last.index), "
+                        problem: "\(count) entries from \(first), log end \(range.last.index), "
                             + "compacted through \(range.compacted.index)")
                 }
                 let last = LogPosition(index: first + UInt64(count) - 1, term: lastTerm)
@@ -92,7 +92,7 @@ struct LogTable: Equatable {
             try change(id) { range throws(Contradiction) in
                 guard position.index <= range.last.index else {
                     throw Contradiction(
-                        problem: "compacted through \(position.index) behind \(range.last.index)")
+                        problem: "compacted to \(position.index), past the end \(range.last.index)")
                 }
                 range.compact(through: position)
             }
@@ -110,7 +110,7 @@ struct LogTable: Equatable {
         _ id: RangeID, _ body: (inout RangeLog) throws(Contradiction) -> Void
     ) throws(Contradiction) {
         guard let index = ranges.index(forKey: id) else {
-            throw Contradiction(problem: "a record of \(id), which has no vote record")
+            throw Contradiction(problem: "\(id) has a record before its first vote record")
         }
         try body(&ranges.values[index])
     }

@@ -32,7 +32,7 @@ struct SegmentReader {
         _ bytes: RawSpan, at offset: Int
     ) throws(Fault) -> (records: [LogRecord], end: Int) {
         guard let head = bytes.withUnsafeBytes({ GroupHead($0, at: offset, seed: seed) }) else {
-            throw Fault(offset: offset, problem: "the head of a group is damaged", group: offset)
+            throw Fault(offset: offset, problem: "a group header is damaged", group: offset)
         }
         let end = offset + head.totalCount
         guard end <= bytes.byteCount else {
@@ -50,7 +50,7 @@ struct SegmentReader {
         }
         guard bytes.unsafeLoad(fromByteOffset: end - 1, as: UInt8.self) == GroupHead.trailer[0]
         else {
-            throw Fault(offset: end - 1, problem: "the end of a group is damaged", group: offset)
+            throw Fault(offset: end - 1, problem: "a group trailer is damaged", group: offset)
         }
         return (records, end)
     }
@@ -71,7 +71,7 @@ struct SegmentReader {
             }
             if positions.count == count { return positions }
         } catch {}
-        throw .init(problem: "a record does not hold the \(count) entries that it names")
+        throw .init(problem: "a record does not contain the \(count) entries that it declares")
     }
 
     /// Whether a crash explains that the group at `offset`, in the newest segment, cannot be read;

@@ -129,6 +129,6 @@ package final class NodeRegistryMachine: RangeMachine {
     package func splitKey(near key: [UInt8]) -> [UInt8]? { nil }
     package var middleKey: [UInt8]? { nil }
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
-        invariantFailed("the system range is cut")
+        invariantFailed("the system range must never be split")
     }
 }

@@ -38,7 +38,7 @@ package final class SnapshotIntake {
     package func take(_ part: SnapshotPart) -> Verdict {
         guard !isComplete, part.offset == offset,
             part.sum == Checksum.crc32c(part.bytes, from: sum)
-        else { return .refused("a piece at \(part.offset) does not follow \(offset)") }
+        else { return .refused("invalid part at offset \(part.offset), expected at \(offset)") }
         offset = part.end
         sum = part.sum
         pending += part.bytes
@@ -61,7 +61,7 @@ package final class SnapshotIntake {
         if state == nil {
             guard let version = try? reader.readUInt8(bytes) else { return }
             if version != SnapshotPart.formatVersion {
-                throw Refusal(reason: "is of version \(version)")
+                throw Refusal(reason: "has unsupported format version \(version)")
             }
             guard let row = try? reader.takeLengthPrefixed32(bytes) else { return }
             try takeHead(bytes.extracting(row.range), position)
@@ -84,7 +84,7 @@ package final class SnapshotIntake {
         if Int(keyCount) > RangeLimits.keyBytesMax * 2
             || Int(valueCount) > RangeLimits.commandBytesMax * 2
         {
-            throw Refusal(reason: "has a row of \(keyCount) and \(valueCount) bytes")
+            throw Refusal(reason: "has an oversized row of \(keyCount) + \(valueCount) bytes")
         }
         guard let key = try? reader.take(Int(keyCount)),
             let value = try? reader.take(Int(valueCount))
@@ -95,7 +95,7 @@ package final class SnapshotIntake {
     private func takeHead(_ row: RawSpan, _ position: LogPosition) throws(Refusal) {
         guard let found = try? AppliedState(row), found.descriptor.id == range,
             LogPosition(index: found.logIndex, term: found.logTerm) == position
-        else { throw Refusal(reason: "is not what it says") }
+        else { throw Refusal(reason: "has invalid or mismatched range metadata") }
         state = found
         let own = found.row
         own.key.withRawSpan { key in own.value.withRawSpan { rows.put(key, $0) } }
@@ -103,7 +103,7 @@ package final class SnapshotIntake {
 
     private func takeRow(_ key: RawSpan, _ value: RawSpan) throws(Refusal) {
         guard let state, state.storedBounds.contains(key), KeyOrder.compare(lastKey, key) < 0 else {
-            throw Refusal(reason: "has a key that does not belong there")
+            throw Refusal(reason: "has a key that is out of bounds or out of order")
         }
         lastKey = key.array
         rows.put(key, value)
@@ -111,7 +111,7 @@ package final class SnapshotIntake {
 
     /// Puts the rows in place of those in the bounds: all at once, and durably.
     func finish(replacing bounds: [KeyBounds]) throws(StoreError) {
-        invariant(isComplete, "a part of \(range) is to be taken for the whole")
+        invariant(isComplete, "cannot install an incomplete snapshot of \(range)")
         for bounds in bounds { rows.deleteRange(bounds) }
         try rows.finish()
     }

@@ -52,7 +52,7 @@ package final class SnapshotSource {
         view = try store.snapshot(of: .all)
         guard let row = try view.get(AppliedState.key(range)) else { return nil }
         guard let state = try? AppliedState(row.span.bytes) else {
-            throw StoreError(.corruption, "state", "\(range) cannot be read")
+            throw StoreError(.corruption, "state", "the metadata of \(range) is damaged")
         }
         position = LogPosition(index: state.logIndex, term: state.logTerm)
         rest = state.storedBounds

@@ -46,7 +46,7 @@ package final class SnapshotStage {
             intakes[range] = (number, try SnapshotIntake(of: range, in: store))
         }
         guard let (known, intake) = intakes[range], known == number else {
-            return .refused("nobody waits for it")
+            return .refused("no matching transfer is in progress")
         }
         let verdict = intake.take(part)
         if case .refused = verdict { intakes[range] = nil }
@@ -130,7 +130,7 @@ extension AppliedState {
                     isDamaged = true
                 }
             }
-            if isDamaged { throw StoreError(.corruption, "state", "a range cannot be read") }
+            if isDamaged { throw StoreError(.corruption, "state", "range metadata is damaged") }
             guard let next = rows.next else { return found }
             bounds.start = next
         }

@@ -7,7 +7,7 @@ package struct ScanLimits: Equatable, Sendable {
     package var rowsMax: Int
 
     package init(bytesMax: Int, rowsMax: Int) {
-        invariant(bytesMax > 0 && rowsMax > 0, "a scan of \(bytesMax) bytes, \(rowsMax) rows")
+        invariant(bytesMax > 0 && rowsMax > 0, "bad scan limits: \(bytesMax) B, \(rowsMax) rows")
         self.bytesMax = bytesMax
         self.rowsMax = rowsMax
     }

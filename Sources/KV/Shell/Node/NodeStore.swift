@@ -74,8 +74,8 @@ package final class NodeStore: RangeSource, Sendable {
         if isMarked, try disk.segments().isEmpty {
             throw StoreError(
                 .corruption, directory.logPath,
-                "is empty, while the state has ranges: is its volume mounted? If the log is lost, "
-                    + "start with an empty data directory: in a cluster as a new node")
+                "is empty, but the state has ranges: is its volume mounted? If the log is lost, "
+                    + "start with an empty data directory (in a cluster, as a new node)")
         }
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
@@ -103,7 +103,7 @@ package final class NodeStore: RangeSource, Sendable {
             if let range = opened.recovery.ranges.first {
                 throw StoreError(
                     .corruption, directory.statePath,
-                    "has no ranges, while the log knows of \(range.id)")
+                    "has no ranges, but the log contains \(range.id): is its volume mounted?")
             }
             if opened.recovery.removed.isEmpty {
                 found = initial(directory.identity.node).map { AppliedState($0) }
@@ -182,7 +182,7 @@ package final class NodeStore: RangeSource, Sendable {
             }
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }
-        invariant(isTaken, "more checkpoints than loops")
+        invariant(isTaken, "the checkpoint queue is full")
     }
 
     func release(_ checkpoint: Checkpoint) {
@@ -206,7 +206,7 @@ package final class NodeStore: RangeSource, Sendable {
             }
             if let nodes { try? directory.save(nodes) }
         }
-        invariant(isTaken, "more checkpoints than loops")
+        invariant(isTaken, "the checkpoint queue is full")
     }
 
     /// Asks every worker for a checkpoint where more log has gathered than `logBytesMax`: messages

@@ -17,10 +17,10 @@ final class SnapshotThread: @unchecked Sendable {
             do throws(StoreError) {
                 try job(stage)
             } catch {
-                endProcess(because: "a range on its way between nodes: \(error)")
+                endProcess(because: "a snapshot cannot be read or written: \(error)")
             }
         }
-        invariant(isTaken, "more work on snapshots than `SnapshotLimits` and the workers allow")
+        invariant(isTaken, "the snapshot queue is full despite `SnapshotLimits`")
     }
 
     func stop() { thread.stop() }
