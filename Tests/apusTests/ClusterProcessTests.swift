@@ -253,7 +253,7 @@ struct ClusterProcessTests {
         let list = ["one", "two"].map { "unix:" + directory.file("links-" + $0) }
         let bootstrap = ["--set", "cluster.nodes=" + list.joined(separator: ",")]
         let one = try serve("one", bootstrap)
-        #expect(one.waitForOutput("to found the cluster"))
+        #expect(one.waitForOutput("to bootstrap the cluster"))
         one.send(signal: SIGHUP)
         let two = try serve("two", bootstrap)
         _ = try listeners("one", one)

@@ -25,7 +25,7 @@ struct InitialMemberList {
             if missing.isEmpty { return found }
             if attempts % NodeLocator.attemptsPerNotice == 0 {
                 let names = missing.map { "\($0) (the name does not resolve)" }
-                notice("waiting for \(names.joined(separator: ", ")) to found the cluster")
+                notice("waiting for \(names.joined(separator: ", ")) to bootstrap the cluster")
             }
             attempts += 1
             network.pause()

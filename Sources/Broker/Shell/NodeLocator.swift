@@ -64,7 +64,7 @@ package struct NodeLocator: Sendable {
             let option = "listeners.\(listener.name)"
             guard let address = try resolve(listener.endpoint, option).first(where: network.owns)
             else {
-                throw .pending("\(option): \(listener.endpoint) is not an address of this machine")
+                throw .pending("\(option): \(listener.endpoint) is not an address of this host")
             }
             configuration.listeners[index].address = address
         }
@@ -177,8 +177,8 @@ package struct NodeLocator: Sendable {
         else {
             let found = usable.isEmpty ? "none" : usable.map(\.description).joined(separator: ", ")
             throw .wrong(
-                "cluster.address: is needed, because listeners.links is the wildcard \(bound) and "
-                    + "no route shows which address other nodes reach (this machine has \(found))")
+                "cluster.address: must be set, because listeners.links is the wildcard \(bound) "
+                    + "and no route shows which address other nodes reach (this host has \(found))")
         }
         return .ip(address, port: SeedAddress.address(bound).port ?? 0)
     }

@@ -92,7 +92,7 @@ extension NodeOptions {
             guard known.count < 2 else {
                 throw StoreError(
                     .foreign, directory.path,
-                    "belongs to a node of a cluster: listeners.links is needed")
+                    "belongs to a cluster node, so listeners.links must be set")
             }
             if !directory.hasState { try directory.join(Self.newClusterID) }
             return true
@@ -137,7 +137,7 @@ extension NodeOptions {
         guard list.nodes.map(InitialMemberList.id).contains(plan.node) else {
             throw StoreError(
                 .foreign, directory.path,
-                "belongs to another node than the one that listeners.links names")
+                "belongs to a different node than the one that listeners.links names")
         }
         plan.cluster = Self.clusterID(list.nodes, votersMax: votersMax)
         while true {
@@ -157,8 +157,8 @@ extension NodeOptions {
             case .refused:
                 throw StoreError(
                     .foreign, directory.path,
-                    "is empty, and the cluster knows this node with data: it must not vote again; "
-                        + "remove the old node there, and let this one in with cluster.join")
+                    "is empty, but this node had data in the cluster and must not vote again; "
+                        + "evict the old node, then add this one with cluster.join")
             case .failed(let problem): throw StoreError(.inputOutput, directory.path, problem)
             }
         }
@@ -185,7 +185,7 @@ extension NodeOptions {
                     let names = missing.compactMap { node, problem in
                         peers[node].map { "\($0.text) (\(problem))" }
                     }.sorted()
-                    notice("waiting for \(names.joined(separator: ", ")) to found the cluster")
+                    notice("waiting for \(names.joined(separator: ", ")) to bootstrap the cluster")
                 }, isOutdated: isOutdated)
         } catch {
             throw StoreError(.inputOutput, directory.path, "\(error)")
@@ -200,7 +200,7 @@ extension NodeOptions {
         guard directory.identity.cluster == .none, !hasState else {
             throw StoreError(
                 .foreign, directory.path,
-                "holds data of another cluster, which cannot found this one: start with an empty "
+                "holds data of another cluster and cannot bootstrap this one: start with an empty "
                     + "directory, or without cluster.nodes")
         }
         return .willing
@@ -216,7 +216,7 @@ extension NodeOptions {
         guard !directory.hasState else {
             throw StoreError(
                 .foreign, directory.path,
-                "holds data of its own, and nothing joins a cluster with data: start with an "
+                "already holds data, and only an empty node can join a cluster: start with an "
                     + "empty directory, or without cluster.join")
         }
         // The directory may bear the id of a founder that lost its data: it must not vote again.
@@ -245,7 +245,7 @@ extension NodeOptions {
                 return response
             }
         } while adminGateway?.takeInit() != true
-        notice("beginning a new cluster on an operator's request")
+        notice("bootstrapping a new cluster at an operator's request")
         return nil
     }
 

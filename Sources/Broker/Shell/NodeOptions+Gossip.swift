@@ -70,7 +70,7 @@ extension NodeOptions {
             }
             load.recordOthers(areFull: peerDirectory.haveFullDisks)
         } failed: { error in
-            notice("no gossip: \(error)")
+            notice("gossip failed: \(error)")
         }
     }
 }

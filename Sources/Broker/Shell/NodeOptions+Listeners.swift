@@ -155,7 +155,8 @@ extension TLSServerOptions {
             return String(decoding: bytes.prefix { !"\r\n".utf8.contains($0) }, as: UTF8.self)
         } catch {
             throw TLSError(
-                file: path, problem: error.problem, remedy: "give a file with the keys' password")
+                file: path, problem: error.problem,
+                remedy: "provide a file that contains the key password")
         }
     }
 }

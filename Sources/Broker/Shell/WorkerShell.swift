@@ -221,10 +221,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
         beginTurn()
         let cause =
             switch Self.end(of: reason) {
-            case .peerClosed: "closed by the client in the handshake"
+            case .peerClosed: "closed by the client during the handshake"
             case .failed(let text): text
             case .refused(let cause): cause.text
-            case .byUs, .inputLimit: "closed in the handshake"
+            case .byUs, .inputLimit: "closed during the handshake"
             }
         let mayBeHealthCheck =
             switch reason {

@@ -35,7 +35,7 @@ extension EventRow {
             change: refusing(.serverBusy("busy")), play: tries()),
         EventRow(
             "[event authError] the authenticator names a user with 65,536 bytes",
-            .channel(.authError(reason: "the user's name is too long")),
+            .channel(.authError(reason: "the user name is too long")),
             change: {
                 $0.authenticator = ClosureAuthenticator { _ in
                     .accepted(
@@ -170,7 +170,7 @@ extension EventRow {
             }),
         EventRow(
             "[event resourceThrottled] a slow consumer, by the tenant's policy",
-            .disconnect(.resourceThrottled(reason: "queue of a slow consumer")),
+            .disconnect(.resourceThrottled(reason: "slow consumer")),
             settings: ["SlowConsumerPolicy": "disconnect", "SessionInboxSize": "1"],
             play: { $0.overflow() }),
         EventRow(

@@ -144,7 +144,7 @@ extension EventRow {
         EventRow(
             "[event msgRetainedError] the topic's range is out of reach",
             .retain(
-                .msgRetainedError(topic: "r", isWill: false, reason: "the outcome is not known")),
+                .msgRetainedError(topic: "r", isWill: false, reason: "the outcome is unknown")),
             play: { stage in
                 let client = stage.client("client")
                 stage.rig.isolated = [0, 1, 2]
@@ -205,7 +205,7 @@ extension EventRow {
             play: { _ = $0.client("client").unsubscribe(["a"]) }),
         EventRow(
             "[event accessControlError] an authoriser that does not answer",
-            .access(.accessControlError(cause: "no answer in time")),
+            .access(.accessControlError(cause: "timed out")),
             change: { options in
                 options.authoriser = ScriptedAuthoriser { action in
                     if case .publish = action { .never } else { .now(ScriptedAuthoriser.free) }

@@ -45,7 +45,7 @@ extension EventRow {
             }),
         EventRow(
             "[event delivered] sessions of a worker have a message",
-            .dist(.delivered(receiver: "worker 2 of node 1", messages: 1)), clientID: nil,
+            .dist(.delivered(receiver: "loop 2 of node 1", messages: 1)), clientID: nil,
             play: { stage in
                 _ = stage.subscribe(stage.client("client", to: 2), "a")
                 stage.publish(stage.client("publisher"), "a", "x")

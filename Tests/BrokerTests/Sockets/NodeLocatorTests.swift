@@ -75,7 +75,7 @@ struct NodeLocatorTests {
         let error = #expect(throws: ClusterError.self) {
             try locator("listeners.links=:7", network).wait { _ in }
         }
-        #expect(error?.description.hasPrefix("cluster.address: is needed") == true)
+        #expect(error?.description.hasPrefix("cluster.address: must be set") == true)
     }
 
     @Test("a node waits for its name, and notices when a stale address is corrected")

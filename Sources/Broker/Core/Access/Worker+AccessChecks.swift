@@ -99,12 +99,12 @@ extension Worker {
             dropColdStateIfUnused(session)
             // Those on a packet that was dropped before it fetched them are nobody's.
             if authorization.actions == actions {
-                return authorization.verdicts.map { $0 ?? .failed(reason: "no answer") }
+                return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
             }
         }
         let authorization = ask(actions, .packet, session, index)
         if authorization.waiting == 0 {
-            return authorization.verdicts.map { $0 ?? .failed(reason: "no answer") }
+            return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
         }
         coldState(session).authorization = authorization
         session.pointee.flags.insert(.asking)
@@ -125,7 +125,7 @@ extension Worker {
         _ index: Int32
     ) {
         guard session.pointee.phase == .authenticating else { return }
-        let verdict = authorization.verdicts.first.flatMap { $0 } ?? .failed(reason: "no answer")
+        let verdict = authorization.verdicts.first.flatMap { $0 } ?? .failed(reason: "no response")
         switch settled(verdict, session) {
         case .allowed: admitted(session, index)
         case .denied:
@@ -176,7 +176,7 @@ extension Worker {
         // No judgement has the number 0: an answer that comes later is not waited for.
         let verdict =
             port.authorize(action, of: access.identity, token: 0)
-            ?? .failed(reason: "no answer at once")
+            ?? .failed(reason: "no immediate response")
         if case .allowed = settled(verdict, session) { return true }
         return false
     }
@@ -192,7 +192,7 @@ extension Worker {
             actions.count <= WorkerLimits.accessChecksMax
         else {
             for position in actions.indices {
-                authorization.verdicts[position] = .failed(reason: "too many open questions")
+                authorization.verdicts[position] = .failed(reason: "too many pending requests")
             }
             return authorization
         }
@@ -233,7 +233,7 @@ extension Worker {
         guard let authorization = authorizations[number] else { return }
         for position in authorization.verdicts.indices where authorization.verdicts[position] == nil
         {
-            authorization.verdicts[position] = .failed(reason: "no answer in time")
+            authorization.verdicts[position] = .failed(reason: "timed out")
         }
         authorization.waiting = 0
         authorizationFinished(authorization, number: number)

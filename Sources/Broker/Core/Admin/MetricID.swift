@@ -66,7 +66,7 @@ package enum MetricTable {
 
     /// Ends the help of a figure of which nodes with a replica of the same range have the same.
     private static let ofReplicas =
-        ", as far as this node has replicas of their ranges: of several nodes take the maximum, "
+        ", in the ranges replicated on this node. Across nodes, take the maximum, "
         + "not the sum."
 
     private static let clientRows = [
@@ -75,64 +75,64 @@ package enum MetricTable {
         MetricDescriptor(.connectionsClosed, "connections_closed", .counter, "Connections closed."),
         MetricDescriptor(
             .connectionsOpen, "connections", .gauge,
-            "Connections, those that have not sent CONNECT included."),
+            "Open connections, including those that have not sent CONNECT."),
         MetricDescriptor(
             .connectsShed, "connects_shed", .counter,
-            "CONNECTs refused because the node had no room for more."),
+            "CONNECTs refused because the node had no capacity for more clients."),
         MetricDescriptor(
             .clientsShed, "clients_shed", .counter,
-            "Clients disconnected because memory was used up."),
+            "Clients disconnected because memory was exhausted."),
         MetricDescriptor(
             .sessionsLive, "sessions_connected", .gauge, "Sessions with a live connection."),
         MetricDescriptor(
             .storedSessions, "sessions_stored", .gauge,
-            "Stored sessions, connected or not" + ofReplicas),
+            "Persistent sessions, connected or not" + ofReplicas),
         MetricDescriptor(
             .storedSessionsAttached, "sessions_stored_connected", .gauge,
-            "Stored sessions that are connected."),
+            "Persistent sessions that are connected."),
         MetricDescriptor(
             .subscriptions, "subscriptions", .gauge,
             "Subscriptions of transient sessions that are connected."),
         MetricDescriptor(
             .storedSubscriptions, "subscriptions_stored", .gauge,
-            "Subscriptions of stored sessions."),
+            "Subscriptions of persistent sessions."),
     ]
 
     private static let messageRows = [
         MetricDescriptor(.packetsIn, "packets_received", .counter, "Control packets received."),
         MetricDescriptor(
-            .packetsOut, "packets_sent", .counter, "Control packets sent, PUBLISH excepted."),
+            .packetsOut, "packets_sent", .counter, "Control packets sent, excluding PUBLISH."),
         MetricDescriptor(
-            .badPackets, "packets_bad", .counter, "Packets that broke the rules of the protocol."),
+            .badPackets, "packets_bad", .counter, "Packets that violated the protocol."),
         MetricDescriptor(.publishesIn, "publishes_received", .counter, "PUBLISH packets received."),
         MetricDescriptor(.publishesOut, "publishes_sent", .counter, "PUBLISH packets sent."),
         MetricDescriptor(
             .publishBytesOut, "publish_bytes_sent", .counter, "Bytes of PUBLISH packets sent."),
         MetricDescriptor(
-            .unmatched, "publishes_unmatched", .counter, "Messages that nobody receives."),
+            .unmatched, "publishes_unmatched", .counter, "Messages with no matching subscriber."),
         MetricDescriptor(
             .queued, "messages_queued", .counter,
             "Messages that had to wait in the queue of a transient session."),
         MetricDescriptor(
             .parked, "publishes_parked", .counter,
-            "Messages that waited for the routes of their topic."),
+            "Messages that had to wait for a route lookup."),
         MetricDescriptor(
-            .parkedBytes, "parked_bytes", .gauge, "Bytes of messages that wait for that."),
+            .parkedBytes, "parked_bytes", .gauge, "Bytes of messages waiting for a route lookup."),
         MetricDescriptor(
             .strayAcknowledgements, "acknowledgements_stray", .counter,
-            "Acknowledgements for packet identifiers that nothing is known of."),
+            "Acknowledgements for unknown packet identifiers."),
         MetricDescriptor(
-            .deliveriesSent, "deliveries_sent", .counter, "Messages handed to another loop."),
+            .deliveriesSent, "deliveries_sent", .counter, "Messages sent to another loop."),
         MetricDescriptor(
             .deliveriesReceived, "deliveries_received", .counter,
-            "Messages taken from another loop."),
+            "Messages received from another loop."),
         MetricDescriptor(
             .deliveriesLost, "deliveries_lost", .counter,
-            "Messages handed to a node that died before it had acknowledged them, and QoS 0 that "
-                + "newer messages had overtaken on their way through another leader."),
+            "Messages sent to a node that died before acknowledging them, and QoS 0 messages "
+                + "dropped because newer messages overtook them after a leader change."),
         MetricDescriptor(
             .publishesStale, "publishes_stale", .counter,
-            "QoS 0 messages routed while this node was isolated from the leaders of the routes."),
+            "QoS 0 messages routed while this node was isolated from the route ranges' leaders."),
         MetricDescriptor(
             .groupPushes, "group_pushes", .counter, "Messages pushed to members of shared groups."),
     ]
@@ -140,24 +140,26 @@ package enum MetricTable {
     private static let rangeRows = [
         MetricDescriptor(
             .storedMessages, "messages_stored", .gauge,
-            "Messages in the queues of stored sessions" + ofReplicas),
+            "Messages queued for persistent sessions" + ofReplicas),
         MetricDescriptor(
-            .storedMessageBytes, "message_bytes_stored", .gauge, "Bytes of those messages."),
+            .storedMessageBytes, "message_bytes_stored", .gauge,
+            "Bytes of messages queued for persistent sessions."),
         MetricDescriptor(.rangesLed, "ranges_led", .gauge, "Ranges whose leader is on this node."),
         MetricDescriptor(
             .rangeTerms, "range_terms", .gauge,
             "Sum of the Raft terms of the replicas on this node: it rises with every election."),
         MetricDescriptor(
             .rangesWithoutLeader, "ranges_without_leader", .common,
-            "Ranges that nobody leads, as far as this node knows."),
+            "Ranges without a leader, as far as this node knows."),
         MetricDescriptor(
             .toleratedFailures, "cluster_tolerated_failures", .common,
-            "Further nodes that may fail with a majority left in every range."),
+            "How many more nodes can fail without any range losing its quorum."),
         MetricDescriptor(
             .retainedTopics, "retained_topics", .gauge,
             "Topics with a retained message" + ofReplicas),
         MetricDescriptor(
-            .retainedBytes, "retained_index_bytes", .gauge, "Memory of the topics' index."),
+            .retainedBytes, "retained_index_bytes", .gauge,
+            "Memory used by the index of retained topics."),
         MetricDescriptor(
             .retainedSet, "retained_set", .counter, "Retained messages set or cleared."),
         MetricDescriptor(
@@ -165,56 +167,57 @@ package enum MetricTable {
             "Messages whose receivers have not all acknowledged."),
         MetricDescriptor(
             .operationsOpen, "operations_open", .gauge,
-            "Commands and questions to ranges without an answer."),
+            "Commands and queries to ranges that are waiting for a response."),
         MetricDescriptor(
             .routeQueriesOpen, "route_questions_open", .gauge,
-            "Topics whose routes are being asked for."),
+            "Topics with a route lookup in flight."),
         MetricDescriptor(.staleRoutes, "routes_stale", .counter, "Routes that led to no session."),
         MetricDescriptor(
             .insertsRefused, "inserts_refused", .counter,
-            "Messages for stored sessions that a range did not take."),
+            "Messages for persistent sessions that a range did not accept."),
         MetricDescriptor(
             .routesLeftBehind, "routes_left_behind", .counter,
-            "Routes whose removal was given up."),
+            "Routes whose removal was abandoned."),
         MetricDescriptor(
             .outcomesUnknown, "outcomes_unknown", .counter,
-            "Commands whose outcome could not be learnt; the connection was closed."),
-        MetricDescriptor(.damagedFrames, "frames_damaged", .counter, "Frames that made no sense."),
+            "Commands with an unknown outcome; the connection was closed."),
+        MetricDescriptor(.damagedFrames, "frames_damaged", .counter, "Malformed internal frames."),
         MetricDescriptor(
             .eventsOverflowed, "events_overflowed", .counter,
-            "Events that no sink got because too many waited."),
+            "Events dropped because the event queue was full."),
         MetricDescriptor(
-            .adminRequests, "door_requests", .counter, "Requests of the API and the $SYS topics."),
+            .adminRequests, "door_requests", .counter,
+            "Internal requests made by the HTTP API and the $SYS publisher."),
     ]
 
     private static let loopRows = [
         MetricDescriptor(
             .lateTurns, "loop_turns_late", .counter,
-            "Turns that took longer than the limit for a loop's lag."),
-        MetricDescriptor(.turns, "loop_turns", .counter, "Turns of the loops."),
+            "Event loop iterations that took longer than limits.loopLag."),
+        MetricDescriptor(.turns, "loop_turns", .counter, "Event loop iterations."),
         MetricDescriptor(
             .turnNanosecondsAverage, "loop_turn_seconds_average", .loopTime,
-            "Moving average of the time that a turn takes."),
+            "Moving average of the duration of an event loop iteration."),
         MetricDescriptor(
             .turnNanosecondsLongest, "loop_turn_seconds_longest", .loopTime,
-            "The longest turn since the start."),
+            "Duration of the longest event loop iteration since startup."),
         MetricDescriptor(.bytesIn, "bytes_received", .counter, "Bytes read from clients."),
         MetricDescriptor(.bytesOut, "bytes_sent", .counter, "Bytes written to clients."),
-        MetricDescriptor(.reads, "socket_reads", .counter, "Receives that brought bytes."),
-        MetricDescriptor(.sends, "socket_sends", .counter, "Sends asked of the kernel."),
+        MetricDescriptor(.reads, "socket_reads", .counter, "Socket reads that returned data."),
+        MetricDescriptor(.sends, "socket_sends", .counter, "Socket sends submitted to the kernel."),
         MetricDescriptor(.wakes, "loop_wakes", .counter, "Times that another thread woke a loop."),
         MetricDescriptor(
             .pauses, "loop_pauses", .counter,
-            "Times that a busy loop let events gather (gatherEvents)."),
+            "Times that a busy loop paused to batch events (gatherEvents)."),
         MetricDescriptor(
             .mailDeferred, "mail_deferred", .counter,
-            "Turns in which mail between loops had to wait."),
+            "Loop iterations in which messages between loops had to wait."),
         MetricDescriptor(
             .acceptPauses, "accept_pauses", .counter,
-            "Times that accepting paused for want of file descriptors."),
+            "Times that accepting paused because no file descriptor was available."),
         MetricDescriptor(
             .connectionsRefused, "connections_refused", .counter,
-            "Connections turned away by a loop that is full."),
+            "Connections refused because a loop was full."),
         MetricDescriptor(
             .bufferShortages, "receive_buffer_shortages", .counter,
             "Times that io_uring had no receive buffer left."),
@@ -228,37 +231,39 @@ package enum MetricTable {
     /// allocator and memory that it keeps.
     package static let memoryRows = [
         MetricDescriptor(
-            .memorySessions, "sessions", .memory, "Cells of sessions, in use or not."),
+            .memorySessions, "sessions", .memory, "Session slots, in use or not."),
         MetricDescriptor(
-            .memoryNames, "session_names", .memory, "Client identifiers and users of sessions."),
+            .memoryNames, "session_names", .memory, "Client identifiers and user names of sessions."
+        ),
         MetricDescriptor(
             .memoryColdStates, "session_extras", .memory,
-            "What few sessions need: wills, aliases, stored and shared state."),
+            "Optional session state: wills, aliases, persistent and shared state."),
         MetricDescriptor(
-            .memoryConnections, "connections", .memory, "Records of connections, in use or not."),
+            .memoryConnections, "connections", .memory, "Connection records, in use or not."),
         MetricDescriptor(.memoryTimers, "timers", .memory, "Timers of sessions and connections."),
         MetricDescriptor(
             .memorySubscriptions, "subscriptions", .memory,
-            "Filters of transient sessions and who has them."),
-        MetricDescriptor(.memoryRoutes, "routes", .memory, "Routes of the ranges at home here."),
+            "Topic filters of transient sessions and their subscriber lists."),
+        MetricDescriptor(.memoryRoutes, "routes", .memory, "Routes of the ranges hosted here."),
         MetricDescriptor(
-            .memoryRouteCache, "route_cache", .memory, "Topics whose receivers are known."),
+            .memoryRouteCache, "route_cache", .memory, "Cached receivers of topics."),
         MetricDescriptor(
-            .memoryOwners, "owners", .memory, "Which connection each client identifier has."),
+            .memoryOwners, "owners", .memory,
+            "The map from client identifiers to their connections."),
         MetricDescriptor(
             .memoryStoredSessions, "sessions_stored", .memory,
-            "Records of stored sessions, without queues."),
+            "Records of persistent sessions, excluding their queues."),
         MetricDescriptor(.memoryRetained, "retained", .memory, "The index of retained topics."),
         MetricDescriptor(
             .memoryPublishes, "publishes", .memory,
-            "Messages, commands and questions under way."),
-        MetricDescriptor(.memoryMail, "mail", .memory, "Frames from a loop to itself."),
+            "In-flight messages, commands and queries."),
+        MetricDescriptor(.memoryMail, "mail", .memory, "Frames that a loop sends to itself."),
         MetricDescriptor(
             .memoryBlocksUsed, "blocks_used", .memory,
-            "Blocks that input, output and mail hold."),
+            "Blocks holding input, output and messages between loops."),
         MetricDescriptor(.memoryBlocksKept, "blocks_kept", .memory, "Blocks kept for reuse."),
         MetricDescriptor(
             .memoryReceiveBuffers, "receive_buffers", .memory,
-            "Where the kernel writes what it receives, touched or not."),
+            "Buffers into which the kernel writes received data, resident or not."),
     ]
 }

@@ -223,7 +223,7 @@ extension Worker {
                     || remoteRanges.isSilent($0, at: now)
             }.map { "\(store) range \($0.id.number)" }
             let hasHole = client.map.tiling(store, .all) == nil
-            return unled + (hasHole ? ["\(store): a part of the keys"] : [])
+            return unled + (hasHole ? ["part of the \(store) store"] : [])
         }
     }
 

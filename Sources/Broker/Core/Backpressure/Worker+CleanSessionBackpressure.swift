@@ -144,7 +144,7 @@ extension Worker {
             : DropReason.overflow.cause
         disconnect(
             session, index, .quotaExceeded,
-            .disconnect(.resourceThrottled(reason: "queue of a slow consumer")),
+            .disconnect(.resourceThrottled(reason: "slow consumer")),
             because: explanation)
     }
 }

@@ -77,8 +77,8 @@ extension Worker {
             let isUnknownMethod = cold.connect?.properties.authenticationMethod != nil
             refuse(
                 isUnknownMethod
-                    ? .badMethod("no authenticator speaks this method")
-                    : .notAuthorized("no authenticator knows this client"), session, index)
+                    ? .badMethod("no authenticator supports this method")
+                    : .notAuthorized("no authenticator recognizes this client"), session, index)
         }
     }
 
@@ -124,7 +124,7 @@ extension Worker {
         let data = packet.authenticationData ?? []
         if packet.reasonCode == .reauthenticate {
             guard session.pointee.phase == .live, cold.exchange == nil else {
-                protocolErrorInAuth("re-authentication out of place", session, index)
+                protocolErrorInAuth("re-authentication is not allowed now", session, index)
                 return
             }
             var request = AuthenticationRequest()
@@ -139,7 +139,7 @@ extension Worker {
             return
         }
         guard let exchange = cold.exchange else {
-            protocolErrorInAuth("AUTH without an exchange", session, index)
+            protocolErrorInAuth("AUTH with no authentication in progress", session, index)
             return
         }
         setBusy(session)
@@ -168,7 +168,7 @@ extension Worker {
         else {
             disconnect(
                 session, index, .notAuthorized,
-                .disconnect(.reAuthFailed(reason: "another user")))
+                .disconnect(.reAuthFailed(reason: "the user or tenant changed")))
             return
         }
         var packet = AuthPacket(reasonCode: .success)

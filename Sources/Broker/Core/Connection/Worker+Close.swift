@@ -92,8 +92,8 @@ extension Worker {
             case .byUs: isLive ? .disconnect(.byServer) : .channel(.channelError(cause: "closed"))
             case .inputLimit:
                 isLive
-                    ? .disconnect(.badPacket(cause: "input limit"))
-                    : .channel(.protocolError(statement: "input limit"))
+                    ? .disconnect(.badPacket(cause: "input buffer limit exceeded"))
+                    : .channel(.protocolError(statement: "input buffer limit exceeded"))
             case .refused(let cause):
                 isLive
                     ? .disconnect(.clientChannelError(cause: cause.text))

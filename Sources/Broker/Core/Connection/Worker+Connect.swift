@@ -83,7 +83,7 @@ extension Worker {
         else {
             refuseConnect(
                 session, index, .notAuthorized,
-                .channel(.authError(reason: "the user's name is too long")))
+                .channel(.authError(reason: "the user name is too long")))
             return
         }
         nameBytes += names.byteCount - session.pointee.names.byteCount
@@ -178,7 +178,8 @@ extension Worker {
         }
         if (session.pointee.cold?.connectSize ?? 0) > settings.packetBytesMax {
             return ConnectRefusal(
-                code: .packetTooLarge, event: .channel(.protocolError(statement: "CONNECT size")),
+                code: .packetTooLarge,
+                event: .channel(.protocolError(statement: "CONNECT too large")),
                 cause: EventCause("the packet is too large", "MaxUserPayloadBytes"),
                 isUnsayable: true)
         }
@@ -234,7 +235,7 @@ extension Worker {
             !isText(will.payload)
         {
             return refuse(
-                .payloadFormatInvalid, "the will's payload is not text",
+                .payloadFormatInvalid, "the will's payload is not UTF-8",
                 "PayloadFormatValidationEnabled")
         }
         return nil
@@ -385,7 +386,7 @@ extension Worker {
         guard send(session, { connack.encode(packet.version, limit: limit, into: &$0) }) else {
             end(
                 session, index,
-                .disconnect(.protocolViolation(statement: "no CONNACK fits the packet size")))
+                .disconnect(.protocolViolation(statement: "CONNACK exceeds Maximum Packet Size")))
             return
         }
         armKeepAlive(session, index)

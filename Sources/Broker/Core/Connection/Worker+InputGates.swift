@@ -61,7 +61,7 @@ extension Worker {
         for waiting in resumed { withSession(waiting) { session, _ in endYield(session) } }
         for sender in stalled {
             withSession(sender) { session, index in
-                let text = "a large packet arrives too slowly while others wait for its memory"
+                let text = "a large packet is arriving too slowly while others wait for memory"
                 disconnect(
                     session, index, .serverBusy, .disconnect(.serverBusy(reason: text)),
                     because: EventCause(text, "limits.memory"))

@@ -422,7 +422,7 @@ extension Worker {
         let cell = trackers[pointer: tracker.index]
         invariant(
             cell.pointee.generation == tracker.generation && cell.pointee.remaining > 0,
-            "a group of publish \(tracker) answered twice")
+            "a fan-out leg of publish \(tracker) completed twice")
         cell.pointee.remaining -= 1
         guard cell.pointee.remaining == 0 else { return }
         let done = trackers.remove(tracker.index)

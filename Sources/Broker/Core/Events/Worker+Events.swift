@@ -113,7 +113,7 @@ extension Worker {
     }
 
     private func describeDelivery(_ tenant: TenantSlot, _ count: Int) {
-        let receiver = "worker \(address.worker.rawValue) of node \(address.node.rawValue)"
+        let receiver = "loop \(address.worker.rawValue) of node \(address.node.rawValue)"
         describe(.delivered, tenant, UnsafeRawBufferPointer(start: nil, count: 0)) {
             .dist(.delivered(receiver: receiver, messages: count))
         }

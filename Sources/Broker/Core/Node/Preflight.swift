@@ -34,9 +34,9 @@ package enum Preflight {
         let wanted =
             connections > 0 ? connections + NodeLimits.descriptorReserve : descriptorsUsual
         return [
-            "at most \(resources.descriptorLimit) files may be open, so \(room) clients are let in; "
-                + "raise it to \(wanted) or more: LimitNOFILE= of the systemd unit, "
-                + "--ulimit nofile= of the container, or ulimit -Hn of the shell"
+            "at most \(resources.descriptorLimit) files may be open, so only \(room) clients can "
+                + "connect; raise it to \(wanted) or more: LimitNOFILE= in the systemd unit, "
+                + "--ulimit nofile= for the container, or ulimit -Hn in the shell"
         ]
     }
 
@@ -46,7 +46,7 @@ package enum Preflight {
         let wanted = configuration.listeners.map(\.backlog).max() ?? 0
         guard let most = resources.listenQueueMax, most < wanted else { return [] }
         return [
-            "the kernel keeps \(most) connections waiting for a listener, \(wanted) are wanted: "
+            "the kernel limits the listen backlog to \(most), but \(wanted) is configured: "
                 + "sysctl -w net.core.somaxconn=\(wanted)"
         ]
     }
@@ -55,12 +55,12 @@ package enum Preflight {
         var findings: [String] = []
         if let memory = resources.memory, memory < memoryMin {
             findings.append(
-                "there are \(memory >> 20) MiB of memory; give the machine or the control group "
+                "only \(memory >> 20) MiB of memory are available; give the host or control group "
                     + "\(memoryMin >> 20) MiB or more")
         }
         if let memory = resources.socketMemory, memory < socketMemoryMin {
             findings.append(
-                "the kernel gives all TCP sockets together \(memory >> 20) MiB: "
+                "the kernel limits total TCP socket memory to \(memory >> 20) MiB: "
                     + "raise the last number of sysctl net.ipv4.tcp_mem (in pages)")
         }
         return findings
@@ -79,13 +79,13 @@ package enum Preflight {
         var findings: [String] = []
         if resources.wallTime < wallTimeMin {
             findings.append(
-                "the clock stands before 2026: certificates will not hold; set it, and start "
+                "the clock is set before 2026, so certificate checks will fail; set it, and start "
                     + "chrony or systemd-timesyncd")
         }
         let slow = ["hpet", "acpi_pm", "jiffies", "refined-jiffies", "pit"]
         if let source = resources.clockSource, slow.contains(source) {
             findings.append(
-                "the kernel reads the time from '\(source)', which is slow: prefer tsc or the "
+                "the kernel's clock source '\(source)' is slow: prefer tsc or the "
                     + "hypervisor's clock (/sys/devices/system/clocksource/clocksource0)")
         }
         return findings

@@ -101,8 +101,9 @@ extension Worker {
         let groups =
             groupReturns.isEmpty
             ? "" : ", and for room in the inboxes of \(groupReturns.count) shared groups"
-        return "\(sessions.count) clients and \(operations.count) answers"
-            + (ranges.isEmpty ? "" : ", some from " + ranges.joined(separator: ", ")) + groups
+        return "\(sessions.count) clients and \(operations.count) pending operations"
+            + (ranges.isEmpty ? "" : ", including some on " + ranges.joined(separator: ", "))
+            + groups
     }
 
     /// Draining, and every connection has ended, nothing is waited for, and what members of shared

@@ -105,7 +105,7 @@ extension Worker {
     /// Whether a CONNECT may go on; refuses it if not. Asked before anything costs.
     func mayEnter(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         if isDraining {
-            refuseEntry(.serverUnavailable, EventCause("the node stops"), session, index)
+            refuseEntry(.serverUnavailable, EventCause("the node is stopping"), session, index)
         } else if isOutOfService {
             turnAway(session, index)
         } else if session.pointee.flags.contains(.tooFast) {
@@ -118,7 +118,8 @@ extension Worker {
             refuseForMemory(session, index)
         } else if now < lateUntil {
             refuseEntry(
-                .serverBusy, EventCause("the loop is late", "limits.loopLag"), session, index)
+                .serverBusy, EventCause("the event loop is lagging", "limits.loopLag"), session,
+                index)
         } else if !nodeLoad.takeSeat(limits) {
             refuseEntry(
                 .serverBusy,

@@ -203,7 +203,7 @@ extension Worker {
         // It was refused, or never proposed: there is nothing to detach.
         if completion.status != .unknown { session.pointee.flags.remove(.attached) }
         guard status == .quotaExceeded else {
-            connectFailed(session, index, "attach: \(status.map { "\($0)" } ?? "no answer")")
+            connectFailed(session, index, "attach: \(status.map { "\($0)" } ?? "no response")")
             return
         }
         refuseConnect(

@@ -129,7 +129,8 @@ extension Worker {
     func resumedReleaseFailed(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         metrics.outcomesUnknown &+= 1
         disconnect(
-            session, index, .serverBusy, .disconnect(.inboxTransientError(reason: "packet id")))
+            session, index, .serverBusy,
+            .disconnect(.inboxTransientError(reason: "packet id release")))
     }
 
     /// The packet id is free, or nobody knows: then the client releases it once more, later.

@@ -52,7 +52,7 @@ extension Worker {
         case .wrongKind:
             disconnect(
                 session, index, .protocolError,
-                .disconnect(.protocolViolation(statement: "\(type) for another QoS")))
+                .disconnect(.protocolViolation(statement: "\(type) does not match the QoS")))
         }
     }
 
@@ -95,7 +95,7 @@ extension Worker {
             metrics.outcomesUnknown &+= 1
             disconnect(
                 session, index, .serverBusy,
-                .disconnect(.serverBusy(reason: "the outcome of a publish is not known")))
+                .disconnect(.serverBusy(reason: "the outcome of a publish is unknown")))
         } else if case .queueFull = outcome, !refusesWhenFull(session) {
             completePublish(serial, count: count, .success, session, index)
         } else if outcome.reasonCode.isFailure, session.pointee.machine.version != .v5 {

@@ -170,7 +170,7 @@ extension Worker {
             // An alias that may be used but was never set is a protocol error [MQTT-3.3.2-7].
             disconnect(
                 session, index, alias <= maximum ? .protocolError : .topicAliasInvalid,
-                .disconnect(.protocolViolation(statement: "topic alias [MQTT-3.3.2-9]")),
+                .disconnect(.protocolViolation(statement: "invalid topic alias [MQTT-3.3.2-9]")),
                 because: EventCause("the topic alias is unknown or too high", "MaxTopicAlias"))
             return nil
         }
@@ -212,7 +212,7 @@ extension Worker {
             case .topicReserved: DropReason.invalidTopic.cause
             case .notAuthorized: DropReason.noPubPermission.cause
             case .qosNotSupported: EventCause("the QoS is above the maximum", "MaximumQoS")
-            case .retainNotSupported: EventCause("retained messages are off", "RetainEnabled")
+            case .retainNotSupported: EventCause("retained messages are disabled", "RetainEnabled")
             case .payloadFormatInvalid:
                 EventCause("the payload is not UTF-8", "PayloadFormatValidationEnabled")
             case .accessFailed, .asked:

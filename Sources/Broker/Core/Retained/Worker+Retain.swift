@@ -207,7 +207,7 @@ extension Worker {
             record(task.tenant, [UInt8](message.publisher)) {
                 .retain(
                     .msgRetainedError(
-                        topic: topic, isWill: task.isWill, reason: "the outcome is not known"))
+                        topic: topic, isWill: task.isWill, reason: "the outcome is unknown"))
             }
         }
     }

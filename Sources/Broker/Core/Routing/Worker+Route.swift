@@ -135,7 +135,7 @@ extension Worker {
         let sample = Message(record: first.record.bytes, tenant: first.tenant)
         let tenant = UInt32(bitPattern: first.tenant.index)
         guard case .hit(let plan) = routes.lookup(tenant: tenant, topic: sample.topicName) else {
-            invariantFailed("no plan behind a question that is done")
+            invariantFailed("a completed route query has no cached plan")
         }
         plan.retain()
         if client.asksLeadersForRoutes {
@@ -158,7 +158,7 @@ extension Worker {
     {
         guard state.askedCount < state.parked.count else { return }
         guard let next = openQuery(sample) else {
-            invariantFailed("no room for a question in the place of one that is done")
+            invariantFailed("no room for a route query to replace a completed one")
         }
         matches[next].parked = Array(state.parked[state.askedCount...])
         state.parked.removeSubrange(state.askedCount...)

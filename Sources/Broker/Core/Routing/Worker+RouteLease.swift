@@ -30,8 +30,8 @@ extension Worker {
     /// What is missing beside leaders of ranges, in words for people.
     package var obstacles: [String] {
         var obstacles: [String] = []
-        if isRecovering { obstacles.append("the recovery of ranges to end") }
-        if !host.isKnown { obstacles.append("the other nodes to know this one") }
+        if isRecovering { obstacles.append("range recovery to finish") }
+        if !host.isKnown { obstacles.append("the cluster to register this node") }
         if now >= routesHoldUntil { obstacles.append("a lease on the routes") }
         return obstacles
     }

@@ -51,7 +51,9 @@ package struct OutboundWindow: ~Copyable {
 
     /// Opens the message with this sequence, which is not below `next`; gaps count as finished.
     package mutating func open(_ sequence: UInt64, _ phase: Phase) {
-        invariant(sequence >= next && hasRoom(for: sequence), "open \(sequence), next \(next)")
+        invariant(
+            sequence >= next && hasRoom(for: sequence),
+            "cannot open sequence \(sequence); next is \(next)")
         if phases.isEmpty { base = sequence }
         while next < sequence { phases.append(.finished) }
         phases.append(phase)
@@ -63,7 +65,7 @@ package struct OutboundWindow: ~Copyable {
 
     /// Opens the next sequences together and returns the packet id of the first.
     package mutating func open(count: Int, _ phase: Phase) -> UInt16 {
-        invariant(count <= room, "open \(count) more, room for \(room)")
+        invariant(count <= room, "cannot open \(count) sequences; room for \(room)")
         let first = next
         phases.append(repeating: phase, count: count)
         openCount += UInt32(count)
@@ -118,7 +120,9 @@ package struct OutboundWindow: ~Copyable {
     }
 
     package mutating func advance(_ sequence: UInt64, to phase: Phase) {
-        invariant(sequence >= base && sequence < next, "advance \(sequence) in \(base)..<\(next)")
+        invariant(
+            sequence >= base && sequence < next, "sequence \(sequence) is outside \(base)..<\(next)"
+        )
         phases[Int(sequence - base)] = phase
     }
 

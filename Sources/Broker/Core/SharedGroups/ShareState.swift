@@ -364,7 +364,7 @@ final class ShareState {
     /// A free packet id of those kept for leases.
     func nextLeasedID() -> UInt16 {
         let ids = InboxLimits.leasedPacketIDs
-        invariant(hasLeasedID, "one more lease than the \(leased.count) that have packet ids")
+        invariant(hasLeasedID, "all \(leased.count) packet IDs for leases are in use")
         repeat {
             lastLeased = ids.contains(lastLeased &+ 1) ? lastLeased + 1 : ids.lowerBound
         } while leased[lastLeased] != nil

@@ -82,7 +82,7 @@ extension Worker {
                 .unmatchError(
                     filter: String(decoding: filter, as: UTF8.self),
                     receiver: String(decoding: session.pointee.clientID, as: UTF8.self),
-                    reason: "the route's removal was refused"))
+                    reason: "the route removal was rejected"))
         }
     }
 }

@@ -69,7 +69,7 @@ extension Worker {
         guard isSent else {
             disconnect(
                 session, index, .implementationSpecificError,
-                .disconnect(.protocolViolation(statement: "no answer fits the packet size")))
+                .disconnect(.protocolViolation(statement: "response exceeds Maximum Packet Size")))
             return
         }
         reportResponse(task, session)
@@ -126,7 +126,7 @@ extension Worker {
                 "subscription identifiers are turned off", "SubscriptionIdentifierEnabled"),
             .packetIdentifierInUse: EventCause("the packet identifier is in use"),
         ]
-        return causes[code] ?? EventCause("storage or the permission check did not answer")
+        return causes[code] ?? EventCause("storage or the permission check did not respond")
     }
 
     private func reportResponse(

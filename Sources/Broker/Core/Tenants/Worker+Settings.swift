@@ -67,7 +67,7 @@ extension Worker {
         guard isEnabled(session.pointee.machine.version, settings) else {
             disconnect(
                 session, index, .administrativeAction,
-                .disconnect(.kicked(kicker: "settings of the tenant")))
+                .disconnect(.kicked(kicker: "tenant settings")))
             return true
         }
         guard applyQueueLimits(session) else { return false }

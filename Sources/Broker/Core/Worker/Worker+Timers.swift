@@ -123,11 +123,11 @@ extension Worker {
             }
             refuseConnect(
                 session, index, .serverUnavailable,
-                .channel(.authError(reason: "the authenticator has not answered in time")))
+                .channel(.authError(reason: "the authenticator timed out")))
         case .claiming, .attaching:
             refuseConnect(
                 session, index, .serverUnavailable,
-                .disconnect(.inboxTransientError(reason: "no answer in time")))
+                .disconnect(.inboxTransientError(reason: "timed out")))
         }
     }
 
