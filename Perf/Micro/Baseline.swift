@@ -30,11 +30,11 @@ package struct Baseline: Equatable, Sendable {
             if words.isEmpty { continue }
             let numbers = words.dropFirst().map { Double($0) }
             guard let cost = cost(numbers), words.count == 6 else {
-                faults.append("cannot be read: \(line)")
+                faults.append("cannot parse line: \(line)")
                 continue
             }
             if baseline.ceilings.updateValue(cost, forKey: String(words[0])) != nil {
-                faults.append("\(words[0]) stands there twice")
+                faults.append("\(words[0]) is listed twice")
             }
         }
         return (baseline, faults)
@@ -52,7 +52,7 @@ package struct Baseline: Equatable, Sendable {
 
     /// What of `measured` stands above its ceiling, in words; empty if nothing does.
     package func exceeded(by measured: Cost, of name: String) -> [String] {
-        guard let ceiling = ceilings[name] else { return ["has no ceiling: write the baselines"] }
+        guard let ceiling = ceilings[name] else { return ["no ceiling; run make bench-baselines"] }
         var found: [String] = []
         func hold(
             _ what: String, _ value: Double, _ limit: Double,

@@ -31,7 +31,7 @@ enum BenchProgram {
     private static func beginning(with prefix: String) -> [Scenario] {
         let chosen = ScenarioTable.all.filter { $0.name.hasPrefix(prefix) }
         guard !chosen.isEmpty else {
-            Output.line("no scenario begins with \(prefix)")
+            Output.line("no scenario name begins with \(prefix)")
             exit(2)
         }
         return chosen
@@ -86,7 +86,7 @@ enum BenchProgram {
     private static func instructions(_ arguments: [String]) {
         let scenarios = arguments.first.map(beginning(with:)) ?? ScenarioTable.all
         guard let counted = Callgrind.instructions(scenarios) else {
-            Output.line("callgrind is not here, or does not run")
+            Output.line("valgrind is not installed or failed")
             exit(2)
         }
         for scenario in scenarios {
@@ -100,7 +100,7 @@ enum BenchProgram {
         let scenarios = ScenarioTable.all
         let counted = Callgrind.instructions(scenarios)
         if counted == nil {
-            Output.line("instructions are not counted: callgrind is not here, or does not run")
+            Output.line("instructions are not counted: valgrind is not installed or failed")
         }
         return scenarios.map { scenario in
             var cost = Measurement.counts(scenario.make(), scenario.count)
@@ -121,9 +121,9 @@ enum BenchProgram {
         let measured = measureAll()
         let findings = Check.findings(baseline, measured)
         for fault in faults + findings.above { Output.line(fault) }
-        for name in findings.generous { Output.line("\(name) stands well below its ceilings") }
+        for name in findings.generous { Output.line("\(name) is well below its ceilings") }
         let wrong = faults.count + findings.above.count
-        Output.line("\(measured.count) scenarios, \(wrong) figures above their ceilings")
+        Output.line("\(measured.count) scenarios, \(wrong) values above their ceilings")
         return wrong == 0
     }
 
@@ -140,8 +140,8 @@ enum BenchProgram {
 /// Compares a whole run with the table.
 package enum Check {
     static let heading = """
-        What one operation may cost at most. `make bench-check` holds it; written by
-        `make bench-baselines`: measure, read the difference, give the reason in the commit.
+        The maximum cost of one operation. `make bench-check` enforces these ceilings.
+        `make bench-baselines` writes them: review the diff and give the reason in the commit.
         Tolerances: instructions 3 % and 2, mallocs 1 % and 0.01, bytes 3 % and 8,
         retains and releases 1 % and 0.02. Instructions by callgrind, user space, x86-64.
         """
@@ -157,7 +157,7 @@ package enum Check {
         }
         let known = Set(measured.map(\.name))
         above += baseline.ceilings.keys.sorted().filter { !known.contains($0) }.map {
-            "\($0): has a ceiling and is not measured"
+            "\($0): has a ceiling but no scenario"
         }
         return (above, generous)
     }

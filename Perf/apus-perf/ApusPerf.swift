@@ -5,7 +5,7 @@ import ArgumentParser
 struct ApusPerf: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apus-perf",
-        abstract: "Loads any MQTT broker, checks every message, and says what it cost.",
+        abstract: "Load-tests any MQTT broker, checks every message, and reports the cost.",
         subcommands: [
             PairCommand.self, FanInCommand.self, FanOutCommand.self, SharedCommand.self,
             PublishCommand.self, SubscribeCommand.self, ConnectCommand.self, IdleCommand.self,

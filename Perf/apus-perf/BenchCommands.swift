@@ -4,26 +4,26 @@ import PerfLoad
 
 /// emqtt_bench's `pub` and `sub`: one side alone, the other elsewhere or nowhere.
 struct ClientArguments: ParsableArguments {
-    @Option(name: [.short, .long], help: "Clients.")
+    @Option(name: [.short, .long], help: "Number of clients.")
     var count = 200
 
     @Option(name: [.short, .long], help: "Topic or filter: %i %c %u %s %rand_N.")
     var topic: String
 
-    @Option(name: [.customShort("n"), .customLong("startnumber")], help: "First number.")
+    @Option(name: [.customShort("n"), .customLong("startnumber")], help: "First client number.")
     var first = 0
 
     @Option(
         name: [.customShort("C"), .customLong("clean")],
-        help: "Whether sessions begin anew: true or false.")
+        help: "Whether clients request a clean session: true or false.")
     var clean = "true"
 
     @Option(
         name: [.customShort("x"), .customLong("session-expiry")],
-        help: "Seconds that a session outlives its connection (MQTT 5).")
+        help: "Session expiry interval in seconds (MQTT 5).")
     var sessionExpiry: UInt32 = 0
 
-    @Flag(help: "Client ids are the prefix and the number alone.")
+    @Flag(help: "Uses only the prefix and the client number as the client id.")
     var shortids = false
 
     func apply(to group: inout ClientGroup, prefix: String) {
@@ -36,7 +36,7 @@ struct ClientArguments: ParsableArguments {
 
 struct PublishCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "pub", abstract: "Publishes; nobody need listen.")
+        commandName: "pub", abstract: "Runs publishers only; no subscriber is required.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
@@ -58,13 +58,13 @@ struct PublishCommand: ParsableCommand {
 
 struct SubscribeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "sub", abstract: "Subscribes, and counts what comes.")
+        commandName: "sub", abstract: "Runs subscribers only and counts the messages received.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
     @OptionGroup var clients: ClientArguments
 
-    @Option(help: "Publishers that run elsewhere with the same seed, all of whom must be heard.")
+    @Option(help: "Number of external publishers with the same seed; each must be received.")
     var streams: Int?
 
     func run() throws {

@@ -14,46 +14,46 @@ struct CompareCommand: ParsableCommand {
         abstract: "Starts brokers, runs a scenario against them in turn, and prints ratios.",
         usage: "apus-perf compare <file> [<options>] -- <scenario> [<its options>]",
         discussion: """
-            The file names the brokers and how to start them (Perf/Examples/compare.json); the \
-            first is what the others are compared with. Address, port and process of the broker \
-            are given to the scenario. Example: apus-perf compare brokers.json --rounds 10 -- \
+            The file lists the brokers and how to start them (see Perf/Examples/compare.json). \
+            The first broker is the baseline. Each broker's address, port and process ID \
+            are passed to the scenario. Example: apus-perf compare brokers.json --rounds 10 -- \
             pair -q 1 --duration 5
             """)
 
-    @Argument(help: "The brokers, in JSON.")
+    @Argument(help: "JSON file that lists the brokers.")
     var file: String
 
-    @Option(help: "Rounds; each runs every broker once.")
+    @Option(help: "Number of rounds; each round runs every broker once.")
     var rounds = 5
 
-    @Option(help: "mirrored (A B, B A) or alternating (A B, A B).")
+    @Option(help: "Order of the brokers: mirrored (A B, B A) or alternating (A B, A B).")
     var order = Comparison.Order.mirrored
 
-    @Flag(help: "Starts each broker once, not for each run.")
+    @Flag(help: "Starts each broker once instead of restarting it for each run.")
     var keep = false
 
-    @Flag(help: "Shows what each run says while it goes on.")
+    @Flag(help: "Shows the progress output of each run.")
     var progress = false
 
-    @Option(help: "File to which the runs are appended.")
+    @Option(help: "File to which the runs are appended as JSON lines.")
     var json: String?
 
-    @Option(help: "File for a page about the runs.")
+    @Option(help: "File to which an HTML report is written.")
     var html: String?
 
-    @Argument(parsing: .postTerminator, help: "A command of apus-perf, after --.")
+    @Argument(parsing: .postTerminator, help: "The apus-perf command to run, after --.")
     var scenario: [String]
 
     func validate() throws {
         guard let command = scenario.first, !command.hasPrefix("-") else {
-            throw ValidationError("after -- comes a scenario, such as: -- pair -q 1")
+            throw ValidationError("missing scenario after --; for example: -- pair -q 1")
         }
         // A search makes many runs, and not the same ones for each broker.
         guard !["compare", "report", "autorate"].contains(command) else {
-            throw ValidationError("\(command) is no scenario of one run")
+            throw ValidationError("cannot compare \(command); use a single-run command")
         }
         guard (1...Comparison.Options.roundsMax).contains(rounds) else {
-            throw ValidationError("--rounds lies between 1 and \(Comparison.Options.roundsMax)")
+            throw ValidationError("--rounds must be between 1 and \(Comparison.Options.roundsMax)")
         }
     }
 
@@ -140,7 +140,7 @@ final class GeneratorProcess: Sendable {
         guard var record, record.end != nil, status == 0 || status == Self.faultStatus else {
             throw ComparisonError(
                 subject: broker.spec.name,
-                reason: "the scenario left no whole run (status \(status))")
+                reason: "the scenario did not record a complete run (exit status \(status))")
         }
         if status == Self.faultStatus { state.withLock { $0.hasFoundFault = true } }
         record.head.options = Redaction.arguments(scenario)

@@ -5,11 +5,11 @@ import PerfLoad
 /// Commands that are made of others: a mixture, a published workload, a search.
 struct MixedCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "mixed", abstract: "Telemetry, commands, alarms and idle clients at once.")
+        commandName: "mixed", abstract: "Mixes telemetry, commands, alarms and idle clients.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Option(name: [.short, .long], help: "Devices.") var count = 1000
+    @Option(name: [.short, .long], help: "Number of devices.") var count = 1000
 
     func run() throws {
         var options = try LoadOptions(connection, common, traffic)
@@ -25,18 +25,18 @@ struct MixedCommand: ParsableCommand {
 struct PresetCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "preset",
-        abstract: "A workload that others have published figures of.",
-        discussion: "Known names (any numbers may stand in them):\n"
+        abstract: "Runs a workload for which others have published results.",
+        discussion: "Known names (you can change the numbers in them):\n"
             + Preset.known.joined(separator: "\n"))
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
     @Argument(help: "Name of the preset.") var preset: String
-    @Option(help: "Multiplies clients and rates.") var scale = 1.0
+    @Option(help: "Factor by which client counts and rates are multiplied.") var scale = 1.0
 
     func run() throws {
         guard let found = Preset(preset), scale > 0 else {
-            throw ValidationError("no preset is called \(preset); see --help")
+            throw ValidationError("unknown preset \(preset) or invalid --scale; see --help")
         }
         let options = try LoadOptions(connection, common, traffic)
         let observer = try Observers(common)
@@ -49,15 +49,15 @@ extension TrafficShape: ExpressibleByArgument {}
 struct AutoRateCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "autorate",
-        abstract: "Finds the highest rate at which latency stays below a bound.")
+        abstract: "Finds the highest rate at which latency stays below a limit.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Argument(help: "pair, fan-in, fan-out or shared.") var shape: TrafficShape
-    @Option(help: "The bound in milliseconds.") var latency = 5.0
-    @Option(help: "The percentile that is bounded.") var percentile = 99.0
-    @Option(help: "The first rate tried.") var start = 1000.0
-    @Option(help: "The highest rate tried.") var maximum = 10_000_000.0
+    @Argument(help: "Workload: pair, fan-in, fan-out or shared.") var shape: TrafficShape
+    @Option(help: "Latency limit in milliseconds.") var latency = 5.0
+    @Option(help: "Percentile to which the latency limit applies.") var percentile = 99.0
+    @Option(help: "First rate to try, in messages per second.") var start = 1000.0
+    @Option(help: "Highest rate to try, in messages per second.") var maximum = 10_000_000.0
 
     func run() throws {
         var options = try LoadOptions(connection, common, traffic)
@@ -68,9 +68,9 @@ struct AutoRateCommand: ParsableCommand {
             percentile: percentile)
         _ = try search.run(shape, options, observer)
         guard let rate = search.highestHeld else {
-            throw ValidationError("no rate held; try a lower --start or a higher --latency")
+            throw ValidationError("no rate passed; try a lower --start or a higher --latency")
         }
         observer.began(
-            "highest rate with p\(percentile) within \(latency) ms: \(Int(rate)) a second")
+            "highest rate with p\(percentile) within \(latency) ms: \(Int(rate)) per second")
     }
 }

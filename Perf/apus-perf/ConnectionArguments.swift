@@ -6,16 +6,16 @@ import PerfLoad
 
 /// How clients reach the broker: the letters are emqtt_bench's.
 struct ConnectionArguments: ParsableArguments {
-    @Option(name: [.short, .long], help: "Broker's name or address; several by comma.")
+    @Option(name: [.short, .long], help: "Broker host names or addresses, comma-separated.")
     var host = "127.0.0.1"
 
     @Option(name: [.short, .long], help: "Port (1883; 8883 with -S, 8083 with --ws, 8084 both).")
     var port: UInt16?
 
-    @Option(name: [.customShort("V"), .customLong("version")], help: "Protocol: 3, 4 or 5.")
+    @Option(name: [.customShort("V"), .customLong("version")], help: "Protocol level: 3, 4 or 5.")
     var version: UInt8 = 4
 
-    @Option(name: [.customShort("u"), .long], help: "User name; may hold %i.")
+    @Option(name: [.customShort("u"), .long], help: "User name; may contain %i.")
     var username: String?
 
     @Option(name: [.customShort("P"), .long], help: "Password.")
@@ -26,46 +26,46 @@ struct ConnectionArguments: ParsableArguments {
 
     @Option(
         name: [.customShort("R"), .customLong("connrate")],
-        help: "Connections opened a second, 0 for as many as go.")
+        help: "Connections opened per second; 0 for no limit.")
     var connectsPerSecond = 0.0
 
     @Option(
         name: [.short, .long], help: "Milliseconds between two connections, instead of -R.")
     var interval: Double?
 
-    @Option(help: "Connections being opened at once, on each loop.")
+    @Option(help: "Maximum concurrent connection attempts on each loop.")
     var inFlightConnects = 64
 
     @Option(
-        name: .customLong("num-retry-connect"), help: "How often a client is opened again.")
+        name: .customLong("num-retry-connect"), help: "Reconnect attempts for each client.")
     var retries = 0
 
-    @Option(name: .customLong("ifaddr"), help: "Our own addresses, by comma, taken in turn.")
+    @Option(name: .customLong("ifaddr"), help: "Comma-separated source addresses, used in turn.")
     var sources: String?
 
-    @Flag(name: [.customShort("S"), .customLong("ssl")], help: "TLS.")
+    @Flag(name: [.customShort("S"), .customLong("ssl")], help: "Connects with TLS.")
     var usesTLS = false
 
     @Option(
-        name: .customLong("cacertfile"), help: "PEM of the authorities that are trusted.")
+        name: .customLong("cacertfile"), help: "PEM file of trusted CA certificates.")
     var authorities: String?
 
-    @Option(name: .customLong("certfile"), help: "PEM of our own certificate.")
+    @Option(name: .customLong("certfile"), help: "PEM file of the client certificate.")
     var certificate: String?
 
-    @Option(name: .customLong("keyfile"), help: "PEM of our own key.")
+    @Option(name: .customLong("keyfile"), help: "PEM file of the client's private key.")
     var key: String?
 
-    @Option(name: .customLong("server-name"), help: "What the server's certificate must bear.")
+    @Option(name: .customLong("server-name"), help: "Name expected in the server's certificate.")
     var serverName: String?
 
-    @Flag(help: "Takes any certificate.")
+    @Flag(help: "Does not verify the server's certificate.")
     var insecure = false
 
-    @Flag(name: .customLong("ws"), help: "WebSocket.")
+    @Flag(name: .customLong("ws"), help: "Connects over WebSocket.")
     var usesWebSocket = false
 
-    @Option(name: .customLong("ws-path"), help: "Path of the WebSocket.")
+    @Option(name: .customLong("ws-path"), help: "URL path of the WebSocket endpoint.")
     var webSocketPath = "/mqtt"
 
     /// Everything about the way to the broker.
@@ -77,7 +77,7 @@ struct ConnectionArguments: ParsableArguments {
         }
         var target = TargetOptions(addresses: addresses)
         guard let version = ProtocolVersion(rawValue: version) else {
-            throw ValidationError("-V is 3, 4 or 5")
+            throw ValidationError("-V must be 3, 4 or 5")
         }
         target.version = version
         target.username = username.map { TextPattern($0) }
@@ -89,7 +89,7 @@ struct ConnectionArguments: ParsableArguments {
         if usesTLS { target.tls = tlsOptions() }
         target.sources = try (sources ?? "").split(separator: ",").map { text in
             guard let address = IPAddress(text) else {
-                throw ValidationError("\(text) is no address")
+                throw ValidationError("--ifaddr: \(text) is not an IP address")
             }
             return address
         }

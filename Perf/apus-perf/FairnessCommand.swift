@@ -8,46 +8,46 @@ import PerfReport
 struct FairnessCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fairness",
-        abstract: "One tenant's latency while another goes far above its quota, in pairs.",
+        abstract: "Measures one tenant's latency while another far exceeds its quota.",
         discussion: """
-            The broker takes the tenant from the user name (tenant/user; of Apus, this is the \
-            default) and limits the aggressor: a configuration file with
+            The broker must derive the tenant from the user name (tenant/user, the default in \
+            Apus) and limit the aggressor. For example, a configuration file with
 
               tenants: {noisy: {InBoundBandWidth: 250KiB}}
 
-            lets each of its connections bring 250 KiB a second, of which ten times as much is \
-            four connections with 40,000 messages of 256 bytes a second: the defaults here. For \
-            --aggressor fan-out no quota is needed; both sides need a descriptor for each \
-            subscriber. --aggressor none shows what the machine does by itself. The table at the \
-            end compares the noisy phases with the quiet ones; at most a tenth more p99 is the \
-            goal, and `chance` is that of a sign test. -r is the victim's rate.
+            limits each of the aggressor's connections to 250 KiB per second. The default load is \
+            ten times that: four connections sending 40,000 messages of 256 bytes per second in \
+            total. --aggressor fan-out needs no quota, but both sides need a file descriptor per \
+            subscriber. --aggressor none measures the host's own noise. The final table compares \
+            the noisy phases with the quiet ones. The goal is a p99 at most 10 % higher. \
+            The p-value is from a sign test. --rate sets the victim's rate.
             """)
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
 
-    @Option(help: "none, quota or fan-out.")
+    @Option(help: "The aggressor's load: none, quota or fan-out.")
     var aggressor = Fairness.Aggression.quota
 
-    @Option(help: "Pairs of a quiet and a noisy phase.")
+    @Option(help: "Number of pairs of a quiet and a noisy phase.")
     var pairs = 10
 
-    @Option(help: "Seconds of a phase.")
+    @Option(help: "Duration of each phase in seconds.")
     var phase = 2.0
 
-    @Option(help: "The aggressor's messages a second.")
+    @Option(help: "The aggressor's rate in messages per second.")
     var noisyRate: Double?
 
-    @Option(help: "Bytes of the aggressor's payloads.")
+    @Option(help: "The aggressor's payload size in bytes.")
     var noisySize = 256
 
-    @Option(help: "The aggressor's publishers.")
+    @Option(help: "Number of the aggressor's publishers.")
     var noisyPublishers: Int?
 
-    @Option(help: "Subscribers of the fan-out.")
+    @Option(help: "Number of subscribers for --aggressor fan-out.")
     var noisySubscribers = 10_000
 
-    @Option(help: "Another broker's port for the aggressor: what the machine alone does.")
+    @Option(help: "Sends the aggressor to another broker's port, to measure host contention alone.")
     var noisyPort: UInt16?
 
     func run() throws {

@@ -86,7 +86,7 @@ struct TerminalLines {
             text += "  broker " + Self.number(cores * 100, 0, 4) + " %"
         }
         if let cores = sample.generatorCPUCores {
-            text += "  we " + Self.number(cores * 100, 0, 4) + " %"
+            text += "  generator " + Self.number(cores * 100, 0, 4) + " %"
         }
         line(text)
     }
@@ -107,7 +107,7 @@ struct TerminalLines {
         if let delay = end.sendDelay {
             line(
                 "send delay    p50 " + Self.time(delay.p50) + "  p99 " + Self.time(delay.p99)
-                    + "  max " + Self.time(delay.max) + "  (our own, part of latency)")
+                    + "  max " + Self.time(delay.max) + "  (generator's, included in latency)")
         }
         for (name, times) in [
             ("opened", outcome.opening), ("CONNACK", outcome.connack),
@@ -120,13 +120,13 @@ struct TerminalLines {
         if let cpu = end.cpuPerMessage {
             let kernel =
                 cpu.system > 0 ? " (" + Self.number(cpu.system, 3, 0) + " in the kernel)" : ""
-            let unit = end.received > 0 || end.sent > 0 ? "a message" : "a connection"
+            let unit = end.received > 0 || end.sent > 0 ? "per message" : "per connection"
             line(
                 "broker        " + Self.number(cpu.whole, 3, 0) + " us CPU " + unit + kernel
                     + ", " + Self.number((end.brokerCPUCores ?? 0) * 100, 0, 0) + " % of a core")
         }
         if let calls = end.syscallsPerMessage {
-            line("system calls  " + Self.number(calls, 3, 0) + " a message")
+            line("system calls  " + Self.number(calls, 3, 0) + " per message")
         } else if let reason = end.syscallsUnavailable {
             line("system calls  not available: \(reason)")
         }
@@ -138,7 +138,7 @@ struct TerminalLines {
     private func messages(_ end: RunEnd) {
         line(
             "received      \(end.received) of \(end.expected), \(end.lost) lost, "
-                + "\(end.duplicates) twice, \(end.orderViolations) out of order, "
+                + "\(end.duplicates) duplicates, \(end.orderViolations) out of order, "
                 + "\(end.misrouted ?? 0) misrouted, \(end.corrupt ?? 0) corrupt")
         line(
             "rate          " + Self.number(end.receivedPerSecond, 0, 0) + "/s received, "
@@ -148,7 +148,7 @@ struct TerminalLines {
     private static func cost(_ storing: StoringCost) -> String {
         var text = number(storing.perSecond, 0, 0) + "/s"
         if let cpu = storing.cpuPerMessage {
-            text += ", " + number(cpu, 3, 0) + " us CPU a message"
+            text += ", " + number(cpu, 3, 0) + " us CPU per message"
         }
         if let bytes = storing.diskBytesPerMessage {
             text += ", " + number(bytes, 0, 0) + " bytes written to disk"
@@ -172,7 +172,7 @@ struct TerminalLines {
             text += ", " + Self.number(Double(after - before) / 1_048_576, 1, 0) + " MiB more"
         }
         if let each = end.bytesPerConnection {
-            text += ", " + Self.number(each, 0, 0) + " bytes a connection"
+            text += ", " + Self.number(each, 0, 0) + " bytes per connection"
         }
         line(text)
     }

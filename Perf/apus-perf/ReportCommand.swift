@@ -5,19 +5,19 @@ import PerfReport
 /// Makes one page of the runs in some files.
 struct ReportCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "report", abstract: "Writes an HTML page about one or several runs.",
+        commandName: "report", abstract: "Writes an HTML report for one or more runs.",
         discussion: """
-            The files are those that --json writes; each may hold several runs. The page needs \
-            nothing else: no network, no script.
+            Reads files written by --json; each may contain several runs. The report is \
+            self-contained: it needs no network access and no scripts.
             """)
 
-    @Argument(help: "Files of runs.")
+    @Argument(help: "Run files written by --json.")
     var files: [String]
 
-    @Option(name: [.short, .long], help: "The page; - for standard output.")
+    @Option(name: [.short, .long], help: "Output file; - for standard output.")
     var output = "report.html"
 
-    @Option(help: "The page's title; the runs' name if they have one in common.")
+    @Option(help: "Report title; defaults to the runs' name if they all have the same one.")
     var title: String?
 
     func run() throws {

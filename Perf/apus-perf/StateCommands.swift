@@ -10,7 +10,7 @@ struct ConnectCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Option(name: [.short, .long], help: "Clients.") var count = 200
+    @Option(name: [.short, .long], help: "Number of clients.") var count = 200
 
     func run() throws {
         let options = try LoadOptions(connection, common, traffic)
@@ -22,11 +22,11 @@ struct ConnectCommand: ParsableCommand {
 struct IdleCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "idle",
-        abstract: "What a connection with one subscription costs that does nothing.")
+        abstract: "Measures the cost of idle connections with one subscription each.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Option(name: [.short, .long], help: "Clients.") var count = 1000
+    @Option(name: [.short, .long], help: "Number of clients.") var count = 1000
 
     func run() throws {
         let options = try LoadOptions(connection, common, traffic)
@@ -37,12 +37,12 @@ struct IdleCommand: ParsableCommand {
 
 struct StormCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "storm", abstract: "Cuts all clients off and lets them all come back.")
+        commandName: "storm", abstract: "Disconnects all clients and reconnects them at once.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Option(name: [.short, .long], help: "Clients.") var count = 1000
-    @Option(help: "How often they are cut off.") var rounds = 3
+    @Option(name: [.short, .long], help: "Number of clients.") var count = 1000
+    @Option(help: "Number of disconnect and reconnect rounds.") var rounds = 3
 
     func run() throws {
         let options = try LoadOptions(connection, common, traffic)
@@ -54,12 +54,12 @@ struct StormCommand: ParsableCommand {
 
 struct RetainCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "retain", abstract: "Retained messages: stored, fetched, cleared.")
+        commandName: "retain", abstract: "Stores, fetches and clears retained messages.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Option(help: "Retained messages.") var messages = 10_000
-    @Option(help: "Filter behind prefix/retained/: # or +/+.") var filter = "#"
+    @Option(help: "Number of retained messages.") var messages = 10_000
+    @Option(help: "Filter appended to PREFIX/retained/: # or +/+.") var filter = "#"
 
     func run() throws {
         var options = try LoadOptions(connection, common, traffic)
@@ -74,11 +74,11 @@ struct RetainCommand: ParsableCommand {
 struct OfflineCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "offline",
-        abstract: "Stored sessions: filled while away, drained when back, at the next -h.")
+        abstract: "Fills offline persistent sessions, then drains them through the next -h host.")
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
     @OptionGroup var traffic: TrafficArguments
-    @Option(help: "Messages stored for each session.") var messages = 100
+    @Option(help: "Number of messages queued for each session.") var messages = 100
 
     func run() throws {
         var options = try LoadOptions(connection, common, traffic)

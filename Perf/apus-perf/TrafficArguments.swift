@@ -6,37 +6,37 @@ import PerfLoad
 
 /// What every command may be told about the run itself.
 struct RunArguments: ParsableArguments {
-    @Option(help: "Processes of the broker, by comma: its CPU time and memory are read.")
+    @Option(help: "Comma-separated process IDs of the broker, for reading its CPU time and memory.")
     var pid: String?
 
-    @Option(help: "Admin port of an Apus broker, as 127.0.0.1:8091: idle asks it for its memory.")
+    @Option(help: "Apus admin address (such as 127.0.0.1:8091) from which idle reads memory use.")
     var admin: String?
 
-    @Option(help: "Event loops (threads) of this program.")
+    @Option(help: "Number of event loops (threads) of the generator.")
     var loops = 1
 
-    @Option(help: "epoll or uring.")
+    @Option(help: "The generator's poller: epoll or uring.")
     var poller = PollerKind.epoll
 
-    @Option(help: "Decides everything that chance decides.")
+    @Option(help: "Seed for all random choices.")
     var seed: UInt64 = 1
 
-    @Option(help: "What topics and client ids begin with.")
+    @Option(help: "Prefix of topics and client ids.")
     var prefix = "apus-perf"
 
-    @Option(help: "File to which the run is appended, a line of JSON for each second.")
+    @Option(help: "File to which the run is appended, with one JSON line per second.")
     var json: String?
 
-    @Option(help: "What reports are to call the broker.")
+    @Option(help: "The broker's name in reports.")
     var broker: String?
 
-    @Option(help: "Loops of the broker: the axis of scaling plots.")
+    @Option(help: "The broker's number of loops, for the x axis of scaling plots.")
     var brokerLoops: Int?
 
     @Option(help: "The run's name in reports.")
     var name: String?
 
-    @Flag(help: "Says nothing while it runs.")
+    @Flag(help: "Does not print progress or results.")
     var quiet = false
 }
 
@@ -44,36 +44,36 @@ extension PollerKind: ExpressibleByArgument {}
 
 /// How much is published, and for how long: the letters are emqtt_bench's.
 struct TrafficArguments: ParsableArguments {
-    @Option(help: "Publishers.")
+    @Option(help: "Number of publishers.")
     var publishers: Int?
 
-    @Option(help: "Subscribers.")
+    @Option(help: "Number of subscribers.")
     var subscribers: Int?
 
-    @Option(help: "Topics.")
+    @Option(help: "Number of topics.")
     var topics: Int?
 
-    @Option(name: [.short, .long], help: "QoS of publishing.")
+    @Option(name: [.short, .long], help: "QoS of published messages.")
     var qos: UInt8 = 0
 
-    @Option(help: "QoS of subscribing; as -q if not given.")
+    @Option(help: "QoS of subscriptions; defaults to -q.")
     var subQos: UInt8?
 
-    @Option(name: [.short, .long], help: "Bytes of a payload, 16 at least.")
+    @Option(name: [.short, .long], help: "Payload size in bytes, at least 16.")
     var size = 64
 
-    @Flag(name: [.short, .long], help: "Messages are retained.")
+    @Flag(name: [.short, .long], help: "Publishes retained messages.")
     var retain = false
 
     @Option(
         name: [.customShort("F"), .customLong("inflight")],
-        help: "QoS 1 and 2: messages of a publisher without their last acknowledgement.")
+        help: "QoS 1 and 2: maximum messages in flight per publisher.")
     var window = 100
 
-    @Option(help: "QoS 0: messages of a publisher that were sent and not received; 0: no bound.")
+    @Option(help: "QoS 0: maximum sent but unreceived messages per publisher; 0 for no limit.")
     var lag = 0
 
-    @Option(help: "Messages a second of all publishers together, 0 for as many as go.")
+    @Option(help: "Messages per second of all publishers together; 0 for no limit.")
     var rate = 0.0
 
     @Option(
@@ -83,27 +83,27 @@ struct TrafficArguments: ParsableArguments {
 
     @Option(
         name: [.customShort("L"), .customLong("limit")],
-        help: "Messages of all publishers together, without a warm-up; 0 for no limit.")
+        help: "Total messages of all publishers, which disables the warm-up; 0 for no limit.")
     var limit = 0
 
     @Option(
         name: [.customShort("w"), .customLong("wait-before-publishing")],
-        help: "true: nobody publishes before all clients are ready. There is no other way here.")
+        help: "Publishing starts when all clients are ready. Only true is supported.")
     var waits = "true"
 
     @Option(help: "Seconds of publishing before measuring begins.")
     var warmup = 2.0
 
-    @Option(help: "Seconds measured.")
+    @Option(help: "Duration of the measurement in seconds.")
     var duration = 10.0
 
-    @Option(help: "Seconds at most to wait for what is on its way.")
+    @Option(help: "Maximum seconds to wait for messages in flight at the end.")
     var drain = 10.0
 
     @Flag(help: "Counts the broker's system calls for a second after measuring (needs perf).")
     var syscalls = false
 
-    @Flag(name: .customLong("no-verify"), help: "Payloads are not compared byte by byte.")
+    @Flag(name: .customLong("no-verify"), help: "Does not verify payloads byte by byte.")
     var leavesPayload = false
 }
 
@@ -118,15 +118,15 @@ extension LoadOptions {
             ?? connection.connectsPerSecond
         openingMax = max(connection.inFlightConnects, 1)
         brokerPIDs = try (run.pid ?? "").split(separator: ",").map { text in
-            guard let pid = Int32(text) else { throw ValidationError("\(text) is no process") }
+            guard let pid = Int32(text) else { throw ValidationError("--pid: invalid ID \(text)") }
             return pid
         }
         guard ProcessProbe(brokerPIDs).isReadable else {
-            throw ValidationError("--pid: there is no such process")
+            throw ValidationError("--pid: process not found")
         }
         if let text = run.admin {
             guard let probe = AdminProbe(text) else {
-                throw ValidationError("--admin is an IPv4 address and a port")
+                throw ValidationError("--admin must be an IPv4 address and port, as 127.0.0.1:8091")
             }
             admin = probe
         }
@@ -146,11 +146,11 @@ extension LoadOptions {
     }
 
     private mutating func take(_ traffic: TrafficArguments) throws {
-        guard let qos = QoS(rawValue: traffic.qos) else { throw ValidationError("-q is 0 to 2") }
+        guard let qos = QoS(rawValue: traffic.qos) else { throw ValidationError("-q must be 0-2") }
         self.qos = qos
         if let value = traffic.subQos {
             guard let qos = QoS(rawValue: value) else {
-                throw ValidationError("--sub-qos is 0 to 2")
+                throw ValidationError("--sub-qos must be 0-2")
             }
             subscribeQoS = qos
         }
@@ -163,7 +163,7 @@ extension LoadOptions {
         lag = traffic.lag
         perSecond = traffic.rate
         guard traffic.waits == "true" else {
-            throw ValidationError("-w: clients always wait for all others")
+            throw ValidationError("-w must be true: publishing always waits for all clients")
         }
         limit = max(traffic.limit, 0)
         warmUp = .milliseconds(Int(traffic.warmup * 1000))

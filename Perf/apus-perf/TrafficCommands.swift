@@ -21,7 +21,7 @@ extension TrafficCommand {
 
 struct PairCommand: TrafficCommand {
     static let configuration = CommandConfiguration(
-        commandName: "pair", abstract: "Publisher i to subscriber i.")
+        commandName: "pair", abstract: "Sends from publisher i to subscriber i.")
     static let shape = TrafficShape.pair
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
@@ -30,7 +30,7 @@ struct PairCommand: TrafficCommand {
 
 struct FanInCommand: TrafficCommand {
     static let configuration = CommandConfiguration(
-        commandName: "fan-in", abstract: "Many publishers to few subscribers, by wildcard.")
+        commandName: "fan-in", abstract: "Sends from many publishers to few wildcard subscribers.")
     static let shape = TrafficShape.fanIn
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
@@ -39,7 +39,7 @@ struct FanInCommand: TrafficCommand {
 
 struct FanOutCommand: TrafficCommand {
     static let configuration = CommandConfiguration(
-        commandName: "fan-out", abstract: "Every publisher to every subscriber.")
+        commandName: "fan-out", abstract: "Sends from every publisher to every subscriber.")
     static let shape = TrafficShape.fanOut
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
@@ -48,7 +48,7 @@ struct FanOutCommand: TrafficCommand {
 
 struct SharedCommand: TrafficCommand {
     static let configuration = CommandConfiguration(
-        commandName: "shared", abstract: "Every publisher to one shared subscription.")
+        commandName: "shared", abstract: "Sends from every publisher to one shared subscription.")
     static let shape = TrafficShape.shared
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments

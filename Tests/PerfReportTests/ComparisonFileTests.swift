@@ -37,30 +37,30 @@ import Testing
 
     @Test(arguments: [
         ("", "f: is not JSON"),
-        ("[]", "f: it has another type"),
-        ("{}", "f: it has no \"brokers\""),
-        ("{\"brokers\":[]}", "f: names no broker"),
-        ("{\"broker\":[]}", "f: it: \"broker\" is none of comment, brokers"),
+        ("[]", "f: the top level has the wrong type"),
+        ("{}", "f: the top level has no \"brokers\""),
+        ("{\"brokers\":[]}", "f: lists no brokers"),
+        ("{\"broker\":[]}", "f: the top level: \"broker\" is not one of comment, brokers"),
         ("{\"brokers\":[{\"name\":\"b\"}]}", "f: brokers[0] has no \"start\""),
         ("{\"brokers\":[{\"name\":\"b\",\"start\":[]}]}", "f: b: \"start\" has no program"),
         (
             "{\"brokers\":[{\"name\":\"b\",\"start\":[\"x\"]}]}",
-            "f: b: nothing tells it its {port}"
+            "f: b: start or files must contain {port}"
         ),
-        ("{\"brokers\":[BROKER,BROKER]}", "f: names a broker twice"),
+        ("{\"brokers\":[BROKER,BROKER]}", "f: has a duplicate broker name"),
         (
             "{\"brokers\":[BROKER,\"environment\":{\"A\":\"{dta}\"}]}",
-            "f: b: {dta} is none of {port}, {data}, {name}"
+            "f: b: {dta} is not one of {port}, {data}, {name}"
         ),
         (
             "{\"brokers\":[BROKER,\"files\":{\"../f\":\"\"}]}",
-            "f: b: \"../f\" is no plain file name"
+            "f: b: \"../f\" is not a plain file name"
         ),
         (
             "{\"brokers\":[BROKER,\"ready_seconds\":1e9]}",
-            "f: b: \"ready_seconds\" and \"end_seconds\" lie between 0.1 and 600"
+            "f: b: \"ready_seconds\" and \"end_seconds\" must be between 0.1 and 600"
         ),
-        ("{\"brokers\":[BROKER,\"loops\":\"2\"]}", "f: brokers[0].loops has another type"),
+        ("{\"brokers\":[BROKER,\"loops\":\"2\"]}", "f: brokers[0].loops has the wrong type"),
     ])
     func `a slip in the file is told`(text: String, words: String) {
         // Fields after BROKER are fields of it.

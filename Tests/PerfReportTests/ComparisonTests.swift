@@ -127,18 +127,18 @@ struct ComparisonTests {
                     return RunRecord(head: RunHead())
                 }
         }
-        #expect(error?.description == "a: ended during run 1\nouch")
+        #expect(error?.description == "a: exited during run 1\nouch")
         #expect(Self.contents(directory) == [])
     }
 
     @Test(arguments: [
         (
             ["/bin/sh", "-c", "echo no such thing; exit 3", "{port}"], 10.0,
-            "a: ended before it was ready (status 3); it said:\nno such thing"
+            "a: exited before it was ready (status 3); its output:\nno such thing"
         ),
         (
             ["/bin/sh", "-c", "echo waiting; exec sleep 1000", "{port}"], 0.2,
-            "a: was not ready within 0.2 seconds; it said:\nwaiting"
+            "a: was not ready within 0.2 seconds; its output:\nwaiting"
         ),
         (
             ["/nowhere/broker", "{port}"], 10.0,

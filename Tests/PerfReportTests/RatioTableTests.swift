@@ -45,12 +45,12 @@ import Testing
         #expect(
             words == [
                 "apus / mosquitto, 2 rounds",
-                "mosquitto apus ratio spread above 1 chance",
+                "mosquitto apus ratio spread above 1 p-value",
                 "received per second 100,000/s 225,000/s 2.25 2 … 2.5 2 of 2 0.5",
                 "CPU µs per message 8 0.75 0.0938 0.0625 … 0.125 0 of 2 0.5",
                 "CPU µs per message, user 2 0.188 0.0938 0.0625 … 0.125 0 of 2 0.5",
                 "",
-                "Fewer than 6 rounds cannot be told from chance by a sign test (one in twenty).",
+                "With fewer than 6 rounds, the sign test cannot reach significance (p < 0.05).",
                 "",
                 "mosquitto 0 lost, 0 duplicates, 0 out of order of 200",
                 "apus 0 lost, 0 duplicates, 0 out of order of 200",

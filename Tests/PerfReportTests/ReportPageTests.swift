@@ -88,7 +88,7 @@ import Testing
         var cut = SampleRuns.run("apus")
         cut.end = nil
         let html = ReportPage(runs: [cut]).html()
-        #expect(html.contains("did not come to its end"))
+        #expect(html.contains("did not finish"))
         #expect(html.contains("Throughput over time"))
     }
 
@@ -139,8 +139,8 @@ import Testing
     @Test func `what differs between runs is told apart from what they share`() throws {
         let html = ReportPage(runs: [SampleRuns.run("a"), SampleRuns.run("b")]).html()
         let setup = html.components(separatedBy: "<h3>")
-        let differs = try #require(setup.first { $0.hasPrefix("What differs") })
-        let same = try #require(setup.first { $0.hasPrefix("What is the same") })
+        let differs = try #require(setup.first { $0.hasPrefix("Differences") })
+        let same = try #require(setup.first { $0.hasPrefix("Common settings") })
         #expect(differs.contains("<dt>broker</dt><dd>a</dd>") && !differs.contains("kernel"))
         #expect(same.contains("<dt>kernel</dt>") && same.contains("<dt>net.core.somaxconn</dt>"))
         #expect(same.contains("--name &#39;a pair&#39;\\&#39;&#39;s run&#39;"))

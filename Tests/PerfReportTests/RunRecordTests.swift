@@ -106,14 +106,14 @@ import Testing
     }
 
     @Test(arguments: [
-        ("{", "f:1: is no line of a run: not JSON"),
-        ("\u{FFFD}\0", "f:1: is no line of a run: not JSON"),
-        ("[]", "f:1: is no line of a run: it has another type"),
-        ("{\"line\":3}", "f:1: is no line of a run: line has another type"),
-        ("{\"line\":\"run\",\"format\":1}", "f:1: is no line of a run: name is missing"),
+        ("{", "f:1: invalid run record: not JSON"),
+        ("\u{FFFD}\0", "f:1: invalid run record: not JSON"),
+        ("[]", "f:1: invalid run record: the top level has the wrong type"),
+        ("{\"line\":3}", "f:1: invalid run record: line has the wrong type"),
+        ("{\"line\":\"run\",\"format\":1}", "f:1: invalid run record: name is missing"),
         (
             "{\"line\":\"fault\",\"at_seconds\":1,\"text\":\"x\"}",
-            "f:1: belongs to no run: a line of kind \"run\" comes first"
+            "f:1: a line of kind \"run\" must come before this line"
         ),
     ])
     func `a damaged file is refused with its line`(text: String, words: String) {

@@ -141,7 +141,7 @@ struct ProbeTests {
         #expect(
             SystemCallProbe.parse("<not counted>,,raw_syscalls:sys_enter,0,0,,\n")
                 == .unavailable("<not counted>,,raw_syscalls:sys_enter,0,0,,"))
-        #expect(SystemCallProbe.parse("") == .unavailable("perf says nothing"))
+        #expect(SystemCallProbe.parse("") == .unavailable("perf printed no output"))
     }
 
     @Test("memory is divided among its owners")

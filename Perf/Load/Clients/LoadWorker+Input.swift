@@ -34,7 +34,7 @@ extension LoadWorker {
             case .exhausted: break decoding
             case .ping(let payload): respondToPing(client, Array(bytes[payload.range]))
             case .close, .fault:
-                refuse(client, "the server's frames ended")
+                refuse(client, "the broker closed the WebSocket or sent an invalid frame")
                 return bytes.count
             }
         }
@@ -61,13 +61,13 @@ extension LoadWorker {
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: .max) {
             case .needMore: return offset
             case .fault(let fault):
-                refuse(client, "the broker's packet: \(fault)")
+                refuse(client, "invalid packet from the broker: \(fault)")
                 return bytes.count
             case .frame(let header):
                 do throws(DecodeFault) {
                     try read(client, header, span, now)
                 } catch {
-                    refuse(client, "the broker's packet: \(error)")
+                    refuse(client, "invalid packet from the broker: \(error)")
                     return bytes.count
                 }
                 offset += header.totalSize
@@ -104,7 +104,7 @@ extension LoadWorker {
         case .disconnect(let packet): exchange.note("DISCONNECT: \(packet.reasonCode)")
         case .unsuback, .pingresp: break
         case .connect, .publish, .acknowledgement, .subscribe, .unsubscribe, .pingreq, .auth:
-            refuse(client, "a packet that no broker sends here")
+            refuse(client, "unexpected packet type from the broker")
         }
     }
 
@@ -151,7 +151,7 @@ extension LoadWorker {
         _ now: UInt64
     ) {
         guard client.pointee.publisher >= 0 else {
-            return refuse(client, "an acknowledgement of nothing")
+            return refuse(client, "acknowledgement for a client that does not publish")
         }
         let publisher = publishers + Int(client.pointee.publisher)
         let isRefused = packet.reasonCode.rawValue >= 0x80

@@ -131,14 +131,14 @@ extension LoadWorker {
                 bytes[$0..<$0 + end.count].elementsEqual(end)
             })
         else {
-            if bytes.count > 16 * 1024 { refuse(client, "an upgrade answer without end") }
+            if bytes.count > 16 * 1024 { refuse(client, "WebSocket upgrade response too long") }
             return nil
         }
         let text = String(decoding: bytes[..<length], as: UTF8.self)
         let accept = String(
             decoding: UpgradeEncoder.acceptKey(for: Self.upgradeKey), as: UTF8.self)
         guard text.hasPrefix("HTTP/1.1 101"), text.contains(accept) else {
-            refuse(client, "upgrade refused: " + text.prefix { $0 != "\r\n" })
+            refuse(client, "WebSocket upgrade refused: " + text.prefix { $0 != "\r\n" })
             return nil
         }
         greet(client)
@@ -164,7 +164,7 @@ extension LoadWorker {
     /// The broker's answer to CONNECT.
     func greeted(_ client: UnsafeMutablePointer<LoadClient>, _ packet: ConnackPacket) {
         guard client.pointee.phase == .handshake else {
-            return refuse(client, "CONNACK out of turn")
+            return refuse(client, "unexpected CONNACK")
         }
         guard packet.reasonCode == .success else {
             return refuse(client, "CONNECT refused: \(packet.reasonCode)")
@@ -256,7 +256,7 @@ extension LoadWorker {
         if clients[position].phase == .ready { state.pointee.counters.ready -= 1 }
         clients[position].awaited = 0
         dropInFlight(clients + position)
-        failed(position, "connection ended: \(reason)")
+        failed(position, "connection closed: \(reason)")
     }
 
     func closeGroup(_ number: Int, isAbrupt: Bool) {

@@ -35,7 +35,7 @@ package enum SystemCallProbe {
                 return .perSecond(count)
             }
         }
-        let reason = text.split(separator: "\n").first { !$0.isEmpty } ?? "perf says nothing"
+        let reason = text.split(separator: "\n").first { !$0.isEmpty } ?? "perf printed no output"
         return .unavailable(String(reason))
     }
 }

@@ -43,7 +43,7 @@ package struct BusiestThread: Sendable {
 
     var warning: String? {
         guard isLimit else { return nil }
-        return "a loop of the generator used \(Int(cores * 100)) % of a core: it may be the limit, "
-            + "not the broker"
+        return "a generator loop used \(Int(cores * 100)) % of a core, so the generator may be "
+            + "the bottleneck; raise --loops"
     }
 }

@@ -19,7 +19,7 @@ package enum HostAddress {
             NI_NUMERICHOST)
         let name = String(decoding: text.prefix { $0 != 0 }.map { UInt8($0) }, as: UTF8.self)
         guard let resolved = IPAddress(name) else {
-            throw ScenarioError("\(host) resolves to \(name), which is no address of ours")
+            throw ScenarioError("\(host) resolves to \(name), which is not a supported IP address")
         }
         return resolved
     }

@@ -49,23 +49,23 @@ package final class LoadRun {
 
     private static func check(_ plan: LoadPlan) throws(PlanError) {
         guard plan.loops > 0, plan.loops <= 64 else {
-            throw PlanError(description: "between 1 and 64 loops, not \(plan.loops)")
+            throw PlanError(description: "--loops must be between 1 and 64, not \(plan.loops)")
         }
         guard !plan.target.addresses.isEmpty else {
-            throw PlanError(description: "no broker to connect to")
+            throw PlanError(description: "no broker address; set --host")
         }
         guard plan.streamCount < MessageStamp.streamsMax else {
-            throw PlanError(description: "more than \(MessageStamp.streamsMax) publishers")
+            throw PlanError(description: "publishers must be below \(MessageStamp.streamsMax)")
         }
         let layouts = (0..<plan.loops).map { WorkerLayout(plan, loop: $0) }
         guard layouts.reduce(0, { $0 + $1.trackerCount }) <= trackersMax else {
             throw PlanError(
-                description: "too many pairs of publisher and subscriber to check each")
+                description: "too many publisher-subscriber pairs to track; use fewer clients")
         }
         let clients = plan.groups.reduce(0) { $0 + $1.count }
         guard clients + 64 <= DescriptorLimit.raise() else {
             throw PlanError(
-                description: "\(clients) clients need as many open files; see ulimit -n")
+                description: "\(clients) clients exceed the open file limit; raise ulimit -n")
         }
     }
 

@@ -106,11 +106,11 @@ package struct Connections {
         let zero = run.now
         for round in 1...max(rounds, 1) {
             let at = Double((run.now - zero).nanoseconds) / 1e9
-            observer.fault(RunFault(atSeconds: at, text: "all clients cut off"))
+            observer.fault(RunFault(atSeconds: at, text: "all clients disconnected"))
             Opening(run, options).close(0, isAbrupt: true)
             let results = try open(run, observer, &sampler)
             sampler.sample()
-            observer.began("round \(round): all back after \(results.seconds) s")
+            observer.began("round \(round): all reconnected after \(results.seconds) s")
             sum.seconds += results.seconds
             sum.opened += results.opened
             sum.cpu.seconds += results.cpu.seconds
@@ -159,7 +159,7 @@ package struct Connections {
     ) -> [String]? {
         var warnings = outcome.failures.prefix(5).map { "\($0.count) times: \($0.text)" }
         if let warning = busiest.warning { warnings.append(warning) }
-        if isMute { warnings.append("the admin port does not tell the broker's memory") }
+        if isMute { warnings.append("cannot read memory metrics from the admin port") }
         if lost > 0 { warnings.append("\(lost) connections were lost while held") }
         return warnings.isEmpty ? nil : warnings
     }

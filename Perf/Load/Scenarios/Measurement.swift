@@ -185,7 +185,7 @@ struct Measurement {
         switch systemCalls {
         case .perSecond(let count) where messagesPerSecond > 0:
             end.syscallsPerMessage = count / messagesPerSecond
-        case .perSecond: end.syscallsUnavailable = "no message while system calls were counted"
+        case .perSecond: end.syscallsUnavailable = "no messages arrived during the count"
         case .unavailable(let reason): end.syscallsUnavailable = reason
         case nil: break
         }
@@ -196,23 +196,23 @@ struct Measurement {
         if let warning = busiest.warning { warnings.append(warning) }
         if outcome.counters.unsent > 0 {
             warnings.append(
-                "\(outcome.counters.unsent) messages were due and never sent: they count with the "
-                    + "latency that they had by the end")
+                "\(outcome.counters.unsent) messages were due but never sent; the time that they "
+                    + "had waited by the end counts as their latency")
         }
         if outcome.counters.unacknowledged > 0 {
             warnings.append("\(outcome.counters.unacknowledged) messages were never acknowledged")
         }
         if options.perSecond == 0, options.qos == .atMostOnce, options.lag == 0 {
             warnings.append(
-                "QoS 0 without rate and lag: messages queue without bound, and latency says how "
-                    + "long the queue was")
+                "QoS 0 without --rate or --lag: messages queue without bound, so latency only "
+                    + "reflects the queue length")
         }
         if outcome.counters.lagResets > 0 {
             warnings.append(
-                "\(outcome.counters.lagResets) times a lag window stood still and was freed")
+                "a stalled --lag window was reset \(outcome.counters.lagResets) times")
         }
         if outcome.counters.foreign > 0 {
-            warnings.append("\(outcome.counters.foreign) messages of other runs were ignored")
+            warnings.append("\(outcome.counters.foreign) messages from other runs were ignored")
         }
         for failure in outcome.failures.prefix(5) {
             warnings.append("\(failure.count) times: \(failure.text)")

@@ -13,7 +13,7 @@ struct Opening {
     func openAll(_ observer: any RunObserver) throws {
         for group in run.plan.groups.indices {
             let plan = run.plan.groups[group]
-            observer.began("opening \(plan.count) of \(plan.name)")
+            observer.began("opening \(plan.count) \(plan.name) clients")
             try open(group)
         }
     }
@@ -30,9 +30,9 @@ struct Opening {
         }
         let opened = run.counters.opened - before.opened
         guard opened >= count else {
-            let reason = run.failures.first?.text ?? "no answer in time"
+            let reason = run.failures.first?.text ?? "timed out"
             throw ScenarioError(
-                "\(opened) of \(count) clients of \(run.plan.groups[group].name) became "
+                "only \(opened) of \(count) \(run.plan.groups[group].name) clients became "
                     + "ready: \(reason)")
         }
     }
@@ -52,7 +52,7 @@ struct Opening {
         do {
             try open(group, forgets: true)
         } catch {
-            return "stored sessions may be left in the broker: \(error)"
+            return "persistent sessions may be left in the broker: \(error)"
         }
         close(group)
         return nil

@@ -75,11 +75,11 @@ package struct RateSearch: Sendable {
             var options = options
             options.perSecond = rate
             let copies = shape.groups(options).compactMap { $0.publishing?.copies }.max() ?? 1
-            observer.began("offering \(Int(rate)) messages a second")
+            observer.began("offering \(Int(rate)) messages per second")
             let end = try Throughput(shape, options).run(observer)
             let isHeld = holds(end, rate: rate, copies: copies)
             note(rate, holds: isHeld)
-            observer.began(isHeld ? "\(Int(rate)) holds" : "\(Int(rate)) does not hold")
+            observer.began(isHeld ? "\(Int(rate))/s passed" : "\(Int(rate))/s failed")
             if isHeld { best = end }
         }
         return best

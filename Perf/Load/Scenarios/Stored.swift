@@ -48,7 +48,7 @@ package struct Stored {
         end.memoryBeforeBytes = broker.memoryBytes
         let opening = Opening(run, options)
         if case .offline = kind {
-            observer.began("sessions subscribe and leave")
+            observer.began("subscribing and disconnecting")
             try opening.open(Self.subscribers)
             opening.close(Self.subscribers)
         }
@@ -156,7 +156,7 @@ package struct Stored {
     private func drain(
         _ run: LoadRun, _ observer: any RunObserver, _ end: inout RunEnd
     ) throws {
-        observer.began("subscribers come")
+        observer.began("connecting subscribers")
         let copies = UInt64(run.plan.groups[Self.subscribers].count)
         let wanted =
             switch kind {
@@ -207,7 +207,7 @@ package struct Stored {
         opening.close(Self.subscribers)
         switch kind {
         case .retained:
-            observer.began("clearing")
+            observer.began("clearing retained messages")
             try publish(run, isEmpty: true)
         case .offline: break
         }
@@ -231,7 +231,7 @@ package struct Stored {
     ) -> [String]? {
         var warnings = found
         warnings += outcome.failures.prefix(5).map { "\($0.count) times: \($0.text)" }
-        if extra > 0 { warnings.append("\(extra) messages came although none was left") }
+        if extra > 0 { warnings.append("\(extra) messages arrived after all were consumed") }
         return warnings.isEmpty ? nil : warnings
     }
 }

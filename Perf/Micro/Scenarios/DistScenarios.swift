@@ -10,10 +10,10 @@ enum DistScenarios {
             name: "match-cache-hit-1k", what: "look-up of one of 1,000 topics that are cached",
             make: { hits(topics: 1_000) }),
         Scenario(
-            name: "match-cache-hit-100k", what: "the same of 100,000", isHeavy: true,
+            name: "match-cache-hit-100k", what: "the same with 100,000", isHeavy: true,
             make: { hits(topics: 100_000) }),
         Scenario(
-            name: "match-1k", what: "a range answers one topic: 1,000 filters, 7 in 10 exact",
+            name: "match-1k", what: "a range matches one topic: 1,000 filters, 7 in 10 exact",
             make: { matches(filters: 1_000) }),
         Scenario(
             name: "match-100k", what: "the same with 100,000 filters",
@@ -23,7 +23,7 @@ enum DistScenarios {
             make: { matches(filters: 1_000_000) }),
         Scenario(
             name: "match-cache-miss-1k",
-            what: "a topic never seen: question, answer of 1,000 filters, plan", count: 2_000,
+            what: "an uncached topic: query, response and plan, with 1,000 filters", count: 2_000,
             make: { misses(filters: 1_000) }),
         Scenario(
             name: "match-cache-miss-100k", what: "the same with 100,000 filters", count: 2_000,
@@ -34,7 +34,7 @@ enum DistScenarios {
             make: { misses(filters: 1_000_000) }),
         Scenario(
             name: "route-change-1k",
-            what: "a route is added and removed among 1,000, two workers are told", count: 2_000,
+            what: "a route is added and removed among 1,000, two loops are notified", count: 2_000,
             make: { changes(filters: 1_000) }),
         Scenario(
             name: "route-change-100k", what: "the same among 100,000", count: 2_000,

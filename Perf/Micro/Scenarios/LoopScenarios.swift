@@ -6,10 +6,10 @@ enum LoopScenarios {
     static let all: [Scenario] = [
         Scenario(name: "ring", what: "a word pushed and popped, 32 at a time", make: { ring() }),
         Scenario(
-            name: "mail-100", what: "mail of 200 bytes to another loop, 100 to a turn",
+            name: "mail-100", what: "mail of 200 bytes to another loop, 100 per turn",
             make: { mail(perTurn: 100) }),
         Scenario(
-            name: "mail-1", what: "the same, one to a turn: two turns of loops", count: 4_000,
+            name: "mail-1", what: "the same, one per turn: two loop turns", count: 4_000,
             make: { mail(perTurn: 1) }),
         Scenario(
             name: "timer-cancel", what: "a timer set and cancelled among 10,000",
@@ -18,9 +18,9 @@ enum LoopScenarios {
             name: "timer-fire", what: "a timer set and fired among 10,000",
             make: { timers(fires: true) }),
         Scenario(
-            name: "block-pool", what: "a block of 4 KiB taken and given back", make: { pool() }),
+            name: "block-pool", what: "a block of 4 KiB allocated and freed", make: { pool() }),
         Scenario(
-            name: "slab", what: "an element of 64 bytes put in and taken out", make: { slab() }),
+            name: "slab", what: "an element of 64 bytes inserted and removed", make: { slab() }),
     ]
 
     private static func ring() -> (Int) -> UInt64 {
@@ -80,7 +80,7 @@ enum LoopScenarios {
                 return handler.sum
             }
         } catch {
-            Output.fail("no loops: \(error)")
+            Output.fail("cannot create event loops: \(error)")
         }
     }
 

@@ -5,15 +5,15 @@ import Policy
 enum PolicyScenarios {
     static let all: [Scenario] = [
         Scenario(
-            name: "acl-publish-first", what: "devices/%c/# allows a topic of 25 bytes at once"
+            name: "acl-publish-first", what: "devices/%c/# allows a topic of 25 bytes in rule 1"
         ) { publish($0, "default deny\nallow publish devices/%c/#\n") },
         Scenario(
-            name: "acl-publish-tenth", what: "the same behind nine rules that do not match"
+            name: "acl-publish-tenth", what: "the same after nine rules that do not match"
         ) { publish($0, otherRules + "allow publish devices/%c/#\n") },
         Scenario(
-            name: "token-bucket", what: "one token of a bucket with a rate", run: bucket),
+            name: "token-bucket", what: "one token taken from a token bucket", run: bucket),
         Scenario(
-            name: "event-counted", what: "an event that nobody wants, counted", run: event),
+            name: "event-counted", what: "an event that is only counted", run: event),
     ]
 
     private static let otherRules =

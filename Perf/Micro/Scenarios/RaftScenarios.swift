@@ -9,7 +9,7 @@ enum RaftScenarios {
             what: "one entry of 200 bytes until three replicas have applied it",
             count: 2_000, run: { propose($0) }),
         Scenario(
-            name: "raft-heartbeat", what: "one heartbeat to two followers, and their answers",
+            name: "raft-heartbeat", what: "one heartbeat to two followers, and their responses",
             count: 5_000, run: { heartbeat($0) }),
     ]
 

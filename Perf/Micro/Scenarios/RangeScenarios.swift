@@ -7,14 +7,14 @@ enum RangeScenarios {
         [
             Scenario(
                 name: "range.command.100",
-                what: "propose, send, apply, answer and complete; batches of 100 commands",
+                what: "propose, send, apply, respond and complete; batches of 100 commands",
                 run: { commands($0, batch: 100) }),
             Scenario(
                 name: "range.command.1",
-                what: "the same, one command to a batch", run: { commands($0, batch: 1) }),
+                what: "the same, one command per batch", run: { commands($0, batch: 1) }),
             Scenario(
                 name: "range.question",
-                what: "ask, answer and complete; 100 questions to a turn", run: queries),
+                what: "query, respond and complete; 100 queries per turn", run: queries),
             Scenario(
                 name: "engine.put", what: "a new key among 100,000, 40 bytes, value 100 bytes",
                 run: { engine($0, .put) }),

@@ -6,23 +6,23 @@ import MQTT
 enum SessionScenarios {
     static let all: [Scenario] = [
         Scenario(
-            name: "session-publish-qos1", what: "PUBLISH taken, completed, PUBACK owed",
+            name: "session-publish-qos1", what: "PUBLISH received, completed, PUBACK due",
             make: {
                 inbound(.atLeastOnce)
             }),
         Scenario(
-            name: "session-publish-qos2", what: "PUBLISH taken, completed, PUBREC, released",
+            name: "session-publish-qos2", what: "PUBLISH received, completed, PUBREC, released",
             make: { inbound(.exactlyOnce) }),
         Scenario(
-            name: "session-deliver-qos1", what: "packet id given, PUBACK taken; 20 in flight",
+            name: "session-deliver-qos1", what: "packet id assigned, PUBACK received; 20 in flight",
             make: { outbound(.atLeastOnce) }),
         Scenario(
-            name: "session-deliver-qos2", what: "packet id given, PUBREC and PUBCOMP taken",
+            name: "session-deliver-qos2", what: "packet id assigned, PUBREC and PUBCOMP received",
             make: {
                 outbound(.exactlyOnce)
             }),
         Scenario(
-            name: "session-queue", what: "a message queued and taken, 100 waiting", make: queue),
+            name: "session-queue", what: "a message queued and dequeued, 100 waiting", make: queue),
     ]
 
     private final class Holder {

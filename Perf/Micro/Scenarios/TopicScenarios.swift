@@ -8,7 +8,7 @@ enum TopicScenarios {
             name: "topic-check", what: "UTF-8 and wildcards of 33 ASCII bytes"
         ) { check($0, CodecScenarios.topic) },
         Scenario(
-            name: "topic-check-cjk", what: "the same of 33 bytes of three-byte characters"
+            name: "topic-check-cjk", what: "the same with 33 bytes of three-byte characters"
         ) { check($0, Array("日本語日本語日本語日本".utf8)) },
         Scenario(
             name: "topic-limits", what: "levels and lengths of 33 bytes", run: limits),

@@ -8,26 +8,26 @@ enum WorkerScenarios {
     static let all: [Scenario] = [
         Scenario(
             name: "worker-qos0-311",
-            what: "QoS 0 from one client to one other, 20 to a read; topic 33, payload 64",
+            what: "QoS 0 from one client to one other, 20 per read; topic 33, payload 64",
             make: { pair(.v311, .atMostOnce) }),
         Scenario(name: "worker-qos0", what: "the same in 5.0", make: { pair(.v5, .atMostOnce) }),
         Scenario(
-            name: "worker-qos0-single", what: "the same, one to a read", count: 4_000,
+            name: "worker-qos0-single", what: "the same, one per read", count: 4_000,
             make: { pair(.v5, .atMostOnce, batch: 1) }),
         Scenario(
-            name: "worker-qos1", what: "QoS 1, acknowledged by both sides, 20 to a read",
+            name: "worker-qos1", what: "QoS 1, acknowledged by both sides, 20 per read",
             make: { pair(.v5, .atLeastOnce) }),
         Scenario(
-            name: "worker-qos2", what: "QoS 2, all eight packets, 20 to a read", count: 4_000,
+            name: "worker-qos2", what: "QoS 2, all eight packets, 20 per read", count: 4_000,
             make: { pair(.v5, .exactlyOnce) }),
         Scenario(
-            name: "worker-qos0-across", what: "QoS 0 to a client of another worker",
+            name: "worker-qos0-across", what: "QoS 0 to a client of another loop",
             make: { pair(.v5, .atMostOnce, workers: 2) }),
         Scenario(
-            name: "worker-qos1-across", what: "QoS 1 to a client of another worker",
+            name: "worker-qos1-across", what: "QoS 1 to a client of another loop",
             make: { pair(.v5, .atLeastOnce, workers: 2) }),
         Scenario(
-            name: "worker-qos1-stored", what: "QoS 1 to a stored session that is online",
+            name: "worker-qos1-stored", what: "QoS 1 to an online persistent session",
             count: 2_000, make: { pair(.v5, .atLeastOnce, expirySeconds: 3_600) }),
         Scenario(
             name: "worker-shared-qos1", what: "QoS 1 to one of ten members of a shared group",
@@ -35,7 +35,7 @@ enum WorkerScenarios {
         Scenario(
             name: "worker-fan-out-100", what: "QoS 0 to 100 clients: one delivery", count: 20_000,
             make: { fanOut(.atMostOnce) }),
-        Scenario(name: "worker-unmatched", what: "QoS 0 to nobody", make: { unmatched() }),
+        Scenario(name: "worker-unmatched", what: "QoS 0, no subscriber", make: { unmatched() }),
         Scenario(
             name: "worker-unique-1k",
             what: "QoS 0, every topic for the first time, 1,000 filters", count: 2_000,
@@ -45,12 +45,12 @@ enum WorkerScenarios {
             isHeavy: true,
             make: { unique(filters: 100_000) }),
         Scenario(
-            name: "worker-subscribe", what: "SUBSCRIBE and UNSUBSCRIBE of one filter, answered",
+            name: "worker-subscribe", what: "SUBSCRIBE and UNSUBSCRIBE of one filter, acknowledged",
             count: 500, make: { subscribe() }),
         Scenario(
-            name: "worker-connect", what: "connection, CONNECT, DISCONNECT, end", count: 200,
+            name: "worker-connect", what: "connection, CONNECT, DISCONNECT, close", count: 200,
             make: { connect() }),
-        Scenario(name: "worker-ping", what: "PINGREQ answered, 20 to a read", make: { ping() }),
+        Scenario(name: "worker-ping", what: "PINGREQ answered, 20 per read", make: { ping() }),
     ]
 
     static let topic = String(decoding: CodecScenarios.topic, as: UTF8.self)
@@ -187,7 +187,7 @@ enum WorkerScenarios {
                     sum &+= UInt64(delivered[delivered.count - 1])
                     left -= count
                 }
-                if left != 0 { Output.fail("\(left) of 20 messages have reached no member") }
+                if left != 0 { Output.fail("\(left) of 20 messages reached no group member") }
             }
             withExtendedLifetime(stage) {}
             return sum

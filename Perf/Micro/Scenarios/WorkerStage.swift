@@ -44,7 +44,7 @@ final class WorkerStage {
             }
             for loop in loops { node.attachWorker(to: loop) }
         } catch {
-            Output.fail("no stage: \(error)")
+            Output.fail("cannot start the benchmark node: \(error)")
         }
     }
 
@@ -82,7 +82,7 @@ final class WorkerStage {
             if loops[worker].connectionCount == count { return }
             loops[worker].turn(waitingAtMost: .zero)
         }
-        Output.fail("no \(count) connections")
+        Output.fail("timed out waiting for the connection count to reach \(count)")
     }
 
     /// What does not happen within so many turns does not happen.
@@ -142,11 +142,11 @@ final class StageClient {
             if filled >= count { break }
             turns += 1
             if turns > stage.turnsMax || got == 0 {
-                Output.fail("\(filled) of \(count) bytes came")
+                Output.fail("received only \(filled) of \(count) bytes")
             }
             stage.turn()
         }
-        if filled != count { Output.fail("\(filled) bytes came where \(count) were due") }
+        if filled != count { Output.fail("received \(filled) bytes, expected \(count)") }
         return UnsafeRawBufferPointer(rebasing: input[..<filled])
     }
 
@@ -168,7 +168,7 @@ final class StageClient {
             guard input[0] &>> 4 == response.rawValue else { break }
             return
         }
-        Output.fail("no \(response)")
+        Output.fail("did not receive the expected \(response)")
     }
 
     func subscribe(_ filters: [String], qos: QoS = .atMostOnce, subscriptionID: UInt32 = 0) {

@@ -90,7 +90,7 @@ package struct Comparison: Sendable {
             guard broker.isRunning else {
                 throw ComparisonError(
                     subject: broker.spec.name,
-                    reason: "ended during run \(index + 1)\n\(broker.log)")
+                    reason: "exited during run \(index + 1)\n\(broker.log)")
             }
             if !options.keepsBrokers { table.end(broker.spec.name) }
         }

@@ -42,12 +42,12 @@ package struct ComparisonFile: Sendable, Equatable {
 
     /// What is wrong with it; nil if nothing is.
     private var fault: String? {
-        guard !brokers.isEmpty else { return "names no broker" }
+        guard !brokers.isEmpty else { return "lists no brokers" }
         guard brokers.count <= Self.brokersMax else {
-            return "names more than \(Self.brokersMax) brokers"
+            return "lists more than \(Self.brokersMax) brokers"
         }
         let names = brokers.map(\.name)
-        guard Set(names).count == names.count else { return "names a broker twice" }
+        guard Set(names).count == names.count else { return "has a duplicate broker name" }
         return brokers.lazy.compactMap(\.fault).first
     }
 
@@ -57,13 +57,13 @@ package struct ComparisonFile: Sendable, Equatable {
                 $0.intValue.map { "[\($0)]" } ?? ".\($0.stringValue)"
             }
             let text = keys.joined().drop { $0 == "." }
-            return text.isEmpty ? "it" : String(text)
+            return text.isEmpty ? "the top level" : String(text)
         }
         switch error {
         case .keyNotFound(let key, let context):
             return "\(path(context)) has no \"\(key.stringValue)\""
         case .typeMismatch(_, let context), .valueNotFound(_, let context):
-            return "\(path(context)) has another type"
+            return "\(path(context)) has the wrong type"
         case .dataCorrupted(let context):
             // Ours name a key.
             return context.codingPath.isEmpty && !context.debugDescription.hasPrefix("\"")
@@ -102,22 +102,22 @@ package struct BrokerSpec: Sendable, Equatable {
 
     /// What is wrong with it; nil if nothing is.
     fileprivate var fault: String? {
-        guard !name.isEmpty, name.utf8.count <= 64 else { return "a name is empty or too long" }
+        guard !name.isEmpty, name.utf8.count <= 64 else { return "a name must be 1 to 64 bytes" }
         guard start.first?.isEmpty == false else { return "\(name): \"start\" has no program" }
         guard (0.1...600).contains(readySeconds), (0.1...600).contains(endSeconds) else {
-            return "\(name): \"ready_seconds\" and \"end_seconds\" lie between 0.1 and 600"
+            return "\(name): \"ready_seconds\" and \"end_seconds\" must be between 0.1 and 600"
         }
         for file in files.keys.sorted()
         where file.isEmpty || file.contains("/") || file.contains("\0") || file.hasPrefix(".") {
-            return "\(name): \"\(file)\" is no plain file name"
+            return "\(name): \"\(file)\" is not a plain file name"
         }
         for text in start + files.values.sorted() + environment.values.sorted() {
             if let word = Placeholder.unknown(in: text) {
-                return "\(name): {\(word)} is none of \(Placeholder.list)"
+                return "\(name): {\(word)} is not one of \(Placeholder.list)"
             }
         }
         let uses = (start + files.values).contains { $0.contains("{port}") }
-        return uses ? nil : "\(name): nothing tells it its {port}"
+        return uses ? nil : "\(name): start or files must contain {port}"
     }
 }
 
@@ -210,6 +210,6 @@ private struct StrictKey: CodingKey {
         throw DecodingError.dataCorrupted(
             DecodingError.Context(
                 codingPath: decoder.codingPath,
-                debugDescription: "\"\(key)\" is none of \(known.joined(separator: ", "))"))
+                debugDescription: "\"\(key)\" is not one of \(known.joined(separator: ", "))"))
     }
 }

@@ -95,7 +95,7 @@ package struct RatioTable: Sendable {
             "\(sum(\.lost)) lost, \(sum(\.duplicates)) duplicates, "
             + "\(sum(\.orderViolations)) out of order of \(sum(\.expected))"
         let bound = ends.count { $0.isGeneratorBound == true }
-        if bound > 0 { words += "; the generator was the limit in \(bound) of \(ends.count) runs" }
+        if bound > 0 { words += "; generator-bound in \(bound) of \(ends.count) runs" }
         return words
     }
 
@@ -104,14 +104,14 @@ package struct RatioTable: Sendable {
         var lines: [String] = []
         for block in blocks {
             lines.append("\(block.broker) / \(base), \(block.rounds) rounds")
-            var cells = [["", base, block.broker, "ratio", "spread", "above 1", "chance"]]
+            var cells = [["", base, block.broker, "ratio", "spread", "above 1", "p-value"]]
             cells += block.rows.map { row in [row.metric.title] + Self.cells(row) }
             lines += Self.aligned(cells) + [""]
         }
         if blocks.contains(where: { $0.rounds < Self.roundsForSignTest }) {
             lines += [
-                "Fewer than \(Self.roundsForSignTest) rounds cannot be told from chance by a sign "
-                    + "test (one in twenty).", "",
+                "With fewer than \(Self.roundsForSignTest) rounds, the sign test cannot reach "
+                    + "significance (p < 0.05).", "",
             ]
         }
         let width = verdicts.map { $0.broker.count }.max() ?? 0

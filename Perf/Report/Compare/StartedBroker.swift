@@ -68,7 +68,7 @@ package final class StartedBroker: Sendable {
     /// The end of what it printed.
     package var log: String { Self.log(in: directory) }
 
-    private static let endedEarly = "ended before it was ready"
+    private static let endedEarly = "exited before it was ready"
 
     private static func attempt(
         _ spec: BrokerSpec, _ directory: String, _ isCancelled: () -> Bool
@@ -108,7 +108,7 @@ package final class StartedBroker: Sendable {
             }
             if accepts { return }
             guard !isCancelled() else {
-                throw ComparisonError(subject: spec.name, reason: "the comparison was ended")
+                throw ComparisonError(subject: spec.name, reason: "the comparison was cancelled")
             }
             guard MonotonicClock.milliseconds() < deadline else {
                 throw ComparisonError(
@@ -158,7 +158,7 @@ package final class StartedBroker: Sendable {
 
     private static func said(in directory: String) -> String {
         let text = log(in: directory).trimmingCharacters(in: .whitespacesAndNewlines)
-        return text.isEmpty ? "" : "; it said:\n\(text)"
+        return text.isEmpty ? "" : "; its output:\n\(text)"
     }
 }
 

@@ -53,9 +53,9 @@ enum LoadSection {
         return PlotSection(
             plot: plot,
             explanation: """
-                Messages are sent at fixed rates, whatever the broker does. Thick: 99th \
-                percentile; thin: median. A hollow dot is a rate that was not kept up: less than \
-                \(NumberText.number(sharePassed * 100)) per cent of it arrived.
+                Messages are sent at fixed rates, independent of the broker. Thick line: 99th \
+                percentile; thin line: median. A hollow dot marks a rate at which less than \
+                \(NumberText.number(sharePassed * 100)) per cent of the load was delivered.
                 """,
             legend: groups.map { .init(label: $0.0.label, style: $0.0.style) },
             tables: [table(groups)])

@@ -89,7 +89,8 @@ enum MemorySection {
         var table = HTMLTable(
             caption: "Memory against connections",
             columns: [
-                "runs", "fewest", "memory", "most", "memory", "points", "bytes per connection",
+                "runs", "min connections", "memory", "max connections", "memory", "points",
+                "bytes per connection",
             ])
         for cloud in clouds {
             guard let first = cloud.points.first, let last = cloud.points.last else { continue }

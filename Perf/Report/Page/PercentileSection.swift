@@ -21,9 +21,9 @@ enum PercentileSection {
         return PlotSection(
             plot: plot,
             explanation: """
-                How long a message took, from the moment when it should have been sent to its \
-                arrival at the subscriber: so many per cent took at most so long. Each further \
-                nine is as wide as the last.
+                Latency is the time from a message's scheduled send to its arrival at the \
+                subscriber. The percentile axis is logarithmic: 90%, 99% and 99.9% are \
+                equally spaced.
                 """,
             legend: legend(runs, entries), tables: [table(entries)])
     }

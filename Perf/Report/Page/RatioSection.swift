@@ -11,10 +11,10 @@ enum RatioSection {
         let table = RatioTable(runs.entries.map(\.record))
         return """
             <section><h2>Ratios</h2>
-            <p class="explanation">Each run set against the run of \(short(table.base)) in the \
-            same round: the median of the ratios, the smallest and the largest, in how many rounds \
-            the ratio lies above one, and how likely so uneven a split is by chance (sign test; \
-            from \(RatioTable.roundsForSignTest) rounds on it can tell).</p>
+            <p class="explanation">Each run is compared to the run of \(short(table.base)) in the \
+            same round. The table shows the median, smallest and largest ratio, the number of \
+            rounds with a ratio above one, and the p-value of a sign test (which needs \
+            at least \(RatioTable.roundsForSignTest) rounds to reach significance).</p>
             \(Markup(joining: table.blocks.map { markup($0, table.base).markup() }))</section>
 
             """
@@ -24,7 +24,7 @@ enum RatioSection {
         var table = HTMLTable(
             caption: "\(short(block.broker)) / \(short(base)), \(block.rounds) rounds",
             columns: [
-                "figure", short(base), short(block.broker), "ratio", "spread", "above 1", "chance",
+                "metric", short(base), short(block.broker), "ratio", "spread", "above 1", "p-value",
             ])
         for row in block.rows {
             table.rows.append((Markup(text: row.metric.title), RatioTable.cells(row)))

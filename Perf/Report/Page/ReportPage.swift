@@ -36,7 +36,7 @@ package struct ReportPage {
             <p>\(subtitle) · \(count) \(count == 1 ? "run" : "runs")</p></header>
             \(content(plots))</main>
             <footer><p>Written by apus-perf\(writtenAt.isEmpty ? "" : ", \(writtenAt)"). Latency \
-            counts from the moment when a message should have been sent.</p></footer>
+            is measured from a message's scheduled send time.</p></footer>
             </body></html>
 
             """
@@ -44,7 +44,7 @@ package struct ReportPage {
     }
 
     private func content(_ plots: Markup) -> Markup {
-        if runs.entries.isEmpty { return "<p>There are no runs in the files given.</p>\n" }
+        if runs.entries.isEmpty { return "<p>The given files contain no runs.</p>\n" }
         return """
             \(SummarySection.make(runs))\(RatioSection.make(runs))\
             \(plots)\(OwnerSection.make(runs))\

@@ -36,9 +36,9 @@ enum ScalingSection {
         return PlotSection(
             plot: plot,
             explanation: """
-                Messages received each second with different numbers of loops. The faint line is \
-                what as many loops would do if each did as much as in the smallest run. Generator \
-                and broker on one machine share its cores: then this says little.
+                Messages received per second by number of loops. The faint line is ideal linear \
+                scaling from the smallest run. If the generator and the broker run on one host, \
+                they compete for its cores and this plot means little.
                 """,
             legend: groups.flatMap { group, _ in
                 [

@@ -13,9 +13,9 @@ enum SetupSection {
         let isSame: (String) -> Bool = { name in Set(values.map { $0[name] ?? "" }).count == 1 }
         let same = names.filter(isSame)
         let different = names.filter { !isSame($0) }
-        var result: Markup = "<section class=\"setup\"><h2>How the runs were made</h2>\n"
+        var result: Markup = "<section class=\"setup\"><h2>Run configuration</h2>\n"
         if !different.isEmpty {
-            result += "<h3>What differs</h3>\n"
+            result += "<h3>Differences</h3>\n"
             for group in runs.groups {
                 let own = group.entries.map { values[$0.number - 1] }
                 let count = group.entries.count
@@ -25,7 +25,7 @@ enum SetupSection {
                     \(list(different.map { name in (name, joined(own.map { $0[name] })) }))
                     """
             }
-            result += "<h3>What is the same</h3>\n"
+            result += "<h3>Common settings</h3>\n"
         }
         result += list(same.map { ($0, values.first?[$0] ?? NumberText.none) })
         result += "</section>\n"

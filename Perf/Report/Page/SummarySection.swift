@@ -33,7 +33,7 @@ enum SummarySection {
 
     /// Whether all is well (nil: there is nothing to judge), and the words for it.
     static func verdict(_ run: RunRecord) -> (Bool?, String) {
-        guard let end = run.end else { return (false, "did not come to its end: no totals") }
+        guard let end = run.end else { return (false, "the run did not finish: no totals") }
         guard end.sent > 0 || end.received > 0 || end.expected > 0 else {
             return (nil, "no messages were sent")
         }
@@ -55,7 +55,7 @@ enum SummarySection {
     private static func warnings(_ run: RunRecord) -> [String] {
         guard let end = run.end else { return [] }
         let own =
-            end.isGeneratorBound == true ? ["the generator, not the broker, was the limit"] : []
+            end.isGeneratorBound == true ? ["the load generator was the bottleneck"] : []
         return Array((own + (end.warnings ?? [])).prefix(warningsMax))
     }
 
@@ -91,7 +91,7 @@ enum SummarySection {
         let entries = runs.entries.filter(hasMessages)
         guard !entries.isEmpty else { return "" }
         var table = HTMLTable(
-            caption: "What a message cost the broker, and how busy both sides were",
+            caption: "Broker cost per message, and CPU use of broker and generator",
             columns: [
                 "run", "CPU µs", "user", "system", "system calls", "broker cores",
                 "generator cores",
@@ -123,7 +123,7 @@ enum SummarySection {
         }
         return Markup(
             joining: reasons.map {
-                "<p class=\"note\">No system calls: \(NumberText.short($0, 200)).</p>\n"
+                "<p class=\"note\">System calls not counted: \(NumberText.short($0, 200)).</p>\n"
             })
     }
 

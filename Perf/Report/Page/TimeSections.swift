@@ -64,9 +64,9 @@ struct TimeSections {
         return PlotSection(
             plot: plot,
             explanation: """
-                Of the messages that arrived in each second: 99 per cent took at most as long as \
-                the thick line says, half of them at most as long as the thin line. A gap is a \
-                time in which nothing arrived. \(merged)
+                Latency of the messages that arrived in each second. The thick line is the 99th \
+                percentile and the thin line is the median. A gap marks a \
+                period in which no message arrived. \(merged)
                 """,
             legend: PercentileSection.legend(runs, entries),
             notes: faults,
@@ -79,7 +79,7 @@ struct TimeSections {
         let entries = entries.filter { $0.record.samples.contains { $0.brokerCPUCores != nil } }
         guard !entries.isEmpty else { return nil }
         var plot = plot(
-            "Processor time over time", "cores busy",
+            "CPU use over time", "cores busy",
             values: entries.flatMap { entry in
                 entry.record.samples.flatMap {
                     [$0.brokerCPUCores ?? 0, $0.generatorCPUCores ?? 0]
@@ -96,7 +96,7 @@ struct TimeSections {
             plot: plot,
             explanation: """
                 Cores that the broker kept busy (thick) and that the generator kept busy (thin). \
-                A generator near the number of its loops was itself the limit. \(merged)
+                A generator near its number of loops was itself the bottleneck. \(merged)
                 """,
             legend: PercentileSection.legend(runs, entries),
             notes: faults,
@@ -139,8 +139,8 @@ struct TimeSections {
     private var merged: String {
         secondsPerPoint == 1
             ? ""
-            : "Each point stands for \(secondsPerPoint) seconds: the mean of rates, of medians and "
-                + "of cores, the worst of the 99th percentiles."
+            : "Each point covers \(secondsPerPoint) seconds and shows the mean rate, median or "
+                + "CPU use, or the highest 99th percentile."
     }
 
     private static func pieces(_ samples: [RunSample], of size: Int) -> [[RunSample]] {
@@ -161,7 +161,7 @@ struct TimeSections {
     private var faults: [Markup] {
         let marked = markers
         guard !marked.isEmpty else { return [] }
-        var list: Markup = "Done on purpose: "
+        var list: Markup = "Injected faults: "
         list += Markup(
             joining: marked.map { marker in
                 let whose: Markup = entries.count > 1 ? " (\(marker.title))" : ""

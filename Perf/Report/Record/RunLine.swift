@@ -44,14 +44,14 @@ package struct RunRecordError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         let what =
             switch problem {
-            case .notJSON(let reason): "is no line of a run: \(reason)"
+            case .notJSON(let reason): "invalid run record: \(reason)"
             case .newerFormat(let format):
                 "has format \(format), written by a newer apus-perf; this one reads up to "
                     + "\(RunHead.formatMax)"
-            case .noHead: "belongs to no run: a line of kind \"run\" comes first"
+            case .noHead: "a line of kind \"run\" must come before this line"
             case .unreadable: "cannot be read"
             case .tooLong:
-                "is beyond the limit of \(RunRecordReader.bytesMax >> 20) MiB or "
+                "exceeds the limit of \(RunRecordReader.bytesMax >> 20) MiB or "
                     + "\(RunRecordReader.runsMax) runs"
             }
         return problem == .unreadable ? "\(file) \(what)" : "\(file):\(line): \(what)"
@@ -149,14 +149,14 @@ package enum RunRecordReader {
     private static func words(for error: DecodingError) -> String {
         func path(_ context: DecodingError.Context, _ key: CodingKey? = nil) -> String {
             let keys = context.codingPath + (key.map { [$0] } ?? [])
-            return keys.isEmpty ? "it" : keys.map(\.stringValue).joined(separator: ".")
+            return keys.isEmpty ? "the top level" : keys.map(\.stringValue).joined(separator: ".")
         }
         switch error {
         case .keyNotFound(let key, let context): return "\(path(context, key)) is missing"
         case .typeMismatch(_, let context), .valueNotFound(_, let context):
-            return "\(path(context)) has another type"
+            return "\(path(context)) has the wrong type"
         case .dataCorrupted(let context):
-            return context.codingPath.isEmpty ? "not JSON" : "\(path(context)) is damaged"
+            return context.codingPath.isEmpty ? "not JSON" : "\(path(context)) is invalid"
         @unknown default: return "not JSON"
         }
     }
