@@ -1,0 +1,58 @@
+import Base
+
+/// Which workers have told a new leader of their connections.
+///
+/// Owned by the `RangeReplica` of a new inbox leader, from its election until `isDone`. A resync
+/// belongs to one term and ignores responses for any other. A node is complete once as many of its
+/// workers have responded as the node says it has. Bounded by the workers of the cluster.
+struct OwnerResync {
+    let term: UInt64
+    private let startedAt: Instant
+    /// When a worker told last, or the roll call began.
+    private var toldAt: Instant
+    /// When those who have not told are asked, and the pause behind it: it doubles, so that long
+    /// answers do not pile up.
+    private var nextRequestAt = Instant.zero
+    private var pause = RangeLimits.ownerResyncRepeat
+    /// For each node, the workers that have responded and the number of workers that it has.
+    private var responses: [NodeID: (workers: Set<WorkerIndex>, count: Int)] = [:]
+
+    init(term: UInt64, startedAt: Instant) {
+        self.term = term
+        self.startedAt = startedAt
+        toldAt = startedAt
+    }
+
+    /// Returns whether a request is due, and if so schedules the next one.
+    mutating func takeDueRequest(at now: Instant) -> Bool {
+        guard nextRequestAt <= now else { return false }
+        nextRequestAt = now + pause
+        pause = min(pause + pause, RangeLimits.ownerResyncRepeatMax)
+        return true
+    }
+
+    /// Records a worker's response. Returns false if the response is for another term.
+    mutating func record(
+        _ done: OwnerResyncDone, from sender: WorkerAddress, at now: Instant
+    ) -> Bool {
+        guard done.term == term else { return false }
+        let workers = Int(done.workers)
+        toldAt = now
+        responses[sender.node, default: ([], workers)].workers.insert(sender.worker)
+        responses[sender.node]?.count = workers
+        return true
+    }
+
+    /// Whether every worker of a node has responded.
+    func isComplete(_ node: NodeID) -> Bool {
+        responses[node].map { $0.workers.count >= $0.count } ?? false
+    }
+
+    /// Whether no worker has responded for `RangeLimits.ownerResyncMax`.
+    func isStalled(at now: Instant) -> Bool { toldAt + RangeLimits.ownerResyncMax <= now }
+
+    /// What is known of the living must be younger than this leadership.
+    func isDone(in nodeRegistry: NodeRegistry, knownAt: Instant) -> Bool {
+        knownAt >= startedAt && nodeRegistry.alive.allSatisfy { isComplete($0) }
+    }
+}

@@ -1,0 +1,49 @@
+import Base
+
+/// Owner resync: a new inbox leader rebuilds its table of client ID owners, which is not
+/// replicated. `OwnerResync` tracks the progress, and this extension sends and receives for it.
+///
+/// ```
+///  leader --ownerResyncRequest--> first worker of each live node --> its other workers
+///  leader <--ownerAnnounce ... ownerAnnounce, ownerResyncDone-- every worker
+/// ```
+extension RangeHost {
+    /// A new leader does not know who owns the client ids of transient sessions: it answers no
+    /// question before every worker of every living node has told it.
+    func beginOwnerResync(_ replica: RangeReplica) {
+        guard replica.descriptor.id.store == .inbox, isShared(replica) else { return }
+        replica.ownerResync = OwnerResync(term: replica.descriptor.leaderTerm, startedAt: now)
+        leasesDue = .zero
+    }
+
+    /// Ends the resync if it is done. Otherwise repeats the request, when one is due, to the nodes
+    /// that have not responded.
+    func tendOwnerResync(_ replica: RangeReplica) {
+        guard replica.isLeading, let resync = replica.ownerResync else { return }
+        if resync.isDone(in: nodeRegistry, knownAt: nodeRegistryKnownAt) {
+            replica.ownerResync = nil
+            return
+        }
+        guard replica.ownerResync?.takeDueRequest(at: now) == true else { return }
+        let request = OwnerResyncRequest(
+            range: replica.descriptor.id, bounds: replica.descriptor.bounds, term: resync.term,
+            leader: address, isRelayed: false)
+        for node in nodeRegistry.alive where !resync.isComplete(node) {
+            let firstWorker = WorkerAddress(node: node, worker: WorkerIndex(0))
+            sendBuffer.send(.ownerResyncRequest, to: firstWorker) { request.encode(into: &$0) }
+            // Others may reach it.
+            if resync.isStalled(at: now), let consensus {
+                sendBuffer.send(.nodeSilent, to: consensus) { $0.append(bigEndian: node.rawValue) }
+            }
+        }
+    }
+
+    /// Handles a worker's `OwnerResyncDone`.
+    func takeOwnerResync(_ item: HostItem, of replica: RangeReplica) {
+        let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
+        guard let done = try? OwnerResyncDone(bytes),
+            replica.ownerResync?.record(done, from: item.from, at: now) == true
+        else { return }
+        leasesDue = .zero
+    }
+}
