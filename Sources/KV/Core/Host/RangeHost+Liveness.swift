@@ -17,53 +17,36 @@ extension RangeHost {
         return life.ended >= epoch
     }
 
-    /// This host leads `system` from now on.
-    func beginWatch() {
-        watchedSince = now
-        heardAt = [:]
-        heartbeatWrittenAt = [:]
-    }
-
     /// The leader of `system` has heard of a node.
     func recordHeartbeat(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
-        heardAt[node] = now
-        guard let known = nodeRegistry[node], known.epoch >= epoch else {
-            return write(.begin, node, epoch, to: replica)
-        }
+        let change = liveness.recordHeartbeat(from: node, epoch: epoch, in: nodeRegistry, at: now)
+        if let change { propose(change, to: replica) }
     }
 
     /// The cluster loop has heard nothing of a node for `silenceMax`.
     func receiveSilence(_ body: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(body)
         let node = NodeID(try reader.readUInt64(body))
-        guard let replica = replicaByID[.system], replica.isLeading, let life = nodeRegistry[node],
-            !life.isOver, heardAt[node, default: .zero] + RangeLimits.leaseTime <= now
+        guard let replica = replicaByID[.system], replica.isLeading,
+            let change = liveness.recordSilence(of: node, in: nodeRegistry, at: now)
         else { return }
-        write(.fence, node, life.epoch, to: replica)
+        propose(change, to: replica)
     }
 
     /// Ends the lives of those whose workers the leader of `system` has not heard for long.
     func checkLiveness(_ replica: RangeReplica) {
         guard replica.isLeading, replica.descriptor.id.store == .system else { return }
         for node in nodeRegistry.alive where node != address.node {
-            let heard = max(heardAt[node] ?? .zero, watchedSince)
-            if heard + RangeLimits.standstillMax <= now, let life = nodeRegistry[node] {
-                write(.fence, node, life.epoch, to: replica)
+            if let change = liveness.checkStall(of: node, in: nodeRegistry, at: now) {
+                propose(change, to: replica)
             }
         }
     }
 
-    /// Once for a change, or again after a time if nothing has come of it.
-    private func write(
-        _ kind: EntryKind, _ node: NodeID, _ epoch: LivenessEpoch, to replica: RangeReplica
-    ) {
-        guard heartbeatWrittenAt[node, default: .zero] + RangeLimits.silenceMax <= now else {
-            return
-        }
-        heartbeatWrittenAt[node] = now
-        enqueue(kind, from: address, replica) { writer in
-            writer.append(bigEndian: node.rawValue)
-            writer.append(bigEndian: epoch.rawValue)
+    private func propose(_ change: LivenessTracker.EpochChange, to replica: RangeReplica) {
+        enqueue(change.kind, from: address, replica) { writer in
+            writer.append(bigEndian: change.node.rawValue)
+            writer.append(bigEndian: change.epoch.rawValue)
         }
     }
 
@@ -81,7 +64,7 @@ extension RangeHost {
             fenceEnded(in: replica)
             tellTime(of: replica, to: begun)
         }
-        heartbeatWrittenAt = [:]
+        liveness.recordRegistryUpdate()
     }
 
     /// Tells a range of every life that is over and that it still takes for one.

@@ -172,7 +172,7 @@ extension RangeHost {
             reportSoon()
             beginGranting(replica)
             beginOwnerResync(replica)
-            if replica.descriptor.id == .system { beginWatch() }
+            if replica.descriptor.id == .system { liveness.beginLeading(at: now) }
         }
         if update.isHere, let endedEpoch { fence(address.node, through: endedEpoch, in: replica) }
         if update.isHere {

@@ -71,10 +71,8 @@ package final class RangeHost {
     /// Who belongs to it and lives, as the log of `system` has it, and how fresh that is.
     package internal(set) var nodeRegistry = NodeRegistry()
     var nodeRegistryKnownAt = Instant.zero
-    /// Of the leader of `system`: since when it leads, when it last heard a node, and wrote of it.
-    var watchedSince = Instant.zero
-    var heardAt: [NodeID: Instant] = [:]
-    var heartbeatWrittenAt: [NodeID: Instant] = [:]
+    /// Failure detection. Used only while this host leads `system`.
+    var liveness = LivenessTracker()
     /// Since when nodes do not live, as far as this host has seen; and when that is next looked at.
     var overSince: [NodeID: Instant] = [:]
     /// When lives or members last changed.
