@@ -48,9 +48,9 @@ extension RangeHost {
             if replica.isLeading, !replica.held.isEmpty { release(replica) }
             leasesDue = min(leasesDue, replica.lease.renewAt, nextRelease(replica))
         }
-        if placementDue <= now { placeReplicas() }
-        if reportsDue <= now { reportRanges() }
-        leasesDue = min(leasesDue, placementDue, reportsDue)
+        if placement.isPlacementDue(at: now) { placeReplicas() }
+        if placement.isReportDue(at: now) { reportRanges() }
+        leasesDue = min(leasesDue, placement.nextDue)
     }
 
     private func requestLease(_ replica: RangeReplica) {

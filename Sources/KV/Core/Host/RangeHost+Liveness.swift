@@ -55,10 +55,9 @@ extension RangeHost {
         let update = try NodeRegistry(body)
         // Another node, or another loop of this one, may be behind.
         guard update.version >= nodeRegistry.version else { return }
-        if update != nodeRegistry { nodeRegistryChangedAt = now }
+        placement.record(update, hasChanged: update != nodeRegistry, at: now)
         let begun = update.alive.filter { update[$0]?.epoch != nodeRegistry[$0]?.epoch }
         nodeRegistry = update
-        recordAbsences()
         reportSoon()
         for replica in replicas where replica.isLeading {
             fenceEnded(in: replica)

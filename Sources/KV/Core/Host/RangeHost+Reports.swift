@@ -5,16 +5,13 @@ import Base
 extension RangeHost {
     /// Leaders, members or lives have changed.
     func reportSoon() {
-        reportsDue = .zero
+        placement.reportSoon()
         leasesDue = .zero
     }
 
     func reportRanges() {
-        reportsDue = .distantFuture
-        for replica in replicas
-        where replica.isLeading && Placement.isPartial(replica.descriptor.id.store, nodeRegistry) {
+        for replica in placement.takeReports(of: replicas, in: nodeRegistry, at: now) {
             report(replica)
-            reportsDue = now + RangeLimits.reportRepeat
         }
     }
 

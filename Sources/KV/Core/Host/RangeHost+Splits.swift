@@ -168,7 +168,7 @@ extension RangeHost {
         replica.lastRequest = nil
         if update.isHere {
             replica.clock.takeOver(from: replica.time, ownLead: update.clockLead, at: now, wallTime)
-            placementDue = .zero
+            placement.placeSoon()
             reportSoon()
             beginGranting(replica)
             beginOwnerResync(replica)

@@ -73,13 +73,8 @@ package final class RangeHost {
     var nodeRegistryKnownAt = Instant.zero
     /// Failure detection. Used only while this host leads `system`.
     var liveness = LivenessTracker()
-    /// Since when nodes do not live, as far as this host has seen; and when that is next looked at.
-    var overSince: [NodeID: Instant] = [:]
-    /// When lives or members last changed.
-    var nodeRegistryChangedAt = Instant.zero
-    var placementDue = Instant.distantFuture
-    /// When other nodes next hear of the ranges that are led here.
-    var reportsDue = Instant.distantFuture
+    /// Schedules the reconfiguration of, and the reports about, the ranges that this host leads.
+    var placement = PlacementScheduler()
     /// When leases are next looked at; see `RangeHost+Leases`.
     var leasesDue = Instant.distantFuture
     /// A replica here may still be copying what its last cut has left to it.
