@@ -90,7 +90,7 @@ extension RangeHost {
             refuse(envelope, .notLeader, to: sender)
             return
         }
-        let isBusy = replica.queue.isFull || isBehindDisk
+        let isBusy = replica.queue.isFull || checkpointer.isBehindDisk
         switch isBusy ? .busy : fault?.arrival() ?? .taken {
         case .taken: enqueue(.commands, from: sender, replica) { $0.append(body) }
         case .lost: break
@@ -98,12 +98,6 @@ extension RangeHost {
         case .notLeader: refuse(envelope, .notLeader, to: sender)
         case .staleBoundary: refuse(envelope, .staleBoundary, to: sender)
         }
-    }
-
-    /// The disk is slower than what is applied: a checkpoint is still being written, and much has
-    /// changed since it began.
-    private var isBehindDisk: Bool {
-        checkpoint != nil && layerBytes > layerBytesMax * RangeLimits.layersWaitingMax
     }
 
     private func receiveQuery(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {

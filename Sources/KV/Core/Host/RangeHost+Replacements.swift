@@ -1,26 +1,5 @@
 import Base
 
-/// A range's state here is to give way to a snapshot, or to nothing.
-struct Replacement {
-    enum Step {
-        /// For everything that this worker has to be on disk: a range that was cut off may still
-        /// lie in the rows that go.
-        case waits
-        /// For the log to forget a replica that goes.
-        case stopped
-        case writes
-        case loads
-    }
-
-    let range: RangeID
-    /// What the snapshot contains; nil if the replica was removed from its group.
-    let covered: CoveredEntries?
-    var step = Step.waits
-    /// The snapshot's, once it is in the store.
-    var state: AppliedState?
-    var machine: (any RangeMachine)?
-}
-
 /// Replicas that are replaced as a whole, one after the other.
 ///
 /// ```
@@ -37,7 +16,7 @@ extension RangeHost {
     ) throws(ByteShortage) {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
-        guard let replica = replicaByID[range], !isBeingRemoved(range) else {
+        guard let replica = replicaByID[range], !checkpointer.isBeingRemoved(range) else {
             return try replace(kind, body)
         }
         // Behind the entries that came before: one of them may cut another range off.
@@ -45,13 +24,6 @@ extension RangeHost {
             writer.append(kind.rawValue)
             writer.append(body)
         }
-    }
-
-    /// The log has forgotten the replica, and its rows go, as its queue will: what comes now is for
-    /// the next one.
-    private func isBeingRemoved(_ range: RangeID) -> Bool {
-        guard let next = replacements.first, next.range == range else { return false }
-        return next.covered == nil && next.step == .writes
     }
 
     func takeReplacement(_ item: HostItem, of replica: RangeReplica) {
@@ -70,69 +42,34 @@ extension RangeHost {
         var reader = ByteReader(body)
         if kind == .snapshotReady {
             let covered = try CoveredEntries(body, reader: &reader)
-            replacements.append(Replacement(range: covered.range, covered: covered))
+            checkpointer.addReplacement(of: covered.range, by: covered)
         } else {
-            replacements.append(
-                Replacement(range: try reader.readRangeID(body), covered: nil))
+            checkpointer.addReplacement(of: try reader.readRangeID(body), by: nil)
         }
     }
 
-    /// Rows on disk are about to give way: the layers must not be written over them.
-    var isReplacing: Bool {
-        switch replacements.first?.step {
-        case nil, .waits, .loads: false
-        case .stopped, .writes: true
-        }
-    }
-
-    package var snapshotMoments: [SnapshotMoment] {
-        switch replacements.first?.step {
-        case nil, .waits, .stopped: []
-        case .writes: [.installing]
-        case .loads: [.loading]
-        }
-    }
+    package var snapshotMoments: [SnapshotMoment] { checkpointer.snapshotMoments }
 
     /// Begins the next replacement as soon as that is possible.
     func replaceIfPossible() {
-        guard let next = replacements.first, next.step == .waits, let storePort else { return }
-        let old = replicaByID[next.range]
-        guard checkpoint == nil, replicas.allSatisfy(\.isStored) else {
-            isCheckpointWanted = true
-            return
+        switch checkpointer.beginReplacement(among: replicas, canInstall: makeMachine != nil) {
+        case .notStarted, .installing: break
+        case .snapshotUnused(let range): leaveAsIs(range)
+        case .stopped(let range):
+            guard let consensus else { return }
+            sendBuffer.send(.replicaStopped, to: consensus) { $0.append(rangeID: range) }
         }
-        if let covered = next.covered {
-            // The log was faster.
-            let isNew = old.map { $0.logIndex < covered.index } ?? true
-            guard isNew, makeMachine != nil else { return leaveAsIs(next.range) }
-            storePort.install(next.range, replacing: old?.descriptor.bounds)
-            replacements[0].step = .writes
-        } else {
-            if let consensus {
-                sendBuffer.send(.replicaStopped, to: consensus) { $0.append(rangeID: next.range) }
-            }
-            replacements[0].step = .stopped
-        }
-        old?.isFrozen = true
     }
 
     /// The log has forgotten a replica that was stopped: now its state may go.
     func removeForgotten(_ body: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
-        guard let next = replacements.first, next.range == range, next.step == .stopped else {
-            return
-        }
-        if let old = replicaByID[range] {
-            replacements[0].step = .writes
-            storePort?.remove(range, old.descriptor.bounds)
-        } else {
-            replacements.removeFirst()
-        }
+        checkpointer.beginRemoval(of: range, in: replicaByID[range]?.descriptor.bounds)
     }
 
+    /// Tells consensus that a snapshot was not installed, and lets the old replica continue.
     private func leaveAsIs(_ range: RangeID) {
-        replacements.removeFirst()
         if let consensus {
             sendBuffer.send(.snapshotUnused, to: consensus) { $0.append(rangeID: range) }
         }
@@ -144,39 +81,21 @@ extension RangeHost {
     /// The snapshot is in the store, as `state`; or not, because another range of the store has not
     /// been written since it was cut.
     package func completeInstall(_ range: RangeID, _ state: AppliedState?) {
-        guard let next = replacements.first, next.range == range else { return }
+        guard checkpointer.isNextReplacement(range) else { return }
         guard let state, let machine = makeMachine?(state.descriptor) else {
-            isCheckpointWanted = true
+            checkpointer.abandonInstall()
             return leaveAsIs(range)
         }
         let bounds = [replicaByID[range]?.descriptor.bounds, state.descriptor.bounds]
-        for bounds in bounds.compactMap({ $0 }) { forget(bounds, of: range.store) }
+        for bounds in bounds.compactMap({ $0 }) { checkpointer.forget(bounds, of: range.store) }
         // Before the new one counts the same rows: no tenant is to seem to hold them twice.
         replicaByID[range]?.machine.takeBackUsage()
-        state.summary.withRawSpan { machine.load(summary: $0) }
-        replacements[0].state = state
-        replacements[0].machine = machine
-        replacements[0].step = .loads
-        storePort?.load(state.storedBounds)
-    }
-
-    /// What the layers have of a range was overtaken.
-    private func forget(_ bounds: KeyBounds, of store: StoreKind) {
-        layers[Int(store.rawValue) - 1].forget(bounds)
+        checkpointer.beginLoad(of: state, into: machine)
     }
 
     /// Rows of the range that is being loaded.
     package func completeLoad(_ rows: StateRows) {
-        guard let next = replacements.first, let state = next.state, let machine = next.machine
-        else { return }
-        rows.forEach { key, value in
-            machine.load(key: key.extracting(1..<key.byteCount), value: value)
-        }
-        if let start = rows.next {
-            storePort?.load(KeyBounds(start: start, end: state.storedBounds.end))
-            return
-        }
-        replacements.removeFirst()
+        guard let (state, machine) = checkpointer.load(rows) else { return }
         let replica = makeReplica(state, machine)
         replica.installedIndex = state.logIndex
         if let old = replicaByID[state.descriptor.id] {
@@ -193,10 +112,8 @@ extension RangeHost {
 
     /// The rows of a range that was removed are gone.
     package func completeRemoval(_ range: RangeID) {
-        guard replacements.first?.range == range else { return }
-        replacements.removeFirst()
-        guard let old = replicaByID[range] else { return }
-        forget(old.descriptor.bounds, of: range.store)
+        guard checkpointer.finishRemoval(of: range), let old = replicaByID[range] else { return }
+        checkpointer.forget(old.descriptor.bounds, of: range.store)
         old.machine.takeBackUsage()
         letGo(old)
         // It may name this place as the leader's, as a start does before it knows better.
@@ -208,7 +125,7 @@ extension RangeHost {
     private func letGo(_ old: RangeReplica) {
         let range = old.descriptor.id
         refuseWaiting(old)
-        openReads = openReads.filter { $0.value.range != range }
+        checkpointer.cancelReads(of: range)
         replicas.removeAll { $0 === old }
         replicaByID[range] = nil
         homeChanges += 1
@@ -234,18 +151,14 @@ extension RangeHost {
 
     /// A snapshot is to contain everything that has been applied up to here.
     func takeCheckpointRequest(of replica: RangeReplica) {
-        checkpointRequests.append(replica.descriptor.id)
+        checkpointer.addRequest(for: replica.descriptor.id)
         respondToCheckpointRequests()
     }
 
     func respondToCheckpointRequests() {
-        guard checkpoint == nil, let consensus else { return }
-        checkpointRequests.removeAll { range in
-            guard let replica = replicaByID[range], !replica.isFrozen else { return true }
-            if replica.isChanged { return false }
-            sendBuffer.send(.entriesCovered, to: consensus) { replica.covered.encode(into: &$0) }
-            return true
+        guard let consensus else { return }
+        for covered in checkpointer.takeFulfilledRequests(replicaByID) {
+            sendBuffer.send(.entriesCovered, to: consensus) { covered.encode(into: &$0) }
         }
-        if !checkpointRequests.isEmpty { isCheckpointWanted = true }
     }
 }

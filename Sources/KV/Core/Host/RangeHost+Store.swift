@@ -1,17 +1,5 @@
 import Base
 
-/// A read that the state store has been asked for, until all of its values are there.
-struct OpenRead {
-    let range: RangeID
-    let token: UInt64
-    let keys: [[UInt8]]
-    /// Checkpoints written when the store was asked.
-    let checkpoints: UInt64
-    var values: [[UInt8]?]
-    /// Places of the values that the store is to give, in the order of asking.
-    let missing: [Int]
-}
-
 /// What a host reads from and writes to the state store of its node.
 ///
 /// A value is the last one when the machine gets it, not when it asked.
@@ -34,24 +22,21 @@ extension RangeHost {
                     values.append(nil)
                 }
             }
-            guard !missing.isEmpty, let storePort else {
+            guard !missing.isEmpty, checkpointer.hasStore else {
                 replica.machine.completeRead(read.token, values: values, output: output)
                 carryOut(replica)
                 continue
             }
-            lastReadTicket += 1
-            openReads[lastReadTicket] = OpenRead(
-                range: replica.descriptor.id, token: read.token, keys: read.keys,
-                checkpoints: metrics.checkpoints, values: values, missing: missing)
-            storePort.read(
-                replica.descriptor.id.store, missing.map { read.keys[$0] }, ticket: lastReadTicket)
+            checkpointer.beginRead(
+                OpenRead(
+                    range: replica.descriptor.id, token: read.token, keys: read.keys,
+                    checkpoints: metrics.checkpoints, values: values, missing: missing))
         }
     }
 
     /// The store's answer to `StateStorePort.read`.
     package func completeRead(_ ticket: UInt64, _ values: [[UInt8]?]) {
-        guard var read = openReads.removeValue(forKey: ticket),
-            let replica = replicaByID[read.range]
+        guard var read = checkpointer.finishRead(ticket), let replica = replicaByID[read.range]
         else { return }
         invariant(values.count == read.missing.count, "wrong value count: \(values.count)")
         // What the store said may be from before the checkpoint, whose layer is no longer here.
@@ -81,47 +66,11 @@ extension RangeHost {
     // MARK: Checkpoints
 
     /// Memory of what has changed since the last checkpoint.
-    package var layerBytes: Int {
-        layers.reduce(0) { $0 + $1.byteCount }
-    }
-
-    /// Begins a checkpoint where one is due: much has changed, or somebody asked for
-    /// one (`requestCheckpoint`). At most one is under way.
-    func checkpointIfDue() {
-        guard let storePort, checkpoint == nil, isCheckpointWanted || layerBytes > layerBytesMax
-        else {
-            return
-        }
-        // Rows that are being replaced must not be written once more.
-        if isReplacing { return }
-        // What a replica does by itself after a cut is not in its log: it must be whole.
-        guard replicas.allSatisfy({ $0.machine.isWhole }) else { return }
-        isCheckpointWanted = false
-        let changed = replicas.filter { $0.isChanged && !$0.isFrozen }
-            .sorted {
-                AppliedState.key($0.descriptor.id).lexicographicallyPrecedes(
-                    AppliedState.key($1.descriptor.id))
-            }
-        guard !changed.isEmpty else { return }
-        let started = Checkpoint(
-            layers: layers.enumerated().compactMap { index, engine in
-                StoreKind(rawValue: UInt8(index + 1)).map { ($0, engine.freeze()) }
-            },
-            states: changed.map { AppliedState($0).row },
-            covered: changed.map(\.covered))
-        for replica in changed {
-            replica.coveredIndex = replica.logIndex
-            replica.isStored = true
-        }
-        checkpoint = started
-        storePort.write(started)
-    }
+    package var layerBytes: Int { checkpointer.layerBytes }
 
     /// The checkpoint is on disk: the log may forget what it contains.
     package func completeCheckpoint() {
-        guard let done = checkpoint, let storePort else { return }
-        checkpoint = nil
-        for layer in layers { layer.thaw() }
+        guard let done = checkpointer.finishCheckpoint() else { return }
         if let consensus {
             for covered in done.covered {
                 openIfCreated(covered.range)
@@ -129,9 +78,7 @@ extension RangeHost {
             }
         }
         metrics.checkpoints += 1
-        storePort.release(done)
-        let covered = Set(done.covered.map(\.range))
-        checkpointRequests.removeAll(where: covered.contains)
+        checkpointer.release(done)
         respondToCheckpointRequests()
     }
 
@@ -140,12 +87,11 @@ extension RangeHost {
     /// (`checkpoints` of the metrics).
     @discardableResult
     package func requestCheckpoint() -> UInt64 {
-        isCheckpointWanted = true
-        return metrics.checkpoints + (checkpoint == nil ? 1 : 2)
+        metrics.checkpoints + checkpointer.requestCheckpoint()
     }
 
     /// Whether everything applied is on disk.
     package var isCovered: Bool {
-        checkpoint == nil && !replicas.contains { $0.isChanged && !$0.isFrozen }
+        !checkpointer.isWriting && !replicas.contains { $0.isChanged && !$0.isFrozen }
     }
 }

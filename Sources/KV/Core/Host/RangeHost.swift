@@ -28,27 +28,18 @@ package final class RangeHost {
     private var engines: [any Engine] = []
     /// Who orders the entries of all logs; nil where this host is its own majority.
     let consensus: WorkerAddress?
-    /// The way to the state store; nil where state lives in memory alone.
-    let storePort: (any StateStorePort)?
-    /// The engines that lie over the state store, by raw value of the store less one.
-    let layers: [LayeredEngine]
+    /// The work on the state store: checkpoints, reads, and the replacement of replicas.
+    var checkpointer: Checkpointer
     /// Earlier lives of this node, which ended when its process did: every range that it leads is
     /// told before anything else.
     package var endedEpoch: LivenessEpoch?
     /// Memory of changes above which a checkpoint begins.
-    package var layerBytesMax = RangeLimits.layerBytesMax
-    /// The checkpoint that is being written.
-    var checkpoint: Checkpoint?
-    var isCheckpointWanted = false
-    /// Ranges of which a checkpoint is wanted, to be sent to other nodes.
-    var checkpointRequests: [RangeID] = []
-    /// Replicas that a snapshot replaces, or that go: the first is at it.
-    var replacements: [Replacement] = []
+    package var layerBytesMax: Int {
+        get { checkpointer.layerBytesMax }
+        set { checkpointer.layerBytesMax = newValue }
+    }
     /// Makes the machine of a range that comes from another node; nil where none ever does.
     package var makeMachine: ((RangeDescriptor) -> (any RangeMachine)?)?
-    /// Reads that wait for the state store, by ticket.
-    var openReads: [UInt64: OpenRead] = [:]
-    var lastReadTicket: UInt64 = 0
     var replicas: [RangeReplica] = []
     /// Those with something to do, in the order in which it came: a turn visits no others.
     private var active: [RangeReplica] = []
@@ -100,7 +91,7 @@ package final class RangeHost {
         storePort: (any StateStorePort)? = nil
     ) {
         self.consensus = consensus
-        self.storePort = storePort
+        checkpointer = Checkpointer(storePort: storePort)
         self.address = address
         self.workers = workers
         self.sendBuffer = sendBuffer
@@ -108,18 +99,16 @@ package final class RangeHost {
         self.fault = fault
         output = MachineOutput(sendBuffer: sendBuffer)
         random = SeededRandom(seed: seed)
-        let stores = StoreKind.allCases.map(\.rawValue).sorted()
-        layers = storePort == nil ? [] : stores.map { _ in LayeredEngine() }
         // Number 0 is no store's.
         engines = [VolatileEngine()]
         if storePort == nil {
-            for store in stores {
+            for store in StoreKind.allCases.map(\.rawValue).sorted() {
                 // Dist holds all its state in memory: see VolatileEngine.
                 let isKept = store != StoreKind.dist.rawValue
                 engines.append(isKept ? MemoryEngine() : VolatileEngine())
             }
         } else {
-            engines += layers
+            engines += checkpointer.engines
         }
     }
 
@@ -244,8 +233,8 @@ package final class RangeHost {
         if !active.isEmpty { work() }
         if earliestDue <= wallTime { proposeDue() }
         tendLeases()
-        if !replacements.isEmpty { replaceIfPossible() }
-        checkpointIfDue()
+        if checkpointer.hasReplacements { replaceIfPossible() }
+        if checkpointer.isCheckpointDue { checkpointer.beginCheckpoint(of: replicas) }
         if isSplitPending, !isStillCopying() { goOn() }
         return !delayed.isEmpty || !active.isEmpty
     }

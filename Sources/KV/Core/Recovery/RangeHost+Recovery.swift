@@ -30,7 +30,8 @@ extension RangeHost {
             return range
         }
         let highest = (held + map.all).map { max($0.boundaryVersion, $0.leaderTerm) }.max()
-        return Coverage(replicas: held, highest: highest ?? 0, isChanging: !replacements.isEmpty)
+        return Coverage(
+            replicas: held, highest: highest ?? 0, isChanging: checkpointer.hasReplacements)
     }
 
     /// Begins an empty range. No log would bring it back, so consensus hears of it only when it is

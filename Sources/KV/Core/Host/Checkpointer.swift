@@ -1,0 +1,317 @@
+import Base
+
+/// A read that the state store has been asked for, until all of its values are there.
+struct OpenRead {
+    let range: RangeID
+    let token: UInt64
+    let keys: [[UInt8]]
+    /// Checkpoints written when the store was asked.
+    let checkpoints: UInt64
+    var values: [[UInt8]?]
+    /// Places of the values that the store is to give, in the order of asking.
+    let missing: [Int]
+}
+
+/// A range's state here is to give way to a snapshot, or to nothing.
+private struct Replacement {
+    enum Step {
+        /// For everything that this worker has to be on disk: a range that was cut off may still
+        /// lie in the rows that go.
+        case waits
+        /// For the log to forget a replica that goes.
+        case stopped
+        case writes
+        case loads
+    }
+
+    let range: RangeID
+    /// What the snapshot contains; nil if the replica was removed from its group.
+    let covered: CoveredEntries?
+    var step = Step.waits
+    /// The snapshot's, once it is in the store.
+    var state: AppliedState?
+    var machine: (any RangeMachine)?
+}
+
+/// Manages a host's work on the node's state store: writes checkpoints, tracks pending reads, and
+/// replaces or removes the rows of whole replicas. It keeps these from interfering with each other.
+///
+/// Stored inline in a `RangeHost`, which passes in its replicas and sends the messages that follow
+/// from the results. The store responds in a later turn, never during a call. The checkpointer
+/// sets `coveredIndex`, `isStored` and `isFrozen` on the replicas that it is given. The layers are
+/// bounded by `layerBytesMax` and `isBehindDisk`.
+///
+/// Invariants:
+/// - At most one checkpoint is being written, and the layers are frozen exactly while it is.
+/// - Replacements run one at a time, in the order in which they were added.
+/// - A replacement starts only when no checkpoint is being written and every replica is in the
+///   store. No checkpoint starts until the replacement has finished changing the store's rows.
+/// - Without a store there are no layers, and no checkpoint, read or replacement ever starts.
+struct Checkpointer: ~Copyable {
+    /// The result of trying to start the next replacement.
+    enum ReplacementStart {
+        /// There is none, it is already in progress, or it must wait for a checkpoint.
+        case notStarted
+        /// The store is installing the snapshot, and the old replica is frozen.
+        case installing
+        /// The snapshot of this range is not needed or cannot be used. Its replacement is dropped.
+        case snapshotUnused(RangeID)
+        /// The replica of this range is frozen. Call `beginRemoval` once the log has dropped it.
+        case stopped(RangeID)
+    }
+
+    /// A checkpoint is due when the layers use more memory than this.
+    var layerBytesMax = RangeLimits.layerBytesMax
+    /// The way to the state store; nil where state lives in memory alone.
+    private let storePort: (any StateStorePort)?
+    /// The engines that lie over the state store, by raw value of the store less one.
+    private let layers: [LayeredEngine]
+    /// The checkpoint that is being written.
+    private var checkpoint: Checkpoint?
+    private var isCheckpointWanted = false
+    /// Ranges of which a checkpoint is wanted, to be sent to other nodes.
+    private var checkpointRequests: [RangeID] = []
+    /// Replicas that a snapshot replaces, or that go: the first is at it.
+    private var replacements: [Replacement] = []
+    /// Reads that wait for the state store, by ticket.
+    private var openReads: [UInt64: OpenRead] = [:]
+    private var lastReadTicket: UInt64 = 0
+
+    init(storePort: (any StateStorePort)?) {
+        self.storePort = storePort
+        layers = storePort == nil ? [] : StoreKind.allCases.map { _ in LayeredEngine() }
+    }
+
+    var hasStore: Bool { storePort != nil }
+
+    /// The engine of each store, in the order of the stores' raw values.
+    var engines: [any Engine] { layers }
+
+    // MARK: Pending reads
+
+    /// Requests the missing values of a read from the store.
+    mutating func beginRead(_ read: consuming OpenRead) {
+        let store = read.range.store
+        let keys = read.missing.map { read.keys[$0] }
+        lastReadTicket += 1
+        openReads[lastReadTicket] = read
+        storePort?.read(store, keys, ticket: lastReadTicket)
+    }
+
+    /// Removes and returns the read that the store has responded to, or nil if it was cancelled.
+    mutating func finishRead(_ ticket: UInt64) -> OpenRead? {
+        openReads.removeValue(forKey: ticket)
+    }
+
+    mutating func cancelReads(of range: RangeID) {
+        openReads = openReads.filter { $0.value.range != range }
+    }
+
+    // MARK: Writing checkpoints
+
+    var layerBytes: Int { layers.reduce(0) { $0 + $1.byteCount } }
+
+    /// Whether a checkpoint is being written.
+    var isWriting: Bool { checkpoint != nil }
+
+    /// The disk is slower than what is applied: a checkpoint is still being written, and much has
+    /// changed since it began.
+    var isBehindDisk: Bool {
+        isWriting && layerBytes > layerBytesMax * RangeLimits.layersWaitingMax
+    }
+
+    /// Whether none is being written, and a checkpoint was requested or enough has changed.
+    var isCheckpointDue: Bool {
+        hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax)
+    }
+
+    /// Makes a checkpoint due. Returns how many checkpoints must complete until it is on disk.
+    mutating func requestCheckpoint() -> UInt64 {
+        isCheckpointWanted = true
+        return isWriting ? 2 : 1
+    }
+
+    /// Starts a checkpoint of the replicas that have changed, unless it has to wait. Call it only
+    /// if `isCheckpointDue`.
+    mutating func beginCheckpoint(of replicas: [RangeReplica]) {
+        // Rows that are being replaced must not be written once more.
+        if isReplacing { return }
+        // What a replica does by itself after a cut is not in its log: it must be whole.
+        guard replicas.allSatisfy({ $0.machine.isWhole }) else { return }
+        isCheckpointWanted = false
+        let changed = replicas.filter { $0.isChanged && !$0.isFrozen }
+            .sorted {
+                AppliedState.key($0.descriptor.id).lexicographicallyPrecedes(
+                    AppliedState.key($1.descriptor.id))
+            }
+        guard !changed.isEmpty else { return }
+        let started = Checkpoint(
+            layers: layers.enumerated().compactMap { index, engine in
+                StoreKind(rawValue: UInt8(index + 1)).map { ($0, engine.freeze()) }
+            },
+            states: changed.map { AppliedState($0).row },
+            covered: changed.map(\.covered))
+        for replica in changed {
+            replica.coveredIndex = replica.logIndex
+            replica.isStored = true
+        }
+        checkpoint = started
+        storePort?.write(started)
+    }
+
+    /// Drops the frozen layers once the checkpoint is on disk, and returns the checkpoint. Pass it
+    /// to `release` afterwards.
+    mutating func finishCheckpoint() -> Checkpoint? {
+        guard let done = checkpoint else { return nil }
+        checkpoint = nil
+        for layer in layers { layer.thaw() }
+        return done
+    }
+
+    /// Has the store free a finished checkpoint, and drops the requests that it has fulfilled.
+    mutating func release(_ done: Checkpoint) {
+        storePort?.release(done)
+        let covered = Set(done.covered.map(\.range))
+        checkpointRequests.removeAll(where: covered.contains)
+    }
+
+    /// Records that a snapshot needs everything applied to a range so far to be in the store.
+    mutating func addRequest(for range: RangeID) { checkpointRequests.append(range) }
+
+    /// Removes the requests that the store already fulfils and returns the positions that it
+    /// covers. Requests for a frozen or missing replica are dropped, and any others make a
+    /// checkpoint due. Does nothing while a checkpoint is being written.
+    mutating func takeFulfilledRequests(_ replicas: [RangeID: RangeReplica]) -> [CoveredEntries] {
+        guard !isWriting else { return [] }
+        var fulfilled: [CoveredEntries] = []
+        checkpointRequests.removeAll { range in
+            guard let replica = replicas[range], !replica.isFrozen else { return true }
+            if replica.isChanged { return false }
+            fulfilled.append(replica.covered)
+            return true
+        }
+        if !checkpointRequests.isEmpty { isCheckpointWanted = true }
+        return fulfilled
+    }
+
+    // MARK: Replacing and removing replicas
+
+    var hasReplacements: Bool { !replacements.isEmpty }
+
+    /// Whether the first replacement in the queue is for `range`.
+    func isNextReplacement(_ range: RangeID) -> Bool { replacements.first?.range == range }
+
+    /// The log has forgotten the replica, and its rows go, as its queue will: what comes now is for
+    /// the next one.
+    func isBeingRemoved(_ range: RangeID) -> Bool {
+        guard let next = replacements.first, next.range == range else { return false }
+        return next.covered == nil && next.step == .writes
+    }
+
+    /// Rows on disk are about to give way: the layers must not be written over them.
+    private var isReplacing: Bool {
+        switch replacements.first?.step {
+        case nil, .waits, .loads: false
+        case .stopped, .writes: true
+        }
+    }
+
+    var snapshotMoments: [SnapshotMoment] {
+        switch replacements.first?.step {
+        case nil, .waits, .stopped: []
+        case .writes: [.installing]
+        case .loads: [.loading]
+        }
+    }
+
+    /// Queues the replacement of a range by a snapshot, or its removal if `snapshot` is nil.
+    mutating func addReplacement(of range: RangeID, by snapshot: CoveredEntries?) {
+        replacements.append(Replacement(range: range, covered: snapshot))
+    }
+
+    /// Starts the next replacement, or requests the checkpoint that must precede it. `canInstall`
+    /// is false if the host cannot create a machine for a snapshot.
+    mutating func beginReplacement(
+        among replicas: [RangeReplica], canInstall: Bool
+    ) -> ReplacementStart {
+        guard let next = replacements.first, next.step == .waits, let storePort else {
+            return .notStarted
+        }
+        guard checkpoint == nil, replicas.allSatisfy(\.isStored) else {
+            isCheckpointWanted = true
+            return .notStarted
+        }
+        let old = replicas.first { $0.descriptor.id == next.range }
+        guard let covered = next.covered else {
+            replacements[0].step = .stopped
+            old?.isFrozen = true
+            return .stopped(next.range)
+        }
+        // The log was faster.
+        let isNew = old.map { $0.logIndex < covered.index } ?? true
+        guard isNew, canInstall else {
+            replacements.removeFirst()
+            return .snapshotUnused(next.range)
+        }
+        storePort.install(next.range, replacing: old?.descriptor.bounds)
+        replacements[0].step = .writes
+        old?.isFrozen = true
+        return .installing
+    }
+
+    /// Drops the current replacement after its snapshot could not be installed, and requests a
+    /// checkpoint, which may allow the next attempt to succeed.
+    mutating func abandonInstall() {
+        isCheckpointWanted = true
+        replacements.removeFirst()
+    }
+
+    /// What the layers have of a range was overtaken.
+    func forget(_ bounds: KeyBounds, of store: StoreKind) {
+        layers[Int(store.rawValue) - 1].forget(bounds)
+    }
+
+    /// Starts loading the installed snapshot of the current replacement into a new machine.
+    mutating func beginLoad(of state: AppliedState, into machine: any RangeMachine) {
+        state.summary.withRawSpan { machine.load(summary: $0) }
+        replacements[0].state = state
+        replacements[0].machine = machine
+        replacements[0].step = .loads
+        storePort?.load(state.storedBounds)
+    }
+
+    /// Loads a slice of rows into the new machine and requests the next slice. After the last
+    /// slice, ends the replacement and returns the machine with its state.
+    mutating func load(_ rows: StateRows) -> (state: AppliedState, machine: any RangeMachine)? {
+        guard let next = replacements.first, let state = next.state, let machine = next.machine
+        else { return nil }
+        rows.forEach { key, value in
+            machine.load(key: key.extracting(1..<key.byteCount), value: value)
+        }
+        if let start = rows.next {
+            storePort?.load(KeyBounds(start: start, end: state.storedBounds.end))
+            return nil
+        }
+        replacements.removeFirst()
+        return (state, machine)
+    }
+
+    /// Starts deleting the rows of a stopped replica. `bounds` is nil if the host has no replica of
+    /// the range, which ends the removal immediately.
+    mutating func beginRemoval(of range: RangeID, in bounds: KeyBounds?) {
+        guard isNextReplacement(range), replacements[0].step == .stopped else { return }
+        if let bounds {
+            replacements[0].step = .writes
+            storePort?.remove(range, bounds)
+        } else {
+            replacements.removeFirst()
+        }
+    }
+
+    /// Ends a removal once its rows are deleted. Returns false if `range` is not being removed.
+    mutating func finishRemoval(of range: RangeID) -> Bool {
+        guard isNextReplacement(range) else { return false }
+        replacements.removeFirst()
+        return true
+    }
+}
