@@ -49,8 +49,6 @@ extension ConsensusMachine {
 
     // MARK: Nodes that should not lead
 
-    /// Ticks since the disk was last heard, while there is something to write.
-    private var diskSilence: Int { batchesInFlight > 0 ? peers.ticks - diskHeardAt : 0 }
     /// A disk that is slow is heard again and again; one that is silent for so long hangs.
     private var diskSilenceMax: Int { 2 * options.electionTicks }
 

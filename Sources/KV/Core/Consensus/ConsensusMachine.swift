@@ -54,7 +54,6 @@ package final class ConsensusMachine {
     package let address: WorkerAddress
     let sendBuffer: SendBuffer
     package let options: ConsensusOptions
-    private let logPort: any LogPort
     /// Nil where no other node is ever sent anything.
     let snapshotPort: (any SnapshotPort)?
     /// What the disk has of each range, until its home opens it.
@@ -73,17 +72,8 @@ package final class ConsensusMachine {
     var logByteCount = 0
     /// Groups that may have something to say, in the order in which that came about.
     private var dirty: [RangeGroup] = []
-    /// Records of this turn: those that must survive a power cut, and those that need not.
-    private var durable: LogBatch?
-    private var relaxed: LogBatch?
-    private var spare: [LogBatch] = []
-    /// What waits for a batch, by its token.
-    private var waiting: [UInt64: [PendingWrite]] = [:]
-    private var lastToken: UInt64 = 0
-    /// Batches that the disk has not finished, and the tick when it last finished one, or got the
-    /// first of them.
-    private(set) var batchesInFlight = 0
-    private(set) var diskHeardAt = 0
+    /// The log writes of this turn, and those in flight.
+    private var logBatcher: LogBatcher
     var random: SeededRandom
     private var ready = Ready()
     var peers = NodeTable()
@@ -112,12 +102,6 @@ package final class ConsensusMachine {
     package internal(set) var replicasRetired: UInt64 = 0
     package internal(set) var metrics = ConsensusMetrics()
 
-    /// Work of a group that a batch contains.
-    private struct PendingWrite {
-        var group: RangeGroup
-        var message: RaftMessage
-    }
-
     /// `address` is the one to which homes and other nodes send; `awaited` are the ranges that
     /// homes are about to open.
     package init(
@@ -128,7 +112,7 @@ package final class ConsensusMachine {
     ) {
         self.address = address
         self.sendBuffer = sendBuffer
-        self.logPort = logPort
+        logBatcher = LogBatcher(logPort: logPort, relaxedStores: options.relaxedStores)
         snapshotPort = snapshots
         self.awaited = awaited
         removed = recovery.removed
@@ -240,16 +224,16 @@ package final class ConsensusMachine {
 
     /// A batch is as safe as it was to be.
     package func complete(_ batch: LogBatch) {
-        batchesInFlight -= 1
-        diskHeardAt = peers.ticks
-        for write in waiting.removeValue(forKey: batch.token) ?? [] {
+        for write in logBatcher.complete(batch, tick: peers.ticks) {
             keepPromises(of: write.message, write.group)
         }
         if !forgetting.isEmpty { completeRetiring(batch.token) }
         if !pendingVotes.isEmpty { completeVotes(batch.token) }
-        batch.removeAll()
-        spare.append(batch)
+        logBatcher.recycle(batch)
     }
+
+    /// Ticks since the disk was last heard, while there is something to write.
+    var diskSilence: Int { logBatcher.stallTicks(at: peers.ticks) }
 
     /// What a message had to wait for is on disk: now it may be said.
     private func keepPromises(of message: RaftMessage, _ group: RangeGroup) {
@@ -278,14 +262,7 @@ package final class ConsensusMachine {
                 if !group.isClosed, group.node.hasReady { settle(group) }
             }
         }
-        for batch in [durable, relaxed] {
-            guard let batch, batch.finish() > 0 else { continue }
-            if batchesInFlight == 0 { diskHeardAt = peers.ticks }
-            batchesInFlight += 1
-            logPort.write(batch)
-        }
-        durable = nil
-        relaxed = nil
+        logBatcher.submit(tick: peers.ticks)
     }
 
     func markDirty(_ group: RangeGroup) {
@@ -375,7 +352,9 @@ package final class ConsensusMachine {
         group.node.takeReady(into: &ready)
         for message in ready.messages {
             if message.to == .appendThread {
-                write(message, of: group)
+                if logBatcher.add(message, of: group) == .durable {
+                    keepPromises(of: message, group)
+                }
             } else if message.to == .applyThread {
                 apply(message, of: group)
             } else if message.kind == .snapshot {
@@ -389,51 +368,7 @@ package final class ConsensusMachine {
         if group.node.hasReady { markDirty(group) }
     }
 
-    func batch(for range: RangeID) -> LogBatch {
-        let isRelaxed = options.relaxedStores.contains(range.store)
-        if let batch = isRelaxed ? relaxed : durable { return batch }
-        let batch = spare.popLast() ?? LogBatch()
-        lastToken += 1
-        batch.token = lastToken
-        batch.isDurable = !isRelaxed
-        if isRelaxed { relaxed = batch } else { durable = batch }
-        return batch
-    }
-
-    /// Puts entries and votes into this turn's batch. A commit index alone is not worth a write,
-    /// but it must go with the next entries. Those may end a change of members that the index says
-    /// is in force: who forgot that could commit them by the members of before.
-    private func write(_ message: RaftMessage, of group: RangeGroup) {
-        if let state = message.work?.hardState { group.wanted = state }
-        let state = group.wanted
-        let isVote = state.term != group.stored.term || state.vote != group.stored.vote
-        guard isVote || !message.entries.isEmpty else {
-            if waiting[group.lastToken] == nil { return keepPromises(of: message, group) }
-            waiting[group.lastToken]?.append(PendingWrite(group: group, message: message))
-            return
-        }
-        let batch = batch(for: group.range)
-        group.lastToken = batch.token
-        if state != group.stored {
-            group.stored = state
-            batch.setVote(
-                StoredVote(
-                    replica: group.node.id.rawValue, term: state.term, vote: state.vote.rawValue,
-                    commit: state.commit), of: group.range)
-        }
-        put(message.entries, of: group.range, into: batch)
-        waiting[batch.token, default: []].append(PendingWrite(group: group, message: message))
-    }
-
-    private func put(_ entries: [RaftEntry], of range: RangeID, into batch: LogBatch) {
-        guard let first = entries.first else { return }
-        batch.beginEntries(of: range, at: first.index)
-        for entry in entries {
-            entry.payload.withRawSpan {
-                batch.appendEntry(term: entry.term, kind: entry.kind.rawValue, $0)
-            }
-        }
-    }
+    func batch(for range: RangeID) -> LogBatch { logBatcher.batch(for: range) }
 
     /// The log on disk cannot be cut because of what these ranges have in its oldest part. Where no
     /// checkpoint helps, since the entries wait for a majority, they are written once more, at the
@@ -441,19 +376,13 @@ package final class ConsensusMachine {
     package func moveTails(of ranges: [RangeID], logBytes: Int) {
         guard logBytes > 2 * groups.values.reduce(0, { $0 + $1.tailBytes }) else { return }
         for range in ranges {
-            guard let group = groups[range], waiting[group.lastToken] == nil,
+            guard let group = groups[range], !logBatcher.isWriting(group),
                 group.node.appliedIndex == group.covered.index,
                 group.log.lastIndex > group.covered.index,
                 let tail = try? group.log.entries(
                     group.covered.index + 1..<group.log.lastIndex + 1, weightMax: .max)
             else { continue }
-            let batch = batch(for: range)
-            batch.compact(
-                range, through: LogPosition(index: group.covered.index, term: group.covered.term))
-            put(tail, of: range, into: batch)
-            // Until the batch is on disk, they are not written yet again.
-            group.lastToken = batch.token
-            waiting[batch.token] = waiting[batch.token] ?? []
+            logBatcher.rewrite(tail, of: group)
         }
     }
 

@@ -1,0 +1,141 @@
+import Base
+import Raft
+
+/// Collects the log writes of all Raft groups on a node into at most two batches per turn, and
+/// tracks the work that waits for each batch to reach the disk.
+///
+/// Stored inline in the `ConsensusMachine`, which passes in its groups and the current tick, and
+/// finishes the writes that `complete` returns. The log reports a completion in a later call, never
+/// during `submit`. The batcher maintains `wanted`, `stored` and `lastToken` of the groups. Batches
+/// are reused, so their number is bounded by the most that were ever in flight.
+///
+/// Invariants:
+/// - Every batch has a unique token, and tokens start at 1.
+/// - All records of a range go into batches of the same durability, which complete in order.
+/// - A group's writes finish in the order in which they were added. A write that needs no record
+///   waits for the group's last batch, so that it cannot overtake an earlier vote or entry.
+struct LogBatcher: ~Copyable {
+    /// Work of a group that a batch contains.
+    struct PendingWrite {
+        var group: RangeGroup
+        var message: RaftMessage
+    }
+
+    /// The state of a write that has just been added.
+    enum WriteState {
+        /// The write needs no record and follows no pending one. The caller finishes it now.
+        case durable
+        /// `complete` returns the write once its batch is on disk.
+        case pending
+    }
+
+    private let logPort: any LogPort
+    /// See `ConsensusOptions.relaxedStores`.
+    private let relaxedStores: Set<StoreKind>
+    /// Records of this turn: those that must survive a power cut, and those that need not.
+    private var durable: LogBatch?
+    private var relaxed: LogBatch?
+    private var spare: [LogBatch] = []
+    /// What waits for a batch, by its token.
+    private var waiting: [UInt64: [PendingWrite]] = [:]
+    private var lastToken: UInt64 = 0
+    /// Batches that the disk has not finished, and the tick when it last finished one, or got the
+    /// first of them.
+    private var batchesInFlight = 0
+    private var diskHeardAt = 0
+
+    init(logPort: any LogPort, relaxedStores: Set<StoreKind>) {
+        self.logPort = logPort
+        self.relaxedStores = relaxedStores
+    }
+
+    /// This turn's batch for the records of a range.
+    mutating func batch(for range: RangeID) -> LogBatch {
+        let isRelaxed = relaxedStores.contains(range.store)
+        if let batch = isRelaxed ? relaxed : durable { return batch }
+        let batch = spare.popLast() ?? LogBatch()
+        lastToken += 1
+        batch.token = lastToken
+        batch.isDurable = !isRelaxed
+        if isRelaxed { relaxed = batch } else { durable = batch }
+        return batch
+    }
+
+    /// Whether the last batch with a write of `group` has yet to complete.
+    func isWriting(_ group: RangeGroup) -> Bool { waiting[group.lastToken] != nil }
+
+    /// Puts entries and votes into this turn's batch. A commit index alone is not worth a write,
+    /// but it must go with the next entries. Those may end a change of members that the index says
+    /// is in force: who forgot that could commit them by the members of before.
+    mutating func add(_ message: RaftMessage, of group: RangeGroup) -> WriteState {
+        if let state = message.work?.hardState { group.wanted = state }
+        let state = group.wanted
+        let isVote = state.term != group.stored.term || state.vote != group.stored.vote
+        guard isVote || !message.entries.isEmpty else {
+            guard isWriting(group) else { return .durable }
+            waiting[group.lastToken]?.append(PendingWrite(group: group, message: message))
+            return .pending
+        }
+        let batch = batch(for: group.range)
+        group.lastToken = batch.token
+        if state != group.stored {
+            group.stored = state
+            batch.setVote(
+                StoredVote(
+                    replica: group.node.id.rawValue, term: state.term, vote: state.vote.rawValue,
+                    commit: state.commit), of: group.range)
+        }
+        Self.put(message.entries, of: group.range, into: batch)
+        waiting[batch.token, default: []].append(PendingWrite(group: group, message: message))
+        return .pending
+    }
+
+    /// Writes `tail`, the group's entries after its last checkpoint, again at the end of the log.
+    mutating func rewrite(_ tail: [RaftEntry], of group: RangeGroup) {
+        let batch = batch(for: group.range)
+        batch.compact(
+            group.range, through: LogPosition(index: group.covered.index, term: group.covered.term))
+        Self.put(tail, of: group.range, into: batch)
+        // Until the batch is on disk, they are not written yet again.
+        group.lastToken = batch.token
+        waiting[batch.token] = waiting[batch.token] ?? []
+    }
+
+    private static func put(_ entries: [RaftEntry], of range: RangeID, into batch: LogBatch) {
+        guard let first = entries.first else { return }
+        batch.beginEntries(of: range, at: first.index)
+        for entry in entries {
+            entry.payload.withRawSpan {
+                batch.appendEntry(term: entry.term, kind: entry.kind.rawValue, $0)
+            }
+        }
+    }
+
+    /// Passes this turn's batches to the log, the durable one first.
+    mutating func submit(tick: Int) {
+        for batch in [durable, relaxed] {
+            guard let batch, batch.finish() > 0 else { continue }
+            if batchesInFlight == 0 { diskHeardAt = tick }
+            batchesInFlight += 1
+            logPort.write(batch)
+        }
+        durable = nil
+        relaxed = nil
+    }
+
+    /// Records that a batch has completed, and returns the writes that waited for it, in order.
+    mutating func complete(_ batch: LogBatch, tick: Int) -> [PendingWrite] {
+        batchesInFlight -= 1
+        diskHeardAt = tick
+        return waiting.removeValue(forKey: batch.token) ?? []
+    }
+
+    /// Keeps a completed batch for reuse. Call it once nothing needs the batch's token any more.
+    mutating func recycle(_ batch: LogBatch) {
+        batch.removeAll()
+        spare.append(batch)
+    }
+
+    /// The ticks for which the disk has made no progress, or 0 if no batch is in flight.
+    func stallTicks(at tick: Int) -> Int { batchesInFlight > 0 ? tick - diskHeardAt : 0 }
+}
