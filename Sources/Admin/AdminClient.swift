@@ -81,19 +81,19 @@ extension Problem {
         let code = "\(refusal)"
         switch refusal {
         case .malformed:
-            self.init(.badRequest, code, "the request or its cursor could not be understood")
+            self.init(.badRequest, code, "the request or its cursor is malformed")
         case .notFound: self.init(.notFound, code, "not found")
         case .moved:
-            self.init(.conflict, code, "the session's connection has changed meanwhile: try again")
+            self.init(.conflict, code, "the session's connection changed during the request; retry")
         case .busy: self = .busy
         case .unavailable:
             self =
-                Problem(.serviceUnavailable, code, "a part of the store does not answer")
+                Problem(.serviceUnavailable, code, "a range is unavailable; retry later")
                 .retryAfterOneSecond
         case .unknown:
             self.init(
                 .gatewayTimeout, code,
-                "no answer came in time: whether anything was done is not known")
+                "request timed out; it may still take effect")
         case .stopped: self.init(.serviceUnavailable, code, "the node is stopping")
         case .starting: self.init(.serviceUnavailable, code, "the node is starting")
         case .nodeAlive:
@@ -101,16 +101,17 @@ extension Problem {
         case .nodeDead:
             self.init(
                 .conflict, code, "the node is down; use `node evict`, not `node leave`")
-        case .nodeLast: self.init(.conflict, code, "no other living node would be left to serve")
+        case .nodeLast:
+            self.init(.conflict, code, "this is the last live node; no other node could take over")
         case .clusterExists:
             self.init(
                 .conflict, code,
-                "the node belongs to a cluster already, or founds one with cluster.nodes")
+                "the node already belongs to a cluster, or is bootstrapping one with cluster.nodes")
         case .nodeNeeded:
             self.init(
                 .conflict, code,
-                "a range has no majority without the node: start it again, or, if its disk is "
-                    + "lost, give up what only it had with POST /api/v1/cluster/recover")
+                "a range has no majority without the node; restart the node or, if its disk is "
+                    + "lost, accept the data loss with POST /api/v1/cluster/recover")
         case .tenantUnknown:
             self.init(
                 .notFound, code, "the tenant is not configured, and tenancy.unknown is refuse")
@@ -130,13 +131,14 @@ extension Problem {
         case .sharesNotSupported: self = .forbidden(code, by: "SharedSubscriptionEnabled")
         case .subscriptionIDsNotSupported:
             self = .forbidden(code, by: "SubscriptionIdentifierEnabled")
-        case .quotaExceeded: self = .quota("a quota of the tenant or the session is used up")
+        case .quotaExceeded: self = .quota("a quota of the tenant or the session is exhausted")
         case .sessionFiltersFull:
-            self = .quota("the session has as many subscriptions as MaxTopicFiltersPerInbox allows")
+            self = .quota(
+                "the session has reached its subscription limit (MaxTopicFiltersPerInbox)")
         case .groupFull:
-            self = .quota("the shared group has as many members as MaxSharedGroupMembers allows")
+            self = .quota("the shared group has reached its member limit (MaxSharedGroupMembers)")
         case .storageFull:
-            self = .quota("too little storage is left (limits.diskReserve or limits.memory)")
+            self = .quota("storage is almost full (limits.diskReserve or limits.memory)")
         case .tooLarge: self.init(.contentTooLarge, code, "the message is too large")
         }
     }

@@ -17,7 +17,10 @@ struct AdminRequest: Sendable {
     func tenant() throws(Problem) -> TenantName {
         guard let text = query("tenant") else { return .standard }
         guard let tenant = TenantName(text) else {
-            throw .badRequest("tenantInvalid", "'tenant' is no tenant's name")
+            throw .badRequest(
+                "tenantInvalid",
+                "'tenant' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' and "
+                    + "'.'")
         }
         return tenant
     }
@@ -43,7 +46,7 @@ struct AdminRequest: Sendable {
     /// Refuses parameters that the endpoint does not know: most likely a typing error.
     func allowQuery(_ names: String...) throws(Problem) {
         for (name, _) in target.query where !names.contains(name) {
-            throw .badRequest("queryInvalid", "there is no parameter '\(name)' here")
+            throw .badRequest("queryInvalid", "unknown query parameter '\(name)'")
         }
     }
 
@@ -68,7 +71,8 @@ struct AdminRequest: Sendable {
             throw .badRequest("jsonInvalid", "the body must be a JSON object")
         }
         for member in members where !names.contains(member.name) {
-            throw .badRequest("memberUnknown", "there is no member '\(member.name)' here")
+            throw .badRequest(
+                "memberUnknown", "unknown member '\(member.name)' in the request body")
         }
         return .object(members.filter { $0.value != .null })
     }

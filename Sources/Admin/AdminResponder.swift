@@ -90,7 +90,8 @@ struct AdminResponder: Sendable {
             ).endingConnection
         case .otherMethods(let methods):
             var problem = Problem(
-                .methodNotAllowed, "methodNotAllowed", "the path has no such method")
+                .methodNotAllowed, "methodNotAllowed",
+                "the method is not allowed for this path; see the Allow header")
             problem.headers.append((name: .allow, value: methods.joined(separator: ", ")))
             throw problem.endingConnection
         case .route(let route, let parameters):
@@ -140,7 +141,7 @@ struct AdminResponder: Sendable {
         let detail =
             needsNoKey
             ? "a request through a proxy needs an API key, and the node has no admin.apiKeyFile"
-            : "an API key is needed: Authorization: Bearer KEY"
+            : "a valid API key is required; send Authorization: Bearer KEY"
         var problem = Problem(.unauthorized, "keyInvalid", "\(detail) (client: \(origin.text))")
         problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
         throw problem.endingConnection
@@ -152,7 +153,8 @@ struct AdminResponder: Sendable {
         guard needsNoKey else { return }
         if request.method != .get, request.method != .head, request.headers[.origin] != nil {
             throw Problem(
-                .forbidden, "originForbidden", "web pages may not change anything without a key"
+                .forbidden, "originForbidden",
+                "without API keys, requests from web pages are limited to GET and HEAD"
             ).endingConnection
         }
         guard let authority = request.head.authority else { return }
@@ -175,7 +177,8 @@ struct AdminResponder: Sendable {
     private func body(of request: Request, isLarge: inout Bool) async throws(Problem) -> [UInt8] {
         let bodyBytesMax = state.bodyBytesMax
         let tooLarge = Problem(
-            .contentTooLarge, "bodyTooLarge", "a body has at most \(bodyBytesMax) bytes"
+            .contentTooLarge, "bodyTooLarge",
+            "the request body exceeds \(bodyBytesMax) bytes (admin.bodyBytesMax)"
         ).endingConnection
         guard announcedCount(request) <= bodyBytesMax else { throw tooLarge }
         var bytes: [UInt8] = []
@@ -193,7 +196,9 @@ struct AdminResponder: Sendable {
         } catch let problem as Problem {
             throw problem
         } catch {
-            throw Problem.badRequest("bodyIncomplete", "the body did not come").endingConnection
+            throw Problem.badRequest(
+                "bodyIncomplete", "the request body was not received completely"
+            ).endingConnection
         }
     }
 }

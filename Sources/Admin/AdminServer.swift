@@ -36,10 +36,10 @@ package enum AdminError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .needsKeys(let address):
-            "listener for HTTP on \(address): beyond loopback API keys are needed; "
-                + "make one with `apus apikey FILE NAME` and set admin.apiKeyFile"
+            "HTTP listener on \(address): a non-loopback address requires API keys; create one "
+                + "with `apus apikey FILE NAME` and set admin.apiKeyFile"
         case .cannotListen(let address, let reason):
-            "listener for HTTP on \(address): \(reason)"
+            "HTTP listener on \(address): \(reason)"
         }
     }
 }

@@ -44,7 +44,7 @@ struct Problem: Error, Sendable {
     }
 
     static let busy = Problem(
-        .serviceUnavailable, "busy", "too many requests are being carried out"
+        .serviceUnavailable, "busy", "too many requests are in progress; retry later"
     ).retryAfterOneSecond
 
     var retryAfterOneSecond: Problem {

@@ -18,7 +18,9 @@ package struct JSONReader {
         decoder.skipSpace()
         let value = try decoder.value(depth: 0)
         decoder.skipSpace()
-        guard decoder.offset == bytes.count else { throw decoder.fault("more behind the end") }
+        guard decoder.offset == bytes.count else {
+            throw decoder.fault("unexpected data after the JSON value")
+        }
         return value
     }
 
@@ -42,7 +44,7 @@ package struct JSONReader {
     }
 
     private mutating func value(depth: Int) throws(JSONError) -> JSONValue {
-        guard depth < AdminLimits.jsonDepthMax else { throw fault("nested too deep") }
+        guard depth < AdminLimits.jsonDepthMax else { throw fault("nesting is too deep") }
         switch next {
         case UInt8(ascii: "{"): return try object(depth)
         case UInt8(ascii: "["): return try list(depth)
@@ -50,7 +52,7 @@ package struct JSONReader {
         case UInt8(ascii: "t"): return try word("true", .flag(true))
         case UInt8(ascii: "f"): return try word("false", .flag(false))
         case UInt8(ascii: "n"): return try word("null", .null)
-        case nil: throw fault("ends too early")
+        case nil: throw fault("unexpected end of input")
         case .some: return try number()
         }
     }
@@ -58,7 +60,7 @@ package struct JSONReader {
     private mutating func word(
         _ word: String, _ value: JSONValue
     ) throws(JSONError) -> JSONValue {
-        guard bytes[offset...].starts(with: word.utf8) else { throw fault("no JSON value") }
+        guard bytes[offset...].starts(with: word.utf8) else { throw fault("invalid JSON value") }
         offset += word.utf8.count
         return value
     }
@@ -74,7 +76,7 @@ package struct JSONReader {
                 skipSpace()
             }
             let name = try text()
-            guard names.insert(name).inserted else { throw fault("'\(name)' stands twice") }
+            guard names.insert(name).inserted else { throw fault("duplicate member '\(name)'") }
             skipSpace()
             try take(":")
             skipSpace()
@@ -109,9 +111,9 @@ package struct JSONReader {
         let hasZero = digits.count > 1 && digits.hasPrefix("0") && digits.dropFirst().first != "."
         guard digits.first?.isNumber == true, !hasZero || digits.hasPrefix("0e"),
             digits.last?.isNumber == true
-        else { throw fault("no JSON value") }
+        else { throw fault("invalid JSON value") }
         if let number = Int(text) { return .integer(number) }
-        guard let number = Double(text), number.isFinite else { throw fault("no number") }
+        guard let number = Double(text), number.isFinite else { throw fault("invalid number") }
         return .decimal(number)
     }
 
@@ -130,10 +132,10 @@ package struct JSONReader {
         try take("\"")
         var found: [UInt8] = []
         while true {
-            guard let byte = next else { throw fault("a text without an end") }
+            guard let byte = next else { throw fault("unterminated string") }
             offset += 1
             if byte == UInt8(ascii: "\"") { break }
-            guard byte >= 0x20 else { throw fault("a control character in a text") }
+            guard byte >= 0x20 else { throw fault("control character in a string") }
             if byte == UInt8(ascii: "\\") {
                 found += try escape()
             } else {
@@ -141,13 +143,13 @@ package struct JSONReader {
             }
         }
         guard let text = String(validating: found, as: UTF8.self) else {
-            throw fault("a text that is not UTF-8")
+            throw fault("string is not valid UTF-8")
         }
         return text
     }
 
     private mutating func escape() throws(JSONError) -> [UInt8] {
-        guard let byte = next else { throw fault("a text without an end") }
+        guard let byte = next else { throw fault("unterminated string") }
         offset += 1
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): return [byte]
@@ -157,7 +159,7 @@ package struct JSONReader {
         case UInt8(ascii: "r"): return [0x0D]
         case UInt8(ascii: "t"): return [0x09]
         case UInt8(ascii: "u"): return Array(String(Character(try scalar())).utf8)
-        default: throw fault("an unknown escape")
+        default: throw fault("invalid escape sequence")
         }
     }
 
@@ -166,7 +168,7 @@ package struct JSONReader {
         let first = try unit()
         if let scalar = Unicode.Scalar(first) { return scalar }
         guard first < 0xDC00, next == UInt8(ascii: "\\") else {
-            throw fault("half of a surrogate pair")
+            throw fault("unpaired surrogate")
         }
         offset += 1
         try take("u")
@@ -174,16 +176,16 @@ package struct JSONReader {
         guard (0xDC00...0xDFFF).contains(second),
             let scalar = Unicode.Scalar(
                 0x10000 + (UInt32(first) - 0xD800) << 10 + UInt32(second) - 0xDC00)
-        else { throw fault("half of a surrogate pair") }
+        else { throw fault("unpaired surrogate") }
         return scalar
     }
 
     private mutating func unit() throws(JSONError) -> UInt16 {
-        guard offset + 4 <= bytes.count else { throw fault("a text without an end") }
+        guard offset + 4 <= bytes.count else { throw fault("unterminated string") }
         let digits = bytes[offset..<offset + 4]
         guard digits.allSatisfy({ Character(Unicode.Scalar($0)).isHexDigit }),
             let unit = UInt16(String(decoding: digits, as: UTF8.self), radix: 16)
-        else { throw fault("an unknown escape") }
+        else { throw fault("invalid escape sequence") }
         offset += 4
         return unit
     }

@@ -51,7 +51,7 @@ struct PageCursor {
 
 extension Problem {
     static var cursorInvalid: Problem {
-        .badRequest("cursorInvalid", "'cursor' is none that was given out")
+        .badRequest("cursorInvalid", "'cursor' is not valid; use the cursor from the previous page")
     }
 }
 

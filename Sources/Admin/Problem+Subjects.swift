@@ -11,8 +11,8 @@ extension Problem {
         }
         if refusal == .quotaExceeded, case .subscribeConnection = request {
             detail =
-                "the tenant has used up TotalTransientSubscriptions or TotalSharedSubscriptions, "
-                + "or the group has MaxSharedGroupMembers"
+                "the tenant has reached TotalTransientSubscriptions or TotalSharedSubscriptions, "
+                + "or the group has reached MaxSharedGroupMembers"
         }
         if refusal == .sharesNotSupported, Self.changesStoredSession(request) {
             detail =

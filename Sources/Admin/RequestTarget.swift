@@ -36,7 +36,7 @@ struct RequestTarget: Equatable {
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let name = try Self.decoded(halves[0])
             guard !query.contains(where: { $0.name == name }) else {
-                throw .badRequest("queryInvalid", "'\(name)' stands twice in the query")
+                throw .badRequest("queryInvalid", "duplicate query parameter '\(name)'")
             }
             query.append((name, halves.count > 1 ? try Self.decoded(halves[1]) : ""))
         }
@@ -55,7 +55,9 @@ struct RequestTarget: Equatable {
             guard digits.count == 2,
                 digits.allSatisfy({ Character(Unicode.Scalar($0)).isHexDigit }),
                 let value = UInt8(String(decoding: digits, as: UTF8.self), radix: 16)
-            else { throw .badRequest("targetInvalid", "a % without two digits") }
+            else {
+                throw .badRequest("targetInvalid", "% must be followed by two hexadecimal digits")
+            }
             bytes.append(value)
             rest = rest.dropFirst(2)
         }

@@ -149,7 +149,7 @@ package struct ConfigurationFile {
             let (key, first) = (keys.first ?? "", context.mark)
             return error(
                 source.line(repeating: key, after: first.line, column: first.column) ?? first.line,
-                "'\(key)' stands twice (first on line \(first.line)); merge the two")
+                "'\(key)' appears twice (first on line \(first.line)); merge the two")
         case .reader(let problem, let offset, _, let text):
             let before = text.prefix(max(offset ?? 0, 0))
             return error(before.count { $0 == "\n" } + 1, "is not YAML: " + problem)

@@ -6,16 +6,16 @@ import Policy
 /// `apus apikey`: makes or removes a key of the HTTP API.
 struct APIKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "apikey", abstract: "Make or remove a key of the HTTP API.",
+        commandName: "apikey", abstract: "Create or remove an HTTP API key.",
         discussion: """
-            The key is printed once; the file keeps a digest of it. A name that is there already \
-            gets a new key. The file is made if it does not exist.
+            The key is printed once, and the file stores only its digest. If the name already \
+            exists, its key is replaced. The file is created if it does not exist.
             """)
 
-    @Argument(help: "The file of keys (admin.apiKeyFile).")
+    @Argument(help: "The key file (admin.apiKeyFile).")
     var file: String
 
-    @Argument(help: "Whose key it is: letters, digits, '-', '_' and '.'.")
+    @Argument(help: "The key's name: letters, digits, '-', '_' and '.'.")
     var name: String
 
     @Flag(name: [.long, .customShort("D")], help: "Remove the key.")
@@ -24,7 +24,8 @@ struct APIKeyCommand: ParsableCommand {
     func run() throws {
         let key = "apus_" + SecureRandom.bytes(32).map(Self.hex).joined()
         guard let line = APIKeyTable.line(name: name, key: key) else {
-            throw ValidationError("'\(name)' is no name for a key")
+            throw ValidationError(
+                "'\(name)' is not a valid key name; use 1 to 64 letters, digits, '-', '_' and '.'")
         }
         let before = try EntryFile.read(file)
         let edited = try EntryFile.attempt {

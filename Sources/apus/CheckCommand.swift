@@ -6,7 +6,8 @@ import Policy
 /// `apus check`: says everything that is wrong with a configuration and the files it names.
 struct CheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "check", abstract: "Check the configuration and the files that it names.")
+        commandName: "check",
+        abstract: "Validate the configuration and the files that it references.")
 
     @OptionGroup var options: OptionArguments
 
@@ -23,7 +24,7 @@ struct CheckCommand: ParsableCommand {
         for warning in warnings { Terminal.complain("warning: \(warning)") }
         for error in errors { Terminal.complain("error: \(error)") }
         if !errors.isEmpty { throw ExitCode.failure }
-        print("The configuration is sound.")
+        print("The configuration is valid.")
     }
 
     /// What `apus serve` accepts, and warns about in its log.
@@ -33,7 +34,7 @@ struct CheckCommand: ParsableCommand {
             warnings += certificates.warnings + certificates.expiryNotices(Clocks.wall)
         }
         if case .pending(let reason)? = locationFailure(configuration) {
-            warnings.append("on this machine the node would wait: " + reason)
+            warnings.append("on this host the node would wait at startup: " + reason)
         }
         return warnings
     }

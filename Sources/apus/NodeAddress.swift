@@ -29,7 +29,7 @@ enum NodeAddress {
         let location = try locator.wait(notice: notice)
         if let address = location.configuration.nodeEndpoint, address != configuration.nodeEndpoint
         {
-            log.write(.notice, "cluster: advertising \(address); cluster.address changes that")
+            log.write(.notice, "cluster: advertising \(address); set cluster.address to override")
         }
         if locator.mayBeStale(location) { watch(locator, location, log) }
         return location

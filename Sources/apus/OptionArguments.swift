@@ -9,7 +9,8 @@ struct OptionArguments: ParsableArguments {
     var config: String?
 
     @Option(
-        name: .long, help: ArgumentHelp("Overrides one option.", valueName: "name=value"))
+        name: .long,
+        help: ArgumentHelp("Override one option. May be repeated.", valueName: "name=value"))
     var set: [String] = []
 
     @Option(name: .long, help: "The data directory; the same as --set dataDirectory=DIR.")

@@ -6,16 +6,16 @@ import Policy
 /// `apus passwd`: sets or removes a user of a password file.
 struct PasswdCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "passwd", abstract: "Set or remove a user of a password file.",
+        commandName: "passwd", abstract: "Add, update or remove a user in a password file.",
         discussion: """
-            The password is asked for twice on a terminal, or read from standard input up to the \
-            first line break. The file is made if it does not exist.
+            On a terminal, the password is prompted for twice. Otherwise it is the first line of \
+            standard input. The file is created if it does not exist.
             """)
 
     @Argument(help: "The password file.")
     var file: String
 
-    @Argument(help: "The user, as it logs in (tenant/user for a user of a tenant).")
+    @Argument(help: "The login name (tenant/user for a user of a tenant).")
     var user: String
 
     @Flag(name: [.long, .customShort("D")], help: "Remove the user.")
@@ -28,7 +28,7 @@ struct PasswdCommand: ParsableCommand {
 
     func run() throws {
         guard let form = PasswordEntry.Algorithm(rawValue: algorithm) else {
-            throw ValidationError("the algorithm is scrypt, pbkdf2 or scram")
+            throw ValidationError("--algorithm must be scrypt, pbkdf2 or scram")
         }
         if let problem = PasswordTable.problem(withUser: user) { throw ValidationError(problem) }
         let before = try EntryFile.read(file)
@@ -48,7 +48,9 @@ struct PasswdCommand: ParsableCommand {
         guard !password.isEmpty else { throw ValidationError("the password is empty") }
         let entry = PasswordEntry.make(
             form, password: Array(password.utf8), salt: SecureRandom.bytes(16))
-        guard let entry else { throw ValidationError("the password cannot be hashed here") }
+        guard let entry else {
+            throw ValidationError("hashing the password failed; try another --algorithm")
+        }
         return entry
     }
 }
@@ -59,7 +61,7 @@ enum PasswordPrompt {
         guard isatty(STDIN_FILENO) == 1 else { return readLine(strippingNewline: true) ?? "" }
         let first = ask("Password: ")
         guard first == ask("Again: ") else {
-            throw ValidationError("the two passwords are not the same")
+            throw ValidationError("the passwords do not match")
         }
         return first
     }

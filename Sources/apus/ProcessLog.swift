@@ -51,7 +51,9 @@ final class ProcessLog: Sendable {
         let note =
             suppressed == 0
             ? ""
-            : render(.warning, "\(suppressed) lines were left out: the log is slow", at: Date())
+            : render(
+                .warning, "\(suppressed) log lines were dropped because standard error is too slow",
+                at: Date())
         let bytes = Array((note + line).utf8)
         var sent = 0
         while sent < bytes.count {

@@ -10,8 +10,8 @@ enum Removal {
         guard hasBegun.add(0, 1) == 0 else { return }
         log.write(
             .error,
-            "this node belongs to its cluster no longer; its data stays in \(directory): to join "
-                + "again, start with an empty directory")
+            "this node is no longer a member of its cluster; its data remains in \(directory). To "
+                + "join again, start with an empty data directory")
         log.flush()
         _exit(ServeExit.machine.rawValue)
     }

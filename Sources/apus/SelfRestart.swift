@@ -32,7 +32,7 @@ enum SelfRestart {
             if known == over { return }
         }
         if known == ending {
-            log.write(.notice, "stopped: the cluster has gone on without this node")
+            log.write(.notice, "stopped: the cluster declared this node dead")
             log.flush()
             // Other threads are at work: nothing that they use may be taken down under them.
             _exit(0)

@@ -116,9 +116,9 @@ enum Serve {
         options.nodeWasFenced = {
             SelfRestart.begin(log, "the other nodes have declared this node dead")
         }
-        options.hasRecovered = { SelfRestart.begin(log, "the recovery of ranges has ended") }
+        options.hasRecovered = { SelfRestart.begin(log, "range recovery has finished") }
         options.hasLeft = {
-            log.write(.notice, "other nodes have taken over: this one leaves the cluster")
+            log.write(.notice, "other nodes have taken over; this node is leaving the cluster")
             _ = kill(getpid(), SIGTERM)
         }
         options.isRemoved = { Removal.end(configuration.dataDirectory, log) }

@@ -8,11 +8,12 @@ struct ServeCommand: ParsableCommand {
 
     @OptionGroup var options: OptionArguments
 
-    @Flag(help: "Print the configuration in force, with the origin of every value, and exit.")
+    @Flag(help: "Print the effective configuration with the origin of every value, and exit.")
     var printConfig = false
 
     @Option(
-        name: .long, help: "Write a JSON object with pid and bound addresses there when ready.")
+        name: .long, help: "When ready, write the PID and the bound addresses to this file as JSON."
+    )
     var readyFile: String?
 
     func run() throws {

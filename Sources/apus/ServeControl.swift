@@ -88,20 +88,20 @@ final class ServeControl: @unchecked Sendable {
         let span = configuration.shutdown.drainTimeout
         log.write(
             .notice,
-            "stopping: clients are told to leave, for at most \(span); "
-                + "another signal stops at once")
+            "stopping: disconnecting clients for up to \(span); send another signal to stop "
+                + "immediately")
         systemd.stopping()
         node.drain()
         let start = Clocks.boot
         while Clocks.boot < start + span {
             if ProcessSignal.next(within: start + span - Clocks.boot) == .terminate { break }
         }
-        log.write(.warning, "clients that have not left are disconnected")
+        log.write(.warning, "disconnecting the remaining clients")
         node.stop()
         let end = Clocks.boot + Self.stopTime
         // Nothing ends it sooner: further signals are taken and change nothing.
         while Clocks.boot < end { _ = ProcessSignal.next(within: end - Clocks.boot) }
-        log.write(.error, "the loops have not ended")
+        log.write(.error, "event loops did not stop in time")
         log.flush()
         _exit(ServeExit.stuck.rawValue)
     }
@@ -157,7 +157,7 @@ final class ServeControl: @unchecked Sendable {
         let names = ConfigurationPages.changes(from: configuration, to: fresh)
             .filter { $0.change == .restart }.map(\.name)
         guard !names.isEmpty else { return }
-        log.write(.notice, "waiting for a restart: " + names.joined(separator: ", "))
+        log.write(.notice, "changes that require a restart: " + names.joined(separator: ", "))
     }
 
     /// Once a day, at the start and after a reload.

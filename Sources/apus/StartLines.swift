@@ -10,9 +10,8 @@ enum StartLines {
     ) {
         log.write(
             .notice,
-            "apus \(report.version), node \(report.node), process \(report.pid): "
-                + "\(report.loops) loops on \(report.poller), "
-                + "\(descriptorLimit) files may be open")
+            "apus \(report.version), node \(report.node), process \(report.pid): \(report.loops) "
+                + "loops on \(report.poller), open file limit \(descriptorLimit)")
         if let pollerReason { log.write(.notice, "poller: \(pollerReason)") }
         log.write(.notice, storage(configuration))
         for (name, address) in report.listeners {
@@ -36,8 +35,9 @@ enum StartLines {
 
     private static func storage(_ configuration: Configuration) -> String {
         guard configuration.storage == .disk else {
-            return "storage: memory; sessions, subscriptions and retained messages end with the "
-                + "process"
+            return
+                "storage: memory; sessions, subscriptions and retained messages are lost when the "
+                + "process exits"
         }
         let fsync = configuration.fsync
         let relaxed = [
@@ -47,8 +47,9 @@ enum StartLines {
         let text = "data is kept in \(configuration.dataDirectory)"
         return relaxed.isEmpty
             ? text + ", synced before it is acknowledged"
-            : text + "; fsync is off for \(relaxed.joined(separator: ", ")): a power cut may take "
-                + "what was acknowledged"
+            : text
+                + "; fsync is off for \(relaxed.joined(separator: ", ")): a power failure may lose "
+                + "acknowledged data"
     }
 
     private static func line(
@@ -61,7 +62,7 @@ enum StartLines {
         case .ws: text += "MQTT over WebSocket on \(address)\(path)"
         case .wss: text += "MQTT over WebSocket and TLS on \(address)\(path)"
         case .http: text += "API, health and metrics on http://\(address)"
-        case .links: text += "other nodes on \(address)"
+        case .links: text += "links from other nodes on \(address)"
         case .gossip: text += "gossip on \(address), UDP and TCP"
         case .tcp, nil: text += "MQTT on \(address)"
         }

@@ -32,7 +32,7 @@ final class StartWatch: Sendable {
             case nil: break
             case .reload: wantsReload = true
             case .terminate:
-                log.write(.notice, "stopped before it served")
+                log.write(.notice, "stopped during startup")
                 log.flush()
                 // Other threads are at work: nothing that they use may be taken down under them.
                 _exit(0)

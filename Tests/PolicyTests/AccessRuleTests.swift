@@ -201,7 +201,7 @@ struct AccessRuleTests {
         ("allow connect,publish a/b", 1, "combines connect"),
         ("\nallow publish a/#/b", 2, invalid), ("allow publish a+", 1, invalid),
         ("allow publish %x", 1, invalid), ("allow publish %", 1, invalid),
-        ("allow publish \"a b", 1, "open quotation"), ("allow publish \"\"", 1, invalid),
+        ("allow publish \"a b", 1, "unterminated"), ("allow publish \"\"", 1, invalid),
         ("allow publish # network=10.0.0.0/40", 1, "not a valid network"),
         ("allow publish # qos=3", 1, "'3' is not a valid QoS"),
         ("allow publish # retain=2", 1, "the value '2'"),

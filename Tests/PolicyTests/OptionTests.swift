@@ -121,7 +121,7 @@ struct OptionTests {
         let errors = decode([(name, "1")]).errors
         #expect(errors.count == 1)
         let text = errors.first?.description ?? ""
-        #expect(text.contains("there is no"))
+        #expect(text.contains("unknown "))
         if let suggestion { #expect(text.contains("did you mean '\(suggestion)'")) }
     }
 
@@ -229,19 +229,19 @@ struct OptionTests {
 
     /// Options that contradict each other, and words of the error.
     static let contradictions: [(pairs: [(String, String)], words: String)] = [
-        ([("listeners.tls", ":8883")], "certificates: is needed"),
-        ([("listeners.tls.certificates", "a.pem")], "keys: as many"),
+        ([("listeners.tls", ":8883")], "certificates: is required"),
+        ([("listeners.tls.certificates", "a.pem")], "keys: must list"),
         ([("listeners.tcp.certificates", "a.pem")], "has no TLS"),
         ([("listeners.tcp.proxyProtocol", "true")], "trustedNetworks"),
-        ([("listeners.a.address", ":1")], "say its kind"),
-        ([("listeners.tcp", ":1"), ("listeners.ws", ":1")], "is there already"),
-        ([("listeners.a b", ":1")], "no name for a listener"),
-        ([("listeners.tcp", "off"), ("listeners.ws", "off")], "nothing to serve"),
-        ([("listeners.gossip", "127.0.0.1:1")], "listeners.links: is needed"),
-        ([("listeners.links", ":1"), ("listeners.b.kind", "links")], "has one listener of kind"),
-        ([("authentication.order", "password")], "passwordFile: is needed"),
-        ([("authentication.passwordFile", "p")], "never asked"),
-        ([("tenants.a b.MaximumQoS", "1")], "no tenant's name"),
+        ([("listeners.a.address", ":1")], "set kind to"),
+        ([("listeners.tcp", ":1"), ("listeners.ws", ":1")], "is already used"),
+        ([("listeners.a b", ":1")], "not a valid listener name"),
+        ([("listeners.tcp", "off"), ("listeners.ws", "off")], "no listener accepts"),
+        ([("listeners.gossip", "127.0.0.1:1")], "listeners.links: is required"),
+        ([("listeners.links", ":1"), ("listeners.b.kind", "links")], "one listener of kind"),
+        ([("authentication.order", "password")], "passwordFile: is required"),
+        ([("authentication.passwordFile", "p")], "never used"),
+        ([("tenants.a b.MaximumQoS", "1")], "not a valid tenant name"),
         (
             [
                 ("tenants.acme.MinSessionExpirySeconds", "60s"),
@@ -249,7 +249,7 @@ struct OptionTests {
             ], "is above"
         ),
         ([("tenants.acme.MaximumQoS", "7")], "must be 0 to 2"),
-        ([("loops", "1"), ("loops", "2")], "stands twice"),
+        ([("loops", "1"), ("loops", "2")], "appears twice"),
     ]
 
     @Test("options that contradict each other are refused", arguments: Self.contradictions)

@@ -84,7 +84,7 @@ struct ClusterProcessTests {
         #expect(try nodes(at: http).count == 2)
         let ghost = try serve("second", join)
         #expect(ghost.waitForExit() == 2)
-        #expect(ghost.output.contains("belongs to its cluster no longer"))
+        #expect(ghost.output.contains("no longer a member of its cluster"))
         #expect(first.terminate() == 0)
         #expect(third.terminate() == 0)
     }
@@ -117,7 +117,7 @@ struct ClusterProcessTests {
         #expect(try Patience.waits { try ask(accepts: false) == "200" })
         #expect(try ask(accepts: true) == "202")
         #expect(first.waitForOutput("RANGE_RECOVERED range='system range"))
-        #expect(first.waitForOutput("the recovery of ranges has ended"))
+        #expect(first.waitForOutput("range recovery has finished"))
         unlink(directory.file("ready-first"))
         http = try listeners("first", first)["http"]
         #expect(try request("GET", "/api/v1/retained/kept", at: http).status == "200")
@@ -166,7 +166,7 @@ struct ClusterProcessTests {
         #expect(
             try request("POST", "/api/v1/cluster/nodes/\(id)/leave", at: http).status == "202")
         #expect(first.waitForExit() == 0)
-        #expect(first.output.contains("leaves the cluster"))
+        #expect(first.output.contains("is leaving the cluster"))
         #expect(second.terminate() == 0)
     }
 
@@ -243,7 +243,7 @@ struct ClusterProcessTests {
             #expect(node.waitForOutput("stopping: "))
         } check: { node in
             #expect(node.waitForExit() == 0)
-            #expect(node.output.contains("stopped: the cluster has gone on"))
+            #expect(node.output.contains("stopped: the cluster declared"))
         }
         withExtendedLifetime(clients) {}
     }

@@ -108,7 +108,7 @@ struct CtlTests {
         #expect(nodes[0].waitForOutput("waiting for"))
         _ = nodes[0].terminate()
         nodes[0] = try serve("a")
-        #expect(try ctl("cluster init", at: "a").contains("has begun a cluster"))
+        #expect(try ctl("cluster init", at: "a").contains("has bootstrapped a cluster"))
         for name in ["b", "a"] {
             #expect(try ctl("cluster init", at: name, ends: 1).contains("clusterExists"))
         }

@@ -63,7 +63,7 @@ struct ServeTests {
             ])
         let listeners = try #require(try ready(node)["listeners"] as? [String: String])
         #expect(Set(listeners.keys) == ["tcp", "peers"])
-        #expect(node.waitForOutput("listener peers: other nodes on "))
+        #expect(node.waitForOutput("listener peers: links from other nodes on "))
         #expect(node.waitForOutput("listener gossip: gossip on "))
         #expect(node.terminate() == 0)
     }
@@ -88,7 +88,7 @@ struct ServeTests {
         #expect(try check([]).status == 0)
         let bans = try directory.write("nobody\n", to: "bans")
         let banned = try check(["--set", "authentication.banFile=" + bans])
-        #expect(banned.status == 1 && banned.output.contains("does not say who"))
+        #expect(banned.status == 1 && banned.output.contains("incomplete ban"))
         let key = try directory.write("short", to: "key")
         let sealed = try check([
             "--set", "listeners.links=127.0.0.1:7947", "--set", "cluster.keyFile=" + key,

@@ -46,8 +46,8 @@ struct YAMLFormTests {
     @Test(
         "an error names the line and the cause",
         arguments: [
-            ("log:\n  level: info\nloops: 1\nlog:\n  format: json", "f:4: 'log' stands twice"),
-            ("log:\n  level: info\n  level: debug", "f:3: 'level' stands twice"),
+            ("log:\n  level: info\nloops: 1\nlog:\n  format: json", "f:4: 'log' appears twice"),
+            ("log:\n  level: info\n  level: debug", "f:3: 'level' appears twice"),
             ("loops: 1\ndataDirectory: “/var/apus”", "f:2: has curly quotes"),
             ("log:\n  level: info\n\tformat: json", "f:3: is indented with a tab"),
             ("l\u{0}o\u{0}g\u{0}", "f:1: is UTF-16"), ("log:\n  <<: 1", "f:2: '<<' needs"),

@@ -47,7 +47,7 @@ enum HealthEndpoint {
                 if response == .refused(.stopped) {
                     isDraining = true
                 } else {
-                    reasons.append(("overloaded", "\(loop) does not answer in time"))
+                    reasons.append(("overloaded", "\(loop) did not respond in time"))
                 }
                 continue
             }
@@ -56,11 +56,11 @@ enum HealthEndpoint {
             isShort = isShort || health.isShortOfMemory
             leaderless.formUnion(health.leaderless)
             obstacles.formUnion(health.obstacles)
-            if health.isLate { reasons.append(("overloaded", "\(loop) is late")) }
+            if health.isLate { reasons.append(("overloaded", "\(loop) is lagging")) }
         }
         if isDraining { reasons.append(("draining", "the node is stopping")) }
         if isDrained { reasons.append(("drained", "an operator has drained the node")) }
-        if isShort { reasons.append(("overloaded", "the node is short of memory")) }
+        if isShort { reasons.append(("overloaded", "the node is low on memory")) }
         for range in leaderless.sorted() {
             reasons.append(("rangeWithoutLeader", "\(range) has no leader"))
         }
@@ -68,7 +68,7 @@ enum HealthEndpoint {
             reasons.append(("incomplete", "waiting for \(obstacle)"))
         }
         if !adminGateway.isListening {
-            reasons.append(("starting", "the listeners for clients are not open yet"))
+            reasons.append(("starting", "the client listeners are not open yet"))
         }
         return reasons
     }

@@ -62,19 +62,21 @@ struct MetricsPage {
     // MARK: The process
 
     mutating func add(_ admin: AdminState, silent: Int) {
-        head("build_info", "gauge", "Always 1; the labels say what runs.")
+        head("build_info", "gauge", "Always 1. The version label gives the running version.")
         line("build_info", [("version", admin.version)], "1")
-        head("start_time_seconds", "gauge", "When the process began, in seconds since 1970.")
+        head("start_time_seconds", "gauge", "Start time of the process in seconds since 1970.")
         line("start_time_seconds", [], Self.seconds(milliseconds: admin.startedAtMilliseconds))
         if let memory = ProcessStatistics.residentBytes {
-            head("process_resident_memory_bytes", "gauge", "Memory of the process in RAM.")
+            head("process_resident_memory_bytes", "gauge", "Resident memory of the process.")
             line("process_resident_memory_bytes", [], "\(memory)")
         }
-        head("loops_silent", "gauge", "Loops that did not answer now: what they last said counts.")
+        head(
+            "loops_silent", "gauge",
+            "Loops that did not respond to this scrape; their last values are used.")
         line("loops_silent", [], "\(silent)")
-        head("http_requests_total", "counter", "Requests to this port.")
+        head("http_requests_total", "counter", "HTTP API requests received.")
         line("http_requests_total", [], "\(admin.requestCount)")
-        head("http_requests_open", "gauge", "Requests being carried out.")
+        head("http_requests_open", "gauge", "HTTP API requests in progress.")
         line("http_requests_open", [], "\(admin.openCount)")
     }
 
@@ -112,7 +114,7 @@ struct MetricsPage {
 
     /// One metric, a label for each owner.
     private mutating func addMemory(_ snapshot: [MetricsSnapshot]) {
-        head("memory_bytes", "gauge", "Memory of all loops by what holds it.")
+        head("memory_bytes", "gauge", "Memory used by all loops, by owner.")
         for row in MetricTable.memoryRows {
             line("memory_bytes", [("owner", row.name)], "\(Self.sum(row.metric, snapshot))")
         }
@@ -137,7 +139,9 @@ struct MetricsPage {
     }
 
     private mutating func addTenants(_ tenants: [MetricsSnapshot.Tenant]) {
-        head("tenant_connections", "gauge", "Connections by tenant; the rest under no name.")
+        head(
+            "tenant_connections", "gauge",
+            "Connections by tenant. Tenants that are not listed are summed under an empty name.")
         for tenant in tenants {
             line("tenant_connections", [("tenant", tenant.name)], "\(tenant.connections)")
         }

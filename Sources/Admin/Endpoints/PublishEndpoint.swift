@@ -33,7 +33,12 @@ enum PublishEndpoint {
 extension AdminPublish {
     init(_ document: JSONValue) throws(Problem) {
         guard let tenant = TenantName(try document.text("tenant") ?? TenantName.standard.text)
-        else { throw .badRequest("tenantInvalid", "'tenant' is no tenant's name") }
+        else {
+            throw .badRequest(
+                "tenantInvalid",
+                "'tenant' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' and '.'"
+            )
+        }
         guard let topic = try document.text("topic") else {
             throw .badRequest("memberMissing", "'topic' is missing")
         }
@@ -46,7 +51,8 @@ extension AdminPublish {
             "messageExpiryInterval", 0...Int(UInt32.max)
         ).map { UInt32($0) }
         guard document["payload"] == nil || document["payloadBase64"] == nil else {
-            throw .badRequest("memberInvalid", "'payload' and 'payloadBase64' exclude each other")
+            throw .badRequest(
+                "memberInvalid", "'payload' and 'payloadBase64' are mutually exclusive")
         }
         let text = try document.text("payload") ?? ""
         message.payload = try document.bytes("payloadBase64") ?? Array(text.utf8)
@@ -120,7 +126,7 @@ extension Problem {
     init(_ code: ReasonCode, isRetained: Bool) {
         if code == .quotaExceeded {
             let retained =
-                "a quota on retained messages is used up (TotalRetainTopics, "
+                "a quota on retained messages is exhausted (TotalRetainTopics, "
                 + "TotalRetainMessageSpaceBytes, TotalRetainedMessagesPerSeconds or "
                 + "TotalRetainedBytesPerSecond), or "
             self = .quota(

@@ -5,10 +5,11 @@ import KV
 /// Recovery of ranges that have lost their majority for good.
 enum RecoveryEndpoint {
     private static let warning =
-        "The listed ranges go on from their most up-to-date surviving replica. What only the lost "
-        + "nodes had is lost, even if it was acknowledged, and messages may be delivered again. "
-        + "If any range is recovered, every surviving node restarts and its clients reconnect. "
-        + "The lost nodes are removed for good and must not be started again with their data."
+        "The listed ranges continue from their most up-to-date surviving replica. Data that only "
+        + "the lost nodes had is lost, even if it was acknowledged, and messages may be "
+        + "delivered again. If any range is recovered, every surviving node restarts and its "
+        + "clients reconnect. The lost nodes are removed permanently and must not be restarted "
+        + "with their data."
 
     static func recover(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
@@ -23,7 +24,8 @@ enum RecoveryEndpoint {
         if let problem = problem(response) { throw problem }
         let stores = Set(response.lostSpans.map(\.store))
         let losses = StoreKind.allCases.filter(stores.contains).map {
-            "Keys of \($0) are lost entirely and begin empty: \(consequence(ofLosing: $0))."
+            "Some key spans of \($0) have no surviving replica and restart empty: "
+                + "\(consequence(ofLosing: $0))."
         }
         return .json(
             [
@@ -36,12 +38,12 @@ enum RecoveryEndpoint {
 
     private static func consequence(ofLosing store: StoreKind) -> String {
         switch store {
-        case .inbox: "the stored sessions there are gone, with their subscriptions and messages"
+        case .inbox: "their persistent sessions are lost, including subscriptions and messages"
         case .dist:
-            "stored subscriptions lose their routes, and receive nothing until their clients "
+            "persistent subscriptions lose their routes and receive nothing until their clients "
                 + "unsubscribe and subscribe again"
-        case .retain: "the retained messages there are gone"
-        case .system: "the list of nodes is gone"
+        case .retain: "their retained messages are lost"
+        case .system: "the node registry is lost"
         }
     }
 
@@ -49,7 +51,7 @@ enum RecoveryEndpoint {
         let items = document["lostNodes"]?.list ?? []
         let ids = items.compactMap(\.integer).filter { $0 > 0 }
         guard ids.count == items.count, (1...RangeLimits.replicasMax).contains(ids.count) else {
-            throw .member("lostNodes", "a list of 1 to \(RangeLimits.replicasMax) ids of nodes")
+            throw .member("lostNodes", "a list of 1 to \(RangeLimits.replicasMax) node IDs")
         }
         return Set(ids.map { NodeID(UInt64($0)) })
     }
@@ -58,10 +60,12 @@ enum RecoveryEndpoint {
         let nodes = response.nodes.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
         return switch response.verdict {
         case .possible: nil
-        case .heard: Problem(.conflict, "nodeAlive", "named as lost, and still heard: \(nodes)")
+        case .heard:
+            Problem(.conflict, "nodeAlive", "nodes listed as lost are still alive: \(nodes)")
         case .silent:
-            Problem(.conflict, "nodeSilent", "not named as lost, and not answering: \(nodes)")
-        case .unknown: Problem(.notFound, "notFound", "there is no such node: \(nodes)")
+            Problem(
+                .conflict, "nodeSilent", "nodes not listed as lost are not responding: \(nodes)")
+        case .unknown: Problem(.notFound, "notFound", "node not found: \(nodes)")
         case .busy: Problem.busy
         }
     }

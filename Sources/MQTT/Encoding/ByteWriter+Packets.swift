@@ -17,7 +17,9 @@ extension ByteWriter {
         let start = count
         body(&self)
         let length = count - start
-        invariant(length <= VariableByteInteger.maximum, "packet of \(length) bytes")
+        invariant(
+            length <= VariableByteInteger.maximum,
+            "packet of \(length) bytes exceeds the MQTT limit")
         let size = VariableByteInteger.size(of: length)
         openGap(size, at: start)
         var rest = length

@@ -75,8 +75,8 @@ package struct PublishEncoding: Sendable {
     ) {
         invariant(
             topic.count == topicSize && (forwarded.count >= forwardedSize),
-            "PUBLISH of topic \(topicSize), properties \(forwardedSize): got \(topic.count), "
-                + "\(forwarded.count)")
+            "PUBLISH planned topic \(topicSize) and properties \(forwardedSize) bytes, got "
+                + "\(topic.count) and \(forwarded.count)")
         destination.storeBytes(of: fields.firstByte, as: UInt8.self)
         var at = 1 &+ VariableByteInteger.write(remainingLength, to: destination + 1)
         if let start = topic.baseAddress {
@@ -117,7 +117,8 @@ package struct PublishEncoding: Sendable {
         payload: UnsafeRawBufferPointer
     ) {
         invariant(
-            payload.count == payloadSize, "payload of \(payloadSize): got \(payload.count)")
+            payload.count == payloadSize,
+            "planned a payload of \(payloadSize) bytes, got \(payload.count)")
         writeHeader(
             to: destination, topic: topic, forwarded: forwarded, subscriptionIDs: subscriptionIDs)
         if payloadSize > 0, let start = payload.baseAddress {
@@ -175,7 +176,7 @@ extension PublishEncoding {
         _ fields: PublishFields, topic: [UInt8], forwarded: [UInt8], subscriptionIDs: [UInt32],
         payload: [UInt8], into writer: inout ByteWriter
     ) {
-        invariant(topic.count <= 0xFFFF, "topic of \(topic.count) bytes")
+        invariant(topic.count <= 0xFFFF, "topic of \(topic.count) bytes is too long")
         let count = UInt16(truncatingIfNeeded: topic.count)
         let prefixed =
             [UInt8(truncatingIfNeeded: count >> 8), UInt8(truncatingIfNeeded: count)] + topic
@@ -183,7 +184,7 @@ extension PublishEncoding {
             let plan = PublishEncoding(
                 fields, topicSize: prefixed.count, forwardedSize: forwarded.count,
                 payloadSize: payload.count, subscriptionIDs: ids)
-            invariant(plan.isEncodable, "PUBLISH of \(plan.totalSize) bytes")
+            invariant(plan.isEncodable, "PUBLISH of \(plan.totalSize) bytes is too large")
             writer.append(count: plan.totalSize) { destination in
                 prefixed.withUnsafeBytes { topic in
                     forwarded.withUnsafeBytes { forwarded in

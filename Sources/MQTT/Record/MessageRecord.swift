@@ -114,10 +114,10 @@ package struct MessageRecordEncoding: Sendable {
     ) {
         invariant(
             tenantSize <= 0xFFFF && clientIDSize <= 0xFFFF && topicSize <= 0xFFFF,
-            "record of tenant \(tenantSize), client \(clientIDSize), topic \(topicSize)")
+            "record too large: tenant \(tenantSize), client \(clientIDSize), topic \(topicSize)")
         invariant(
             propertiesSize <= 0xFFF_FFFF && payloadSize <= 0xFFF_FFFF,
-            "record of properties \(propertiesSize), payload \(payloadSize)")
+            "record too large: properties \(propertiesSize), payload \(payloadSize)")
         self.fields = fields
         self.tenantSize = tenantSize
         self.clientIDSize = clientIDSize

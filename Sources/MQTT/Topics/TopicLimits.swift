@@ -68,14 +68,14 @@ package enum TopicFault: UInt8, Error, CaseIterable, Sendable {
         case .empty: "empty"
         case .tooLong: "too long"
         case .tooManyLevels: "too many levels"
-        case .levelTooLong: "a level too long"
-        case .notText: "not well-formed text"
+        case .levelTooLong: "a level is too long"
+        case .notText: "not valid UTF-8 text"
         case .wildcardInName: "wildcard in a topic name"
-        case .wildcardInsideLevel: "wildcard beside other characters of its level"
+        case .wildcardInsideLevel: "wildcard does not fill its level"
         case .multiLevelNotLast: "# before the last level"
         case .shareGroupEmpty: "empty share name"
         case .shareGroupWildcard: "wildcard in the share name"
-        case .shareFilterMissing: "no filter behind the share name"
+        case .shareFilterMissing: "no filter after the share name"
         }
     }
 }

@@ -38,13 +38,13 @@ extension DecodeFault {
         // packetTypeReserved
         Self.malformed("packet type 0", "MQTT-2.1.3-1", "MQTT-2.2.2-2"),
         // packetTypeUnexpected
-        Self.forbidden("packet type that this version or direction does not have", "", ""),
+        Self.forbidden("packet type not allowed in this version or direction", "", ""),
         // flagsReserved
         Self.malformed("reserved flag bits in the fixed header", "MQTT-2.1.3-1", "MQTT-2.2.2-2"),
         // truncated
         Self.malformed("packet ends inside a field", "", ""),
         // trailingBytes
-        Self.malformed("bytes behind the last field", "", ""),
+        Self.malformed("unexpected bytes after the last field", "", ""),
         // variableIntegerMalformed
         Self.malformed("variable byte integer of more than four bytes", "MQTT-1.5.5-1", ""),
         // variableIntegerNotMinimal
@@ -58,9 +58,9 @@ extension DecodeFault {
         // textControlCharacter
         Self.malformed("text with a control character or non-character", "", ""),
         // propertyLengthOverrun
-        Self.malformed("property length beyond the packet", "MQTT-2.2.2-1", ""),
+        Self.malformed("property length exceeds the packet", "MQTT-2.2.2-1", ""),
         // propertyNotAllowed
-        Self.malformed("property that this packet does not have", "", ""),
+        Self.malformed("property not allowed in this packet", "", ""),
         // propertyRepeated
         Self.forbidden("property given more than once", "", ""),
         // propertyFlagNotBoolean
@@ -134,6 +134,6 @@ extension DecodeFault {
         // acknowledgeListEmpty
         Self.malformed("acknowledgement without reason codes", "", ""),
         // reasonCodeNotAllowed
-        Self.forbidden("reason code that this packet does not have", "", ""),
+        Self.forbidden("reason code not allowed in this packet", "", ""),
     ]
 }

@@ -32,11 +32,13 @@ struct APIClient {
 
     private func failure(_ status: UInt, _ problem: JSONValue?) -> CtlError {
         if status == 401 {
-            let fault = key == nil ? "an API key is needed" : "the API key is not accepted"
+            let fault = key == nil ? "an API key is required" : "the API key was rejected"
             return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY")
         }
         guard let detail = problem?["detail"]?.text, let code = problem?["code"]?.text else {
-            return CtlError(.unavailable, "\(address) does not answer like Apus (HTTP \(status))")
+            return CtlError(
+                .unavailable,
+                "unexpected response from \(address) (HTTP \(status)); is this an Apus node?")
         }
         let kind: CtlError.Kind =
             status == 504 ? .outcomeUnknown : status >= 500 ? .unavailable : .refused
@@ -67,7 +69,7 @@ struct APIClient {
         } catch {
             let note = head.method == .GET ? "" : "; the request may still take effect"
             throw CtlError(
-                .outcomeUnknown, "no answer from \(address): \(Self.cause(error))\(note)")
+                .outcomeUnknown, "no response from \(address): \(Self.cause(error))\(note)")
         }
     }
 
@@ -89,7 +91,8 @@ struct APIClient {
         if let error = error as? CtlError { return error.text }
         if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
         guard let attempts = error as? NIOConnectionError else { return "\(error)" }
-        return attempts.connectionErrors.last.map { cause($0.error) } ?? "the name is not known"
+        return attempts.connectionErrors.last.map { cause($0.error) }
+            ?? "the host name could not be resolved"
     }
 }
 
@@ -149,7 +152,7 @@ private final class ResponseReader: ChannelInboundHandler {
         case .head(let head): response.status = head.status.code
         case .body(let part):
             guard response.body.count + part.readableBytes <= Self.bodyBytesMax else {
-                return promise.fail(CtlError(.outcomeUnknown, "the body is too large"))
+                return promise.fail(CtlError(.outcomeUnknown, "the response body is too large"))
             }
             response.body += part.readableBytesView
         case .end: promise.succeed(response)

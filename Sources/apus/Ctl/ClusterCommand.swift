@@ -4,13 +4,13 @@ import ArgumentParser
 /// `apus ctl cluster`: the cluster as a whole.
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Show, begin or recover the cluster.",
+        commandName: "cluster", abstract: "Show, bootstrap or recover the cluster.",
         subcommands: [Status.self, Ranges.self, Init.self, Recover.self])
 
     /// `apus ctl cluster status`.
     struct Status: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the nodes, and say how many may fail.")
+            abstract: "List the nodes and how many failures the cluster tolerates.")
 
         @OptionGroup var options: CtlOptions
 
@@ -62,10 +62,11 @@ struct ClusterCommand: ParsableCommand {
     /// `apus ctl cluster init`.
     struct Init: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Let an empty node that waits for its seeds begin a new cluster.",
+            abstract: "Bootstrap a new cluster on an empty node that is waiting for its seeds.",
             discussion: """
-                Run it once, for one of the nodes in cluster.join: the others then join that \
-                one. It is refused if the node belongs to a cluster, or reaches a seed that does.
+                Run this once, against one of the nodes in cluster.join; the others then join that \
+                node. The request is refused if the node already belongs to a cluster, or reaches \
+                a seed that does.
                 """)
 
         @OptionGroup var options: CtlOptions
@@ -73,20 +74,20 @@ struct ClusterCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.POST, "cluster/init")
             return CtlReport(
-                json: response, text: "Node \(response.cell("node")) has begun a cluster.")
+                json: response, text: "Node \(response.cell("node")) has bootstrapped a cluster.")
         }
     }
 
     /// `apus ctl cluster recover`.
     struct Recover: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Bring back ranges that have lost their majority for good. May lose data.",
-            discussion: "Without --accept-data-loss it only shows what it would do.")
+            abstract: "Recover ranges that have permanently lost their majority. May lose data.",
+            discussion: "Without --accept-data-loss, this is a dry run.")
 
         @Option(help: ArgumentHelp("The nodes that will never return.", valueName: "id[,id]"))
         var lost: [String]
 
-        @Flag(help: "Recover, and give up what only the lost nodes had.")
+        @Flag(help: "Recover, and accept losing data that only the lost nodes had.")
         var acceptDataLoss = false
 
         @OptionGroup var options: CtlOptions
@@ -113,7 +114,7 @@ struct ClusterCommand: ParsableCommand {
             lines += spans.map { "  " + $0 }
             lines.append(
                 acceptDataLoss
-                    ? "Recovery has begun: follow it with 'apus ctl cluster ranges'."
+                    ? "Recovery has started; follow it with 'apus ctl cluster ranges'."
                     : "Nothing was changed. To recover, repeat with --accept-data-loss.")
             return CtlReport(json: response, text: lines.joined(separator: "\n"))
         }

@@ -10,9 +10,9 @@ struct CtlCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ctl", abstract: "Inspect and change a running cluster.",
         discussion: """
-            Exit codes: 0 done; 1 refused; 2 the node is not reachable or not available; 3 no \
-            answer in time, so the request may still take effect; 4 the API key is missing or \
-            wrong; 64 the command line is wrong.
+            Exit codes: 0 success; 1 request refused; 2 node unreachable or unavailable; 3 timed \
+            out, so the request may still take effect; 4 API key missing or wrong; 64 invalid \
+            command line.
             """,
         subcommands: [ClusterCommand.self, NodeCommand.self])
 }
@@ -68,7 +68,7 @@ struct CtlOptions: ParsableArguments {
     var keyFile: String?
 
     /// Longer than `AdminLimits.requestTime`, so that the node's own answer comes first.
-    @Option(help: "Seconds to wait for each answer.")
+    @Option(help: "Timeout of each request, in seconds.")
     var timeout: UInt16 = 20
 
     @Flag(help: "Print JSON.")
@@ -96,7 +96,10 @@ struct CtlOptions: ParsableArguments {
         }
         let key = text.trimmingCharacters(in: .whitespacesAndNewlines)
         guard key.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
-            throw CtlError(.usage, "an API key is the one word that 'apus apikey' prints")
+            throw CtlError(
+                .usage,
+                "the API key contains invalid characters; use the key exactly as 'apus apikey' "
+                    + "printed it")
         }
         return key.isEmpty ? nil : key
     }

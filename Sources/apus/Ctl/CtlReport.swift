@@ -29,7 +29,8 @@ extension JSONValue {
     /// A list that an answer must have.
     func items(_ name: String) throws(CtlError) -> [JSONValue] {
         guard let list = self[name]?.list else {
-            throw CtlError(.unavailable, "the answer has no list '\(name)': is this Apus?")
+            throw CtlError(
+                .unavailable, "the response has no list '\(name)'; is this an Apus node?")
         }
         return list
     }

@@ -13,8 +13,8 @@ struct NodeCommand: ParsableCommand {
     /// `apus ctl node drain`.
     struct Drain: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Move leaders and clients away from a node; it stays a running member.",
-            discussion: "The node stays drained, also after a restart, until 'undrain'.")
+            abstract: "Move leaders and clients off a node, which stays a running member.",
+            discussion: "The node stays drained until 'undrain', even across restarts.")
 
         @OptionGroup var target: NodeArgument
         @OptionGroup var waiting: WaitOptions
@@ -39,7 +39,9 @@ struct NodeCommand: ParsableCommand {
                 range["leader"] == node.id
                     && (range["voters"]?.list ?? []).contains(where: heirs.contains)
             }
-            if now["version"] == "" { return "its clients are not known here: use its own --url" }
+            if now["version"] == "" {
+                return "the node's client count is unknown here; use the node's own --url"
+            }
             if led == 0, now["clients"]?.integer == 0 { return nil }
             return "the node has \(now.cell("clients")) clients and leads \(led) ranges"
         }
@@ -63,7 +65,7 @@ struct NodeCommand: ParsableCommand {
     /// `apus ctl node leave`.
     struct Leave: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Remove a running node for good: others take over, then its process ends.")
+            abstract: "Permanently remove a running node. Other nodes take over, then it exits.")
 
         @OptionGroup var target: NodeArgument
         @OptionGroup var waiting: WaitOptions
@@ -73,7 +75,8 @@ struct NodeCommand: ParsableCommand {
             let node = try target.find(client)
             // That it answers no more would not tell whether it has left or crashed.
             if waiting.wait, node.isAnswering {
-                throw CtlError(.usage, "--wait needs the --url of a node that stays")
+                throw CtlError(
+                    .usage, "--wait requires the --url of a node other than the one that leaves")
             }
             try client.send(.POST, node.path + "/leave")
             guard waiting.wait else { return node.report("leaving") }
@@ -92,7 +95,7 @@ struct NodeCommand: ParsableCommand {
 
         @OptionGroup var target: NodeArgument
 
-        @Flag(help: "Evict it even if a range has no majority without it.")
+        @Flag(help: "Evict the node even if a range has no majority without it.")
         var force = false
 
         @OptionGroup var options: CtlOptions
@@ -107,7 +110,7 @@ struct NodeCommand: ParsableCommand {
 
 /// Which node a subcommand is about.
 struct NodeArgument: ParsableArguments {
-    @Argument(help: "Its id or address as in 'cluster status', or 'self' for the node at --url.")
+    @Argument(help: "Node ID or address from 'cluster status', or 'self' for the node at --url.")
     var node: String
 
     func find(_ client: APIClient) throws(CtlError) -> ListedNode {
@@ -120,7 +123,7 @@ struct NodeArgument: ParsableArguments {
         }
         // A new node may have the address of the dead one that it replaces.
         guard found.count == 1 else {
-            throw CtlError(.refused, "several nodes have the address \(node): name one by its id")
+            throw CtlError(.refused, "several nodes have the address \(node); specify the node ID")
         }
         return first
     }
@@ -150,7 +153,7 @@ struct ListedNode {
 struct WaitOptions: ParsableArguments {
     private static let pause = TimeAmount.milliseconds(250)
 
-    @Flag(help: "Wait until it is complete.")
+    @Flag(help: "Wait until the operation completes.")
     var wait = false
 
     @Option(help: "Seconds after which --wait gives up.")
@@ -173,6 +176,6 @@ struct WaitOptions: ParsableArguments {
             let timer = MultiThreadedEventLoopGroup.singleton.any().scheduleTask(in: Self.pause) {}
             try? timer.futureResult.wait()
         } while Clocks.boot < end
-        throw CtlError(.outcomeUnknown, "begun, but not complete after \(waitTimeout) s: \(last)")
+        throw CtlError(.outcomeUnknown, "started, but not complete after \(waitTimeout) s: \(last)")
     }
 }

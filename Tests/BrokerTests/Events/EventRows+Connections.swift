@@ -249,7 +249,7 @@ extension EventRow {
         sends(
             "[event protocolViolation] a second CONNECT",
             .protocolViolation(
-                statement: "packet type that this version or direction does not have "),
+                statement: "packet type not allowed in this version or direction "),
             ConnectOutcome.connect(.v5, "client")),
         sends(
             "[event exceedReceivingLimit] more open publishes than announced",

@@ -97,10 +97,10 @@ struct NodeLocatorTests {
     @Test(
         "a wildcard cannot be advertised, and only nodes' listeners take names",
         arguments: [
-            ("listeners.links=:7 cluster.address=0.0.0.0:7", "cluster.address: say where"),
+            ("listeners.links=:7 cluster.address=0.0.0.0:7", "cluster.address: must be"),
             ("listeners.links=0.0.0.0:7 cluster.nodes=0.0.0.0:7,one:7", "is a wildcard"),
-            ("listeners.links=:7 cluster.nodes=one:7,ONE.:7", "each once"),
-            ("listeners.links=:7 cluster.nodes=one:8,two:8", "own address"),
+            ("listeners.links=:7 cluster.nodes=one:7,ONE.:7", "without duplicates"),
+            ("listeners.links=:7 cluster.nodes=one:8,two:8", "is not in cluster.nodes"),
             ("listeners.tcp=two:1883", "must be an IP address"),
             ("listeners.links=:7 listeners.links.proxyProtocol=on", "no PROXY header"),
         ])

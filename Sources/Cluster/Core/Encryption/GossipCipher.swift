@@ -67,7 +67,9 @@ package struct GossipCipher {
 
     /// `keys`: the first seals, all open. `session`: 128 unpredictable bits, new with each start.
     package init(keys: [ClusterKey], session: CipherSession) {
-        invariant(!keys.isEmpty && keys.count <= Self.keysMax, "\(keys.count) cluster keys")
+        invariant(
+            !keys.isEmpty && keys.count <= Self.keysMax,
+            "invalid number of cluster keys: \(keys.count)")
         self.keys = keys
         self.session = session
         cipher = keys[0].cipher(for: session)

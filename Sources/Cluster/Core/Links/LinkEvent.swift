@@ -46,8 +46,8 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .broken(let reason): reason
         case .handshake(let reason): reason + "; " + Self.keyHint
-        case .silent: "nothing heard in time"
-        case .damaged: "damaged bytes; " + Self.keyHint
+        case .silent: "timed out waiting for data"
+        case .damaged: "received invalid data; " + Self.keyHint
         case .refused(let verdict): "refused: \(verdict)"
         case .replaced: "replaced by a newer link"
         }

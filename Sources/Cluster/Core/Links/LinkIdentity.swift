@@ -68,9 +68,11 @@ package struct LinkOptions: Sendable {
     /// Relations that the code relies on.
     func check() {
         // Offsets into output are of 32 bits.
-        invariant(blockBytesMax < 1 << 30, "blocks of \(blockBytesMax) bytes")
+        invariant(blockBytesMax < 1 << 30, "blockBytesMax \(blockBytesMax) must be below 1 GiB")
         // Else a sound link is taken for a silent one.
-        invariant(beatTime * 2 <= silenceMax, "a beat in \(beatTime), silence of \(silenceMax)")
+        invariant(
+            beatTime * 2 <= silenceMax,
+            "heartbeat \(beatTime) exceeds half the timeout \(silenceMax)")
     }
 }
 

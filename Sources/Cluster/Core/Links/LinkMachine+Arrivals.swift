@@ -290,7 +290,7 @@ extension LinkMachine {
             }
             tell()
         } catch {
-            invariantFailed("damaged mail of \(bytes.count) bytes between the links of two loops")
+            invariantFailed("malformed link mail of \(bytes.count) bytes between two loops")
         }
     }
 }

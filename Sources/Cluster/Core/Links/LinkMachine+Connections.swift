@@ -56,7 +56,7 @@ extension LinkMachine {
         guard peer.pointee.isSet, peer.pointee.connection < 0 else { return }
         guard now >= peer.pointee.retryAt else { return due(peer.pointee.retryAt) }
         guard let key = port.dial(peer.pointee.node) else {
-            return lost(index, .broken("no connection can be opened"), wasSteady: false)
+            return lost(index, .broken("cannot open a connection"), wasSteady: false)
         }
         peer.pointee.connection = add(LinkConnection(key: key, peer: index, phase: .opening))
     }

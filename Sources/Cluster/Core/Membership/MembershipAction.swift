@@ -43,23 +43,24 @@ package enum MembershipWarning: Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .otherCluster(let cluster, let address):
-            "\(address) belongs to another cluster (\(cluster)); it is not let in"
+            "rejected \(address): it belongs to another cluster (\(cluster))"
         case .incompatible(let versions, let address):
-            "\(address) speaks versions \(versions.oldest) to \(versions.newest) of the gossip "
-                + "protocol, and this node none of them; it is not let in"
+            "rejected \(address): it supports gossip protocol versions \(versions.oldest) to "
+                + "\(versions.newest), and this node supports none of them"
         case .duplicateNode(let node, let first, let second):
-            "\(first) and \(second) both say that they are node \(node.rawValue): a data directory "
-                + "was copied. Give one of them an empty one"
+            "\(first) and \(second) both claim to be node \(node.rawValue): a data directory was "
+                + "copied. Restart one of them with an empty data directory"
         case .ownNodeTaken(let address, let isSuperseded):
-            "\(address) has the id of this node: a data directory was copied. "
+            "\(address) has this node's ID: a data directory was copied. "
                 + (isSuperseded
                     ? "It started later, so this node has left the cluster"
-                    : "Give one of them an empty one")
+                    : "Restart one of them with an empty data directory")
         case .refused(let reason, let address):
-            "\(address) does not let this node in: \(reason.text)"
-        case .unsealed(let fault, let address): "\(address) is not let in: \(fault.text)"
+            "\(address) rejected this node: \(reason.text)"
+        case .unsealed(let fault, let address): "rejected \(address): \(fault.text)"
         case .tableFull(let node):
-            "node \(node.rawValue) is not taken: \(MembershipLimits.membersMax) members are known"
+            "rejected node \(node.rawValue): the limit of \(MembershipLimits.membersMax) members "
+                + "is reached"
         }
     }
 }
@@ -76,7 +77,7 @@ package enum CipherFault: Hashable, Sendable {
         switch self {
         case .plain: "it has no cluster key"
         case .unknownKey: "it has another cluster key"
-        case .forged: "its messages were changed on the way, or made up"
+        case .forged: "its messages are corrupt or forged"
         case .noKeyHere: "it has a cluster key, and this node has none"
         }
     }
@@ -86,8 +87,8 @@ extension RefusalReason {
     fileprivate var text: String {
         switch self {
         case .otherCluster: "it belongs to another cluster"
-        case .incompatible: "it speaks no common version of the gossip protocol"
-        case .duplicateNode: "another process has the same node id"
+        case .incompatible: "the nodes have no gossip protocol version in common"
+        case .duplicateNode: "another process has the same node ID"
         }
     }
 }

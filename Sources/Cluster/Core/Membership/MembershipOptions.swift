@@ -57,9 +57,11 @@ package struct MembershipOptions: Sendable {
     func check() {
         invariant(
             probeTimeout < probeInterval && tick <= probeTimeout && tick > .zero,
-            "a tick of \(tick) in a timeout of \(probeTimeout) in an interval of \(probeInterval)")
-        invariant(indirectProbes >= 0 && gossipFanout > 0, "nobody to tell")
-        invariant(suspicionFactor > 0 && suspicionSpread > 0 && repeatFactor > 0, "factors of 0")
-        invariant(versions.oldest <= versions.newest, "versions \(versions)")
+            "need 0 < tick \(tick) <= timeout \(probeTimeout) < interval \(probeInterval)")
+        invariant(indirectProbes >= 0 && gossipFanout > 0, "invalid indirectProbes or gossipFanout")
+        invariant(
+            suspicionFactor > 0 && suspicionSpread > 0 && repeatFactor > 0,
+            "suspicion and repeat factors must be positive")
+        invariant(versions.oldest <= versions.newest, "invalid version range \(versions)")
     }
 }

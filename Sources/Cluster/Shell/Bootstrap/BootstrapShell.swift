@@ -102,7 +102,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
     }
 
     private func tellMissing() {
-        let missing = machine.missing.map { ($0, problems[$0] ?? "no answer") }
+        let missing = machine.missing.map { ($0, problems[$0] ?? "no response") }
         if !missing.isEmpty { notice(Dictionary(uniqueKeysWithValues: missing)) }
     }
 

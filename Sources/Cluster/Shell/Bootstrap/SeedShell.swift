@@ -112,7 +112,8 @@ package final class SeedShell: LoopHandler, LinkOwner {
             let silent = seeds.enumerated().map { position, seed in
                 "\(seed) (\(problems[NodeID(UInt64(position) + 1)] ?? "no answer"))"
             }
-            notice("waiting for a node of the cluster to answer: " + silent.joined(separator: ", "))
+            notice(
+                "waiting for a node of the cluster to respond: " + silent.joined(separator: ", "))
             _ = loop.schedule(at: loop.now + Self.noticeTime, token: Self.noticeToken)
         } else {
             links?.fired()

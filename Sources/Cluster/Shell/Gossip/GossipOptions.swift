@@ -67,10 +67,11 @@ package enum GossipError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .unsecured(let address):
-            "gossip on \(address) would trust everybody who reaches it: set cluster.key, or "
+            "gossip on \(address) would be unauthenticated; set cluster.keyFile, or "
                 + "cluster.insecure: true"
-        case .badSeed(let text): "\"\(text)\" is no host with a port, such as node-1:7946"
-        case .tooManyKeys(let count): "\(count) cluster keys: at most \(GossipCipher.keysMax)"
+        case .badSeed(let text): "invalid seed \"\(text)\"; use host:port, such as node-1:7946"
+        case .tooManyKeys(let count):
+            "\(count) cluster keys exceed the limit of \(GossipCipher.keysMax)"
         case .cannotListen(let error): error.description
         }
     }

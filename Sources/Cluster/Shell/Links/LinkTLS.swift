@@ -41,7 +41,7 @@ package struct LinkTLS: Sendable {
         for key in keys {
             guard key.count == TLSSharedKey.secretByteCount else {
                 throw TLSError(
-                    file: "", problem: "a cluster key of \(key.count) bytes",
+                    file: "", problem: "the cluster key has \(key.count) bytes",
                     remedy: "give \(TLSSharedKey.secretByteCount) random bytes")
             }
             func expand(_ purpose: String) -> [UInt8] {

@@ -27,7 +27,7 @@ package struct APIKeyTable: Equatable, Sendable {
 
     /// Reads a whole file. `path` is for error messages.
     package init(_ text: [UInt8], path: String) throws(PolicyFileError) {
-        let remedy = "make a key with: apus apikey \(path) NAME"
+        let remedy = "create a key with: apus apikey \(path) NAME"
         var entries: [Entry] = []
         var names: Set<String> = []
         for line in try TextFile.entries(text, path: path) {
@@ -36,7 +36,7 @@ package struct APIKeyTable: Equatable, Sendable {
                 .map { String($0).trimmed }
             guard parts.count == 3, Self.isName(parts[0][...]), parts[1] == "sha256",
                 let digest = Self.bytes(hex: parts[2][...])
-            else { throw line.error("is not NAME:sha256:DIGEST", remedy) }
+            else { throw line.error("is not of the form NAME:sha256:DIGEST", remedy) }
             guard names.insert(parts[0]).inserted else {
                 throw line.error("is a second key for '\(parts[0])'", "remove one of the two")
             }

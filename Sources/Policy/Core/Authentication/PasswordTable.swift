@@ -85,7 +85,7 @@ package struct PasswordTable: Equatable, Sendable {
     package static func problem(withUser user: String) -> String? {
         if user.isEmpty { return "a user name cannot be empty" }
         if user.hasPrefix("#") { return "a user name cannot begin with '#'" }
-        if user.utf8.count > 1_024 { return "a user name has at most 1024 bytes" }
+        if user.utf8.count > 1_024 { return "a user name cannot be longer than 1024 bytes" }
         if user != user.trimmed { return "a user name cannot begin or end with a space" }
         if user.unicodeScalars.contains(where: { $0 == ":" || $0 == "\t" || $0.isInvisible }) {
             return "a user name cannot contain ':', control characters or invisible characters"

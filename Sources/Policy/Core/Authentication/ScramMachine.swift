@@ -44,9 +44,10 @@ package struct ScramMachine: Sendable {
             let fields = Self.fields(parts[2]), fields.count >= 2, fields[0].name == "n",
             let user = Self.userName(fields[0].value), fields[1].name == "r",
             !fields[1].value.isEmpty
-        else { return .failure(.notAuthorized("malformed first message of SCRAM")) }
+        else { return .failure(.notAuthorized("malformed SCRAM client-first message")) }
         guard parts[1].isEmpty || parts[1].elementsEqual([0x61, 0x3D] + fields[0].value) else {
-            return .failure(.notAuthorized("SCRAM on behalf of another user"))
+            return .failure(
+                .notAuthorized("the SCRAM authorization identity differs from the user name"))
         }
         self.user = user
         header = parts[0] + [0x2C] + parts[1] + [0x2C]
@@ -65,9 +66,10 @@ package struct ScramMachine: Sendable {
             fields.count >= 3, fields[0].name == "c", fields[1].name == "r",
             let last = fields.last, last.name == "p", let proof = Base64.decode(last.value),
             proof.count == 32
-        else { return .failure(.notAuthorized("malformed final message of SCRAM")) }
+        else { return .failure(.notAuthorized("malformed SCRAM client-final message")) }
         guard Base64.decode(fields[0].value) == header, fields[1].value == nonce else {
-            return .failure(.notAuthorized("SCRAM message does not continue the first"))
+            return .failure(
+                .notAuthorized("the SCRAM client-final message has the wrong header or nonce"))
         }
         let message = transcript + [0x2C] + data.dropLast(last.value.count + 3)
         let signature = KeyedDigest.hmacSHA256(key: storedKey, message)

@@ -98,7 +98,7 @@ public final class CompiledPermissions: Sendable {
                 if outer.withRawSpan({ FilterSubset.isSubset(filter, of: $0) }) {
                     return rule.isAllowing
                         ? .allowed(needsDeliveryCheck: isPartlyDenied)
-                        : .denied(reason: "rule of line \(rule.line)")
+                        : .denied(reason: "denied by the rule on line \(rule.line)")
                 }
                 if !rule.isAllowing, outer.withRawSpan({ FilterOverlap.overlaps(filter, $0) }) {
                     isPartlyDenied = true
@@ -115,7 +115,8 @@ public final class CompiledPermissions: Sendable {
         client.withAccessIdentity(format: format) { identity in
             func verdict(_ isAllowed: Bool) -> AccessVerdict {
                 isAllowed
-                    ? .allowed(needsDeliveryCheck: false) : .denied(reason: "the access rules")
+                    ? .allowed(needsDeliveryCheck: false)
+                    : .denied(reason: "denied by the access rules")
             }
             switch action {
             case .connect: return verdict(allowsConnect)

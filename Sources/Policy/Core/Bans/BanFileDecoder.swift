@@ -34,7 +34,7 @@ package struct BanFileDecoder {
         let words = try line.words(hasEscapes: false)
         guard words.count >= 2 else {
             throw line.error(
-                "does not say who is banned",
+                "is an incomplete ban",
                 "write client, user, address or network, then a space and the name or address")
         }
         let (kind, name) = (words[0].text, words[1].text)
@@ -65,7 +65,7 @@ package struct BanFileDecoder {
         let hint = "Put a literal name in double quotes."
         if ["=", "tenant=", "until="].contains(where: { name.hasPrefix($0) }) {
             throw line.error(
-                "has \(name.excerpt) in the place of a name", "write: user NAME. \(hint)")
+                "has \(name.excerpt) instead of a name", "write: user NAME. \(hint)")
         }
         if name.contains("*") || name.contains(",") {
             table.warnings.add(

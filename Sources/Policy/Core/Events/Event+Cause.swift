@@ -21,8 +21,8 @@ extension ChannelEvent {
             EventCause("the access rules do not let this client connect", "authorisation.file")
         case .connectTimeout:
             EventCause("CONNECT was not completed in time", "listeners.NAME.connectTimeout")
-        case .identifierRejected: EventCause("the client id is not acceptable")
-        case .malformedClientIdentifier: EventCause("the client id is not valid UTF-8 text")
+        case .identifierRejected: EventCause("the client ID was rejected")
+        case .malformedClientIdentifier: EventCause("the client ID is not valid UTF-8 text")
         case .malformedUsername: EventCause("the user name is not valid UTF-8 text")
         case .malformedWillTopic: EventCause("the will topic is not a valid topic name")
         case .unacceptedProtocolVer: EventCause("the protocol is not MQTT 3.1, 3.1.1 or 5.0")

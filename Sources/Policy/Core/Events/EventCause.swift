@@ -17,7 +17,7 @@ public struct EventCause: Equatable, Sendable {
     }
 
     package static let shortOfMemory = EventCause(
-        "the node is short of memory", "limits.memory", "limits.memoryHighPercent")
+        "the node is low on memory", "limits.memory", "limits.memoryHighPercent")
 }
 
 extension DropReason {
@@ -27,7 +27,7 @@ extension DropReason {
         case .sessionClosed: EventCause("the session ended before the message was delivered")
         case .overflow:
             EventCause(
-                "the queue of the subscriber is full", "SessionInboxSize", "SessionQueueBytes",
+                "the subscriber's queue is full", "SessionInboxSize", "SessionQueueBytes",
                 "SlowConsumerPolicy")
         case .noSubPermission:
             EventCause("the access rules deny reading this topic", "authorisation.file")
@@ -62,17 +62,17 @@ extension DropReason {
         case .invalidTopic: EventCause("the topic is reserved: $SYS, $share or $oshare")
         case .retainRefused:
             EventCause(
-                "the message was not retained: a quota for retained messages is used up",
+                "the message was not retained: a quota for retained messages is exhausted",
                 "TotalRetainTopics", "TotalRetainMessageSpaceBytes")
         case .storeError:
-            EventCause("storage did not answer: it is overloaded or has lost its quorum")
+            EventCause("storage did not respond: it is overloaded or has lost its quorum")
         case .memoryPressure: .shortOfMemory
         case .loopLate: EventCause("the event loop is overloaded and sheds QoS 0", "limits.loopLag")
         case .receiverRefused: EventCause("the subscriber rejected the message in PUBACK or PUBREC")
         case .diskFull: EventCause("free disk space is below the reserve", "limits.diskReserve")
         case .queueBudget:
             EventCause(
-                "room for queued messages is short, and this backlog is among the largest",
+                "space for queued messages is low, and this backlog is among the largest",
                 "limits.queuedBytes", "limits.diskReserve")
         }
     }
@@ -80,6 +80,6 @@ extension DropReason {
 
 extension ResourceType {
     package var cause: EventCause {
-        EventCause("the tenant has used up a \(isRate ? "rate limit" : "quota")", name)
+        EventCause("the tenant has exceeded a \(isRate ? "rate limit" : "quota")", name)
     }
 }

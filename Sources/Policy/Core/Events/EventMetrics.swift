@@ -19,7 +19,8 @@ package struct EventMetrics: ~Copyable {
     @usableFromInline package init() {
         invariant(
             EventKind.allCases.count <= Self.eventCount
-                && DropReason.allCases.count <= Self.dropCount, "counter rows are too short")
+                && DropReason.allCases.count <= Self.dropCount,
+            "EventMetrics rows are too short for all event kinds and drop reasons")
         capacity = 4
         base = .allocate(capacity: capacity * Self.rowCount)
         base.initialize(repeating: 0, count: capacity * Self.rowCount)
@@ -54,7 +55,7 @@ package struct EventMetrics: ~Copyable {
 
     @usableFromInline
     mutating func grow(to index: Int) {
-        invariant(index < TenantCache.limit, "counters of tenant slot \(index)")
+        invariant(index < TenantCache.limit, "tenant slot \(index) exceeds TenantCache.limit")
         let larger = max(capacity * 2, index + 1)
         let fresh = UnsafeMutablePointer<UInt64>.allocate(capacity: larger * Self.rowCount)
         fresh.update(from: base, count: capacity * Self.rowCount)

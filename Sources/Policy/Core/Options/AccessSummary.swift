@@ -55,7 +55,7 @@ package enum AccessSummary {
             asksCertificate
             ? "add certificate to authentication.order"
             : order.contains(.certificate)
-                ? "it asks for no client certificate, which authentication.order needs"
+                ? "it does not request a client certificate, which authentication.order requires"
                 : "set authentication.passwordFile and authentication.order: [password], or "
                     + "authentication.anonymous: everywhere"
         return "listener \(listener.name) refuses \(clients): \(remedy)"
@@ -75,7 +75,8 @@ package enum AccessSummary {
     ) -> String? {
         guard listener.kind == .http, !listener.trustedNetworks.isEmpty, admin.apiKeyFile.isEmpty
         else { return nil }
-        return "listener \(listener.name) answers only /healthz and /readyz through its proxy: the "
-            + "API and /metrics need admin.apiKeyFile"
+        return
+            "listener \(listener.name) serves only /healthz and /readyz through its proxy: the API "
+            + "and /metrics need admin.apiKeyFile"
     }
 }

@@ -11,17 +11,21 @@ enum ClusterRules {
         var problems = listProblems(cluster).map { Problem(list, $0) }
         // One more than an odd number would not let one more fail: see `Placement`.
         if cluster.voters % 2 == 0 {
-            let text = "say an odd number; \(cluster.voters) would give \(cluster.voters - 1)"
+            let text =
+                "must be odd; \(cluster.voters) voters tolerate no more failures than "
+                + "\(cluster.voters - 1)"
             problems.append(("cluster.voters", "cluster.voters: " + text))
         }
         guard let own = configuration.nodeEndpoint else {
             if cluster.nodes.isEmpty, cluster.join.isEmpty { return problems }
-            return problems + [(list, "listeners.links: is needed, for the other nodes")]
+            return problems + [
+                (list, "listeners.links: is required, so that other nodes can connect to this one")
+            ]
         }
         problems += reachProblems(own, cluster).map { Problem("listeners.links", $0) }
         problems += membershipProblems(own, cluster).map { Problem(list, $0) }
         if configuration.storage != .disk {
-            problems.append(("storage", "storage: a node of a cluster needs a disk"))
+            problems.append(("storage", "storage: must be disk for a node of a cluster"))
         }
         return problems
     }
@@ -31,12 +35,13 @@ enum ClusterRules {
         var problems: [String] = []
         if !cluster.join.isEmpty {
             problems.append(
-                "cluster.join: a node founds a cluster with cluster.nodes, or joins one")
+                "cluster.join: cannot be combined with cluster.nodes; use cluster.nodes to "
+                    + "bootstrap a cluster, or cluster.join to join one")
         }
         if cluster.nodes.count < 2
             || Set(cluster.nodes.map(\.canonical)).count < cluster.nodes.count
         {
-            problems.append("cluster.nodes: name two nodes or more, each once")
+            problems.append("cluster.nodes: must list at least two nodes, without duplicates")
         }
         if let wildcard = cluster.nodes.first(where: \.isWildcard) {
             problems.append("cluster.nodes: \(wildcard) is a wildcard; give an address or a name")
@@ -51,13 +56,13 @@ enum ClusterRules {
         var problems: [String] = []
         if own.port == 0 || (own.isWildcard && !cluster.address.isEmpty) {
             problems.append(
-                "cluster.address: say where other nodes reach this one; \(own) does not tell them")
+                "cluster.address: must be an address that other nodes can reach, not \(own)")
         }
         let isFar = (cluster.nodes + cluster.join + [own]).contains { $0.literal?.isLocal != true }
         if cluster.keyFile.isEmpty, !cluster.isInsecure, isFar {
             problems.append(
-                "cluster.keyFile: is needed beyond this machine; make one with "
-                    + "'head -c 32 /dev/urandom > FILE' and give it to each node")
+                "cluster.keyFile: is required unless all nodes are on loopback; create a key with "
+                    + "'head -c 32 /dev/urandom > FILE' and copy it to every node")
         }
         return problems
     }
@@ -67,8 +72,8 @@ enum ClusterRules {
     ) -> [String] {
         if !cluster.join.isEmpty, cluster.join.allSatisfy({ $0 == own }), own.literal != nil {
             return [
-                "cluster.join: names this node alone; leave it out where the cluster begins, and "
-                    + "name another node elsewhere"
+                "cluster.join: names this node alone; omit it on the first node of a cluster, or "
+                    + "list another node"
             ]
         }
         // Whether a name or a wildcard matches shows only when the node starts.
@@ -78,8 +83,8 @@ enum ClusterRules {
         }
         guard !cluster.nodes.isEmpty, !mayBeListed else { return [] }
         return [
-            "listeners.links: is needed with this node's own address from cluster.nodes; or "
-                + "say that address with cluster.address"
+            "listeners.links: this node's address is not in cluster.nodes; listen on a listed "
+                + "address, or set cluster.address to one"
         ]
     }
 }

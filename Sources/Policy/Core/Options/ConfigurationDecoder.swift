@@ -68,7 +68,8 @@ package struct ConfigurationDecoder {
             return entries.flatMap { entry -> [OptionAssignment] in
                 if !seen.insert(entry.name).inserted {
                     fail(
-                        entry.mark, "'\((path + [entry.name]).joined(separator: "."))' stands twice"
+                        entry.mark,
+                        "'\((path + [entry.name]).joined(separator: "."))' appears twice"
                     )
                     return []
                 }
@@ -85,7 +86,8 @@ package struct ConfigurationDecoder {
     private mutating func assign(_ assignment: OptionAssignment) {
         guard let first = assignment.path.first else {
             if assignment.value.items.isEmpty { return }
-            return fail(assignment.mark, "the options must be names with values")
+            return fail(
+                assignment.mark, "the configuration must be a mapping of option names to values")
         }
         switch (first, assignment.path.count) {
         case ("listeners", 2...): assignListener(assignment)
@@ -148,7 +150,7 @@ package struct ConfigurationDecoder {
             EditDistance.closest(to: path, in: names)
             ?? names.first { $0.split(separator: ".").last.map(String.init) == parts.last }
             ?? parts.first.flatMap { EditDistance.closest(to: $0, in: firsts.sorted()) }
-        return "there is no option '\(path)'" + (near.map { "; did you mean '\($0)'?" } ?? "")
+        return "unknown option '\(path)'" + (near.map { "; did you mean '\($0)'?" } ?? "")
     }
 }
 
@@ -156,7 +158,9 @@ package struct ConfigurationDecoder {
 extension ConfigurationDecoder {
     private mutating func tenantName(_ text: String, _ mark: OptionMark) -> TenantName? {
         if let name = TenantName(text) { return name }
-        fail(mark, "'\(text)' is no tenant's name: 1 to 64 letters, digits, '-', '_' and '.'")
+        fail(
+            mark,
+            "'\(text)' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' and '.'")
         return nil
     }
 
@@ -165,7 +169,8 @@ extension ConfigurationDecoder {
         guard let name = tenantName(assignment.path[1], assignment.mark) else { return }
         guard assignment.value.isEmpty || assignment.value == .scalar("{}") else {
             return fail(
-                assignment.mark, "tenants.\(name): must hold settings as NAME: VALUE, or nothing")
+                assignment.mark, "tenants.\(name): must be empty or contain settings as NAME: VALUE"
+            )
         }
         guard outcome.configuration.tenancy.tenants[name] == nil else { return }
         outcome.configuration.tenancy.tenants[name] = TenantOverrides()
@@ -225,7 +230,10 @@ extension ConfigurationDecoder {
         } else {
             guard !name.isEmpty, name.utf8.count <= 64, name.utf8.allSatisfy(TenantName.isAllowed)
             else {
-                return fail(assignment.mark, "'\(name)' is no name for a listener")
+                return fail(
+                    assignment.mark,
+                    "'\(name)' is not a valid listener name; use 1 to 64 letters, digits, '-', "
+                        + "'_' and '.'")
             }
             position = listeners.count
             listeners.append(ListenerDraft(name: name, mark: assignment.mark))
@@ -270,7 +278,7 @@ extension ConfigurationDecoder {
             let names = ListenerConfiguration.Kind.allCases.map(\.rawValue)
             return fail(
                 said?.mark ?? draft.mark,
-                "listeners.\(draft.name): say its kind: one of " + names.joined(separator: ", "))
+                "listeners.\(draft.name): set kind to one of " + names.joined(separator: ", "))
         }
         var listener = ListenerConfiguration(name: draft.name, kind: kind)
         let defaults = listener
@@ -300,17 +308,20 @@ extension ConfigurationDecoder {
         checkKinds(configuration.listeners)
         let authentication = configuration.authentication
         if authentication.order.isEmpty {
-            fail(origin("authentication.order"), "authentication.order: name at least one")
+            fail(
+                origin("authentication.order"),
+                "authentication.order: must list at least one method")
         }
         if authentication.order.contains(.password), authentication.passwordFile.isEmpty {
             fail(
                 origin("authentication.order"),
-                "authentication.passwordFile: is needed to check passwords")
+                "authentication.passwordFile: is required when authentication.order contains "
+                    + "'password'")
         }
         if !authentication.passwordFile.isEmpty, !authentication.order.contains(.password) {
             fail(
                 origin("authentication.passwordFile"),
-                "authentication.order: add 'password', or the password file is never asked")
+                "authentication.order: add 'password'; otherwise the password file is never used")
         }
         warnIfCleared(
             "authorisation.file", configuration.authorisation.file, "everything is allowed")
@@ -336,13 +347,13 @@ extension ConfigurationDecoder {
         let mark = origin(path)
         if listener.kind.usesTLS {
             if listener.certificates.isEmpty {
-                fail(mark, "\(path).certificates: is needed for TLS")
+                fail(mark, "\(path).certificates: is required for TLS")
             }
             if listener.certificates.count != listener.keys.count {
-                fail(mark, "\(path).keys: as many are needed as there are certificates")
+                fail(mark, "\(path).keys: must list one key per certificate")
             }
             if listener.clientCertificate != .none, listener.authorities.isEmpty {
-                fail(mark, "\(path).authorities: is needed to check certificates of clients")
+                fail(mark, "\(path).authorities: is required to verify client certificates")
             }
         } else if !listener.certificates.isEmpty {
             fail(mark, "\(path).certificates: a listener of kind \(listener.kind) has no TLS")
@@ -354,7 +365,10 @@ extension ConfigurationDecoder {
         if isForNodes, listener.proxyProtocol {
             fail(mark, "\(path).proxyProtocol: nodes connect directly and send no PROXY header")
         } else if listener.proxyProtocol, listener.trustedNetworks.isEmpty {
-            fail(mark, "\(path).trustedNetworks: say whom the PROXY protocol is believed")
+            fail(
+                mark,
+                "\(path).trustedNetworks: is required with proxyProtocol; list the proxies to "
+                    + "trust")
         }
     }
 
@@ -366,8 +380,8 @@ extension ConfigurationDecoder {
             let path = "listeners.\(listener.name)"
             fail(
                 origin(path),
-                "\(path).address: beyond loopback admin.apiKeyFile is needed; "
-                    + "make a key with 'apus apikey FILE NAME'")
+                "\(path).address: a non-loopback address requires admin.apiKeyFile; create a key "
+                    + "with 'apus apikey FILE NAME'")
         }
     }
 
@@ -379,7 +393,7 @@ extension ConfigurationDecoder {
             if let other = users.updateValue(listener.name, forKey: listener.endpoint.canonical) {
                 fail(
                     origin("listeners.\(listener.name).address"),
-                    "listeners.\(listener.name).address: listener '\(other)' is there already")
+                    "listeners.\(listener.name).address: is already used by listener '\(other)'")
             }
         }
     }
@@ -387,13 +401,15 @@ extension ConfigurationDecoder {
     private mutating func checkKinds(_ listeners: [ListenerConfiguration]) {
         if !listeners.contains(where: { $0.kind.isForClients }) {
             let mark = self.listeners.first { $0.isOff }?.mark ?? .builtIn
-            fail(mark, "listeners: none is for clients, so there is nothing to serve")
+            fail(
+                mark,
+                "listeners: no listener accepts MQTT clients; add a tcp, tls, ws or wss listener")
         }
         for kind in [ListenerConfiguration.Kind.links, .gossip] {
             for other in listeners.filter({ $0.kind == kind }).dropFirst() {
                 fail(
                     origin("listeners.\(other.name)"),
-                    "listeners.\(other.name): a node has one listener of kind \(kind)")
+                    "listeners.\(other.name): a node can have only one listener of kind \(kind)")
             }
         }
         if let gossip = listeners.first(where: { $0.kind == .gossip }),
@@ -401,7 +417,7 @@ extension ConfigurationDecoder {
         {
             fail(
                 origin("listeners.\(gossip.name)"),
-                "listeners.links: is needed beside \(gossip.name), for the other nodes")
+                "listeners.links: is required together with listener \(gossip.name)")
         }
     }
 

@@ -5,9 +5,9 @@ package enum ConfigurationExamples {
         dataDirectory: /var/lib/apus
         listeners:
           tcp: 10.0.0.1:1883          # clients
-          http: 127.0.0.1:8091        # operators of this machine
-          links: 10.0.0.1:7947        # the other nodes
-          gossip: 10.0.0.1:7946       # the other nodes
+          http: 127.0.0.1:8091        # API, health and metrics
+          links: 10.0.0.1:7947        # links between nodes
+          gossip: 10.0.0.1:7946       # membership gossip
         cluster:
           nodes: [10.0.0.1:7947, 10.0.0.2:7947, 10.0.0.3:7947]
           keyFile: /etc/apus/cluster.key
@@ -18,7 +18,7 @@ package enum ConfigurationExamples {
 
     /// An `authorisation.file`.
     package static let rules = """
-        # who may do what; the first rule that matches decides
+        # The first rule that matches decides.
         default deny
         allow publish,subscribe  devices/%c/#
         allow publish            "plant one/alarms"  user=alice,bob  qos=0,1  retain=no
@@ -28,7 +28,7 @@ package enum ConfigurationExamples {
 
     /// An `authentication.banFile`.
     package static let bans = """
-        # who may not connect
+        # One ban per line.
         client   sensor-7        tenant=acme
         client   "my sensor"
         user     mallory         until=2026-12-31T12:00:00Z

@@ -84,37 +84,41 @@ package enum ConfigurationPages {
         return """
             # Configuration
 
-            Generated from the tables of options and settings; do not edit. One YAML file, given
-            with `--config`; `apus check` reads it and says what is wrong, with line and suggestion.
+            This page is generated from the option and setting tables; do not edit it. Apus reads
+            one YAML file, given with `--config`. `apus check` validates it and reports each error
+            with its line and a suggestion.
 
-            Environment variables override the file: `APUS_` and the name, with `__` for each step
-            down (`APUS_LISTENERS__TCP=127.0.0.1:1883`, `APUS_DATA_DIRECTORY=/var/lib/apus`).
-            `--set NAME=VALUE` overrides both. Sizes take `KiB`, `MiB`, `GiB`, `KB`, `MB`, `GB`;
-            times take `ms`, `s`, `m`, `h`, `d`. "reload" options change with SIGHUP, the others
-            with a restart. Relative paths start at the working directory.
+            Environment variables override the file. Their names are `APUS_` followed by the
+            option's name, with `__` between levels (`APUS_LISTENERS__TCP=127.0.0.1:1883`,
+            `APUS_DATA_DIRECTORY=/var/lib/apus`). `--set NAME=VALUE` overrides both. Sizes take the
+            units `KiB`, `MiB`, `GiB`, `KB`, `MB` and `GB`. Durations take `ms`, `s`, `m`, `h` and
+            `d`. Options marked "reload" take effect on SIGHUP; the others need a restart. Paths are
+            relative to the working directory.
 
-            An empty value is an error, because an unset template variable must not switch anything
-            off. To unset an option that an earlier source sets, give `""` with the quotes, or `[]`
-            for a list. A list is written `[a, b]`; in a variable or after `--set`, also `a,b`.
+            An empty value is an error, so that an unset template variable cannot disable anything.
+            To unset an option that an earlier source sets, write `""` including the quotes, or `[]`
+            for a list. Write a list as `[a, b]`. Environment variables and `--set` also accept
+            `a,b`.
 
             ## Options
 
             \(table(OptionTable.rows, standard))
             ## Listeners
 
-            Under `listeners.NAME`. An address alone is enough where the name says the kind:
-            `listeners: {tcp: "0.0.0.0:1883"}`; `off` switches one off. If none for MQTT clients
-            is named, `tcp`, `ws` and `http` are served on loopback, beside those that are named.
-            If one is, only the named ones are served: name `http` too where the API is wanted.
+            These options go under `listeners.NAME`. If the name is also a kind, an address is
+            enough: `listeners: {tcp: "0.0.0.0:1883"}`. The value `off` disables a listener. If no
+            MQTT listener is configured, `tcp`, `ws` and `http` listen on loopback in addition to
+            the configured listeners. Otherwise only the configured listeners start, so add `http`
+            if you need the API.
 
             \(table(OptionTable.listenerRows, listener))
             \(examples)
 
             ## Settings of tenants
 
-            Under `tenantDefaults` for all tenants and under `tenants.NAME` for one. They are read
-            again with SIGHUP, while clients stay connected. A tenant without settings (`acme: {}`)
-            is configured and has the defaults.
+            Put settings under `tenantDefaults` for all tenants, or under `tenants.NAME` for one.
+            SIGHUP reloads them while clients stay connected. A tenant without settings (`acme: {}`)
+            counts as configured and uses the defaults.
 
             \(SettingTable.reference)
             """
@@ -122,7 +126,7 @@ package enum ConfigurationPages {
 
     private static var examples: String {
         """
-        ## Files of rules and bans
+        ## Rule and ban files
 
         [SECURITY.md](SECURITY.md) describes both formats. An `authorisation.file`:
 
@@ -138,25 +142,29 @@ package enum ConfigurationPages {
 
         ## Three machines
 
-        The file of the first; the others have their own addresses under `listeners`, and the
-        same key and list of nodes. They begin when all three are there.
+        This is the file of the first node. The other nodes use their own addresses under
+        `listeners`, and the same key and node list. The cluster starts when all three nodes are
+        running.
 
         ```yaml
         \(ConfigurationExamples.cluster)
         ```
 
-        Make the key once (`head -c 32 /dev/urandom > cluster.key`) and copy it. Add users
-        with `apus passwd /etc/apus/passwords NAME`, and copy that file too. Without passwords
-        clients are served on loopback alone, unless `authentication.anonymous` is `everywhere`.
+        Create the key once (`head -c 32 /dev/urandom > cluster.key`) and copy it to every node. Add
+        users with `apus passwd /etc/apus/passwords NAME`, and copy that file too. Without
+        passwords, only clients on loopback are accepted, unless `authentication.anonymous` is
+        `everywhere`.
 
-        Between the machines open 7947 for TCP and 7946 for TCP and UDP, and to clients 1883.
-        Without `listeners.gossip` nodes gossip on a port that the kernel chooses, so where a
-        firewall stands between them it must be named.
+        Open TCP port 7947 and TCP and UDP port 7946 between the nodes, and port 1883 to clients.
+        Without `listeners.gossip`, nodes gossip on a port that the kernel chooses, so configure
+        that listener if there is a firewall between the nodes.
         """
     }
 
     private static func table<Root>(_ rows: [OptionRow<Root>], _ root: Root) -> String {
-        var page = "| Option | Default | Valid | Changes with | Meaning |\n|---|---|---|---|---|\n"
+        var page =
+            "| Option | Default | Valid values | Applied on | Description "
+            + "|\n|---|---|---|---|---|\n"
         for row in rows {
             let value = row.read(root)
             let text = value.isEmpty ? "" : "`\(value.text)`"

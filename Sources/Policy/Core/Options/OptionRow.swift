@@ -104,7 +104,7 @@ extension OptionRow {
         _ range: ClosedRange<Duration>, _ change: OptionChange, _ reason: String
     ) -> OptionRow {
         let valid =
-            "a time (with ms, s, m, h, d), \(Units.text(duration: range.lowerBound)) to "
+            "a duration (with ms, s, m, h, d), \(Units.text(duration: range.lowerBound)) to "
             + Units.text(duration: range.upperBound)
         return scalar(
             name, valid, change, reason, read: { Units.text(duration: $0[keyPath: path]) }

@@ -18,7 +18,7 @@ package enum OptionSources {
         where name.hasPrefix(prefix) {
             let mark = OptionMark.environment(name: name)
             guard let path = path(of: String(name.dropFirst(prefix.count))) else {
-                warnings.append(OptionError(mark, "is no option and is ignored"))
+                warnings.append(OptionError(mark, "is not a known option and is ignored"))
                 continue
             }
             options.append(.map([nest(path[...], value, mark)], mark))

@@ -10,111 +10,121 @@ package enum OptionTable {
     private static let processRows: [OptionRow<Configuration>] = [
         .text(
             "dataDirectory", \.dataDirectory, "a path", .restart,
-            "Directory for everything that must survive a restart; created if missing."
+            "Directory for all data that must survive a restart. Created if missing."
         ) { !$0.isEmpty },
         .choice(
             "storage", \.storage, .restart,
-            "Keep data on disk, or in memory only: then nothing survives a restart."),
+            "Whether data is kept on disk or only in memory. With `memory`, nothing survives a "
+                + "restart."),
         .integer(
             "loops", \.loops, 0...1_024, zero: "auto", .restart,
-            "Threads with an event loop each; auto is one per processor that the process may use."),
+            "Number of event loop threads. `auto` is one per CPU that the process may use."),
         .flag(
             "pinLoops", \.pinsLoops, .restart,
-            "Pin loops to CPUs if there are as many; switch off where other programs share them."
+            "Pin each loop to a CPU if there are as many loops as CPUs. Disable this if other "
+                + "programs share the CPUs."
         ),
         .flag(
             "gatherEvents", \.gathersEvents, .restart,
-            "Busy loops gather events for up to 250 us (750 with 1,000 clients): less CPU."),
+            "Let busy loops batch I/O events for up to 250 us (750 us with 1,000 clients), which "
+                + "saves CPU."),
         .choice(
             "poller", \.poller, .restart,
-            "The kernel's interface for socket events; auto chooses one and logs which."),
+            "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),
         .flag(
             "fsync.dist", \.fsync.dist, .restart,
-            "Sync the routes of subscriptions to disk before they are acknowledged."),
+            "Sync subscription routes to disk before they are acknowledged."),
         .flag(
             "fsync.inbox", \.fsync.inbox, .restart,
-            "Sync stored sessions and messages before PUBACK; if off, a power cut may lose them."),
+            "Sync persistent sessions and their messages to disk before PUBACK. If disabled, a "
+                + "power failure may lose them."),
         .flag(
             "fsync.retain", \.fsync.retain, .restart,
             "Sync retained messages to disk before they are acknowledged."),
         .flag(
             "fsync.system", \.fsync.system, .restart,
-            "Sync changes of the cluster's membership to disk before they are acknowledged."),
+            "Sync cluster membership changes to disk before they are acknowledged."),
         .duration(
             "syncInterval", \.syncInterval, .zero...(.milliseconds(100)), .restart,
-            "Least time between two syncs, for disks with few IOPS or a price for each: writes "
-                + "that come meanwhile share the next one."),
+            "Minimum time between two disk syncs; writes that arrive in between share the next "
+                + "one. Useful for disks with few IOPS or a cost per operation."),
     ]
 
     private static let clusterRows: [OptionRow<Configuration>] = [
         .list(
             "cluster.nodes", \.cluster.nodes, "addresses or names with a port", .restart,
-            "The `links` listeners of all nodes that a new cluster starts with, the same on each.",
+            "The `links` addresses of all initial members of a new cluster. Must be the same on "
+                + "every node.",
             print: \.description, parse: { SeedAddress($0) }),
         .list(
             "cluster.join", \.cluster.join, "addresses or names with a port", .restart,
-            "Seed nodes: the `links` listeners of one or more nodes of a running cluster that "
-                + "this node joins. A DNS name may have many addresses.",
+            "Seed nodes: the `links` addresses of one or more nodes of a running cluster to join. "
+                + "A DNS name may resolve to several addresses.",
             print: \.description, parse: { SeedAddress($0) }),
         .text(
             "cluster.address", \.cluster.address, "an address or a name with a port", .restart,
-            "The address advertised to other nodes. By default that of `listeners.links`; for a "
-                + "wildcard there, the node finds its own address."
+            "The address advertised to other nodes. Defaults to the address of `listeners.links`; "
+                + "if that is a wildcard, the node detects its own address."
         ) { SeedAddress($0) != nil },
         .text(
-            "cluster.clientAddress", \.cluster.clientAddress, "a host, perhaps with a port",
+            "cluster.clientAddress", \.cluster.clientAddress, "a host with an optional port",
             .restart,
-            "The address advertised to clients, which must lead to this node alone. Nodes that "
-                + "stop redirect their MQTT 5 clients there (server reference)."
+            "The address advertised to clients, which must lead to this node only. Other nodes "
+                + "redirect their MQTT 5 clients to it when they stop (Server Reference)."
         ) { Configuration.Cluster.isClientAddress($0) },
         .text(
             "cluster.keyFile", \.cluster.keyFile, "a path", .restart,
-            "Shared secret of 32 random bytes or more; authenticates and encrypts node traffic."
+            "File with a shared secret of at least 32 random bytes, which authenticates and "
+                + "encrypts traffic between nodes."
         ),
         .flag(
             "cluster.insecure", \.cluster.isInsecure, .restart,
-            "Allow unencrypted, unauthenticated traffic between machines."),
+            "Allow unencrypted, unauthenticated traffic between nodes on different hosts."),
         .integer(
             "cluster.voters", \.cluster.voters, 1...7, .restart,
-            "Voting replicas of each range in a new cluster, an odd number, the same on each node: "
-                + "of 3 one may fail, of 5 two."),
+            "Number of voting replicas per range in a new cluster. Must be odd and the same on "
+                + "every node. 3 voters tolerate one failure, and 5 tolerate two."),
         .integer(
             "cluster.replicas", \.cluster.replicas, 1...255, .restart,
-            "Nodes of a new cluster that replicate routes and retained messages, `cluster.voters` "
-                + "at least; the same on each node. Further nodes ask them for every publish."),
+            "Number of nodes in a new cluster that replicate routes and retained messages, at "
+                + "least `cluster.voters`. Must be the same on every node. Other nodes query "
+                + "them for every publish."),
     ]
 
     private static let accessRows: [OptionRow<Configuration>] = [
         .list(
             "authentication.order", \.authentication.order,
             "password, certificate, anonymous", .reload,
-            "Methods in the order tried; the first that knows the kind of credentials decides.",
+            "Authentication methods in the order in which they are tried. The first one that "
+                + "handles the client's kind of credentials decides.",
             print: \.rawValue, parse: { .init(rawValue: $0) }),
         .choice(
             "authentication.anonymous", \.authentication.anonymous, .reload,
-            "Where anonymous clients may connect from. The user name that they give counts only "
-                + "if `order` has nothing but `anonymous`."),
+            "Where anonymous clients may connect from. Their user name is used only if "
+                + "`anonymous` is the only method in `order`."),
         .text(
             "authentication.passwordFile", \.authentication.passwordFile, "a path", .reload,
-            "Users with hashed passwords, made by `apus passwd`; mosquitto's files are read too."),
+            "Password file, created by `apus passwd`. mosquitto password files are also accepted."),
         .choice(
             "authentication.certificateUser", \.authentication.certificateUser, .reload,
             "The field of the client certificate that holds the user name."),
         .text(
             "authentication.banFile", \.authentication.banFile, "a path", .reload,
-            "Banned client ids, users, addresses and networks."),
+            "File of banned client IDs, users, addresses and networks."),
         .integer(
             "authentication.hashThreads", \.authentication.hashThreads, 1...64, .restart,
-            "Threads that verify password hashes."),
+            "Number of threads that verify password hashes."),
         .integer(
             "authentication.hashQueue", \.authentication.hashQueue, 1...1_000_000, .restart,
-            "Passwords that may wait to be verified; more are answered with server busy."),
+            "Maximum number of passwords waiting for verification. Further clients get Server "
+                + "busy."),
         .text(
             "authorisation.file", \.authorisation.file, "a path", .reload,
-            "Access rules (ACL); without a file everything is allowed."),
+            "File of access rules (ACL). Without it, everything is allowed."),
         .choice(
             "authorisation.format", \.authorisation.format, .reload,
-            "The format of that file; `mosquitto` reads an `acl_file` with mosquitto's meaning."),
+            "Format of `authorisation.file`. `mosquitto` reads an `acl_file` with mosquitto's "
+                + "semantics."),
         .flag(
             "tenancy.fromUsername", \.tenancy.fromUsername, .reload,
             "Take the tenant from user names of the form `tenant/user`. With "
@@ -131,30 +141,33 @@ package enum OptionTable {
     private static let limitRows: [OptionRow<Configuration>] = [
         .integer(
             "limits.connections", \.limits.connections, 0...100_000_000, zero: "unlimited",
-            .reload, "Maximum connections of the whole node."),
+            .reload, "Maximum number of connections on the node."),
         .integer(
             "limits.connectRate", \.limits.connectRate, 0...10_000_000, zero: "unlimited", .reload,
-            "Maximum new connections per second of the whole node."),
+            "Maximum number of new connections per second on the node."),
         .bytes(
             "limits.memory", \.limits.memory, 0...(1 << 50), zero: "auto", .reload,
-            "Memory the node may use; auto is that of the machine or its control group (cgroup)."),
+            "Memory that the node may use. `auto` is the memory of the host or of its cgroup."),
         .integer(
             "limits.memoryHighPercent", \.limits.memoryHighPercent, 10...100, .reload,
-            "Share of `limits.memory` above which connections are refused and publishers slowed."),
+            "Percentage of `limits.memory` above which new connections are refused and "
+                + "publishers are slowed down."),
         .duration(
             "limits.loopLag", \.limits.loopLag, .milliseconds(10)...(.seconds(60)), .reload,
-            "Lag of an event loop above which it refuses new connections."),
+            "Event loop lag above which the loop refuses new connections."),
         .bytes(
             "limits.diskReserve", \.limits.diskReserve, 0...1_152_921_504_606_846_976, .reload,
-            "Free disk space below which messages that would be stored are refused."),
+            "Minimum free disk space. Below it, messages that would need to be stored are "
+                + "refused."),
         .bytes(
             "limits.queuedBytes", \.limits.queuedBytesOption, 0...(1 << 60), zero: "auto", .reload,
             "Budget for the messages queued for all persistent sessions and shared groups on a "
-                + "node; auto is half of the data disk, or a quarter of limits.memory with "
-                + "storage: memory. Near the budget the largest backlogs are refused first."),
+                + "node. `auto` is half of the data disk, or a quarter of `limits.memory` with "
+                + "`storage: memory`. Near the budget, messages for the largest backlogs are "
+                + "refused first."),
         .bytes(
             "limits.bytesBeforeConnect", \.limits.bytesBeforeConnect, 1_024...268_435_456, .reload,
-            "Maximum size of a CONNECT packet, which comes before authentication."),
+            "Maximum size of a CONNECT packet, which is read before authentication."),
     ]
 
     private static let operationRows: [OptionRow<Configuration>] = [
@@ -164,21 +177,23 @@ package enum OptionTable {
             "log.events", \.log.events, .restart, "The lowest severity of events that are logged."),
         .duration(
             "shutdown.drainTimeout", \.shutdown.drainTimeout, .zero...(.seconds(3_600)), .reload,
-            "How long a stopping node waits for its clients to leave."),
+            "How long a stopping node waits for its clients to disconnect."),
         .integer(
             "shutdown.disconnectRate", \.shutdown.disconnectRate, 1...10_000_000, .reload,
-            "Clients disconnected per second at shutdown, so that not all reconnect at once."),
+            "Number of clients disconnected per second at shutdown, so that they do not all "
+                + "reconnect at once."),
         .text(
             "admin.apiKeyFile", \.admin.apiKeyFile, "a path", .reload,
-            "API keys, made by `apus apikey`; without them the API is served on loopback only."),
+            "API key file, created by `apus apikey`. Without it, the API is served on loopback "
+                + "only."),
         .bytes(
             "admin.bodyBytesMax", \.admin.bodyBytesMax, 1_024...268_435_456, .reload,
-            "Maximum size of a request body of the HTTP API."),
+            "Maximum size of an HTTP API request body."),
         .duration(
             "sysTopicsInterval", \.sysTopicsInterval, .zero...(.seconds(86_400)), .reload,
-            "How often the $SYS topics are published; 0 is never."),
+            "How often the $SYS topics are published. 0 disables them."),
         .text(
-            "sysTopicsTenant", \.sysTopicsTenant, "a tenant's name", .restart,
+            "sysTopicsTenant", \.sysTopicsTenant, "a tenant name", .restart,
             "The tenant whose clients may read the $SYS topics."
         ) { TenantName($0) != nil },
     ]
@@ -190,35 +205,36 @@ package enum OptionTable {
     private static let connectionRows: [OptionRow<ListenerConfiguration>] = [
         .choice(
             "kind", \.kind, .restart,
-            "The protocol; a listener named like one of these needs no `kind`."
+            "The protocol. May be omitted if the listener's name is one of these values."
         ),
         .address(
             "address", \.endpoint, .restart,
             "The address to listen on; loopback by default. Port 0 lets the kernel choose. "
                 + "`links` and `gossip` also take a DNS name."),
         .text(
-            "tenant", \.tenant, "a tenant's name", .restart,
-            "The tenant of clients that neither user name nor certificate assigns to one."
+            "tenant", \.tenant, "a tenant name", .restart,
+            "The tenant of clients whose user name and certificate do not specify one."
         ) { TenantName($0) != nil },
         .integer(
             "backlog", \.backlog, 1...65_535, .restart,
-            "Length of the kernel's queue of connections to be accepted (listen backlog)."),
+            "Length of the kernel's accept queue (listen backlog)."),
         .integer(
             "connections", \.connections, 0...100_000_000, zero: "unlimited", .restart,
-            "Maximum connections of the listener."),
+            "Maximum number of connections on the listener."),
         .integer(
             "connectRate", \.connectRate, 0...10_000_000, zero: "unlimited", .restart,
-            "Maximum new connections per second of the listener."),
+            "Maximum number of new connections per second on the listener."),
         .integer(
             "connectionsPerAddress", \.connectionsPerAddress, 0...100_000_000, zero: "unlimited",
             .restart,
-            "Maximum connections from one client address; an IPv6 /64 network counts as one."),
+            "Maximum number of connections from one client address. An IPv6 /64 counts as one "
+                + "address."),
         .integer(
             "connectRatePerAddress", \.connectRatePerAddress, 0...10_000_000, zero: "unlimited",
-            .restart, "Maximum new connections per second from one client address."),
+            .restart, "Maximum number of new connections per second from one client address."),
         .duration(
             "connectTimeout", \.connectTimeout, .milliseconds(100)...(.seconds(600)), .restart,
-            "Time for TLS handshake, WebSocket upgrade and CONNECT together."),
+            "Timeout for the TLS handshake, WebSocket upgrade and CONNECT together."),
         .flag(
             "proxyProtocol", \.proxyProtocol, .restart,
             "Take client addresses from the PROXY protocol (version 1 or 2) of a load balancer."),
@@ -228,38 +244,38 @@ package enum OptionTable {
             parse: { IPNetwork($0) }),
         .text(
             "path", \.path, "a path that begins with /", .restart,
-            "The only URL path of the WebSocket; if unset, `/mqtt` and `/` are served."
+            "The WebSocket URL path. If unset, `/mqtt` and `/` are served."
         ) { $0.hasPrefix("/") },
         .bytes(
             "headerBytes", \.headerBytes, 1_024...1_048_576, .restart,
             "Maximum size of the HTTP header of a WebSocket upgrade, cookies included."),
         .list(
             "origins", \.origins, "origins such as https://example.org", .restart,
-            "Origins of web pages that may open a WebSocket. If unset, all may, but only pages "
-                + "from this machine count as local clients.",
+            "Origins of web pages that may open a WebSocket. If unset, all origins may, but only "
+                + "pages from this host count as local clients.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
     ]
 
     private static let secureRows: [OptionRow<ListenerConfiguration>] = [
         .list(
             "certificates", \.certificates, "paths", .reload,
-            "Certificate chains in PEM form; with several, the client's server name (SNI) chooses. "
-                + "One name may have both an ECDSA and an RSA certificate.",
+            "Certificate chains in PEM format. With several, one is selected by the client's "
+                + "server name (SNI). A name may have both an ECDSA and an RSA certificate.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .list(
             "keys", \.keys, "paths", .reload,
-            "Private keys of the certificates in PEM form, in the same order.",
+            "Private keys in PEM format, in the same order as the certificates.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .text(
             "keyPasswordFile", \.keyPasswordFile, "a path", .reload,
             "A file whose first line is the password of encrypted private keys."),
         .list(
             "ciphers", \.ciphers, "OpenSSL cipher names or patterns", .reload,
-            "Ciphers for TLS 1.2, in order of preference; by default those of OpenSSL.",
+            "Ciphers for TLS 1.2, in order of preference. Defaults to OpenSSL's list.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .list(
             "cipherSuites", \.cipherSuites, "names such as TLS_AES_128_GCM_SHA256", .reload,
-            "Cipher suites for TLS 1.3, in order of preference; by default those of OpenSSL.",
+            "Cipher suites for TLS 1.3, in order of preference. Defaults to OpenSSL's list.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .choice(
             "clientCertificate", \.clientCertificate, .restart,
@@ -275,6 +291,7 @@ package enum OptionTable {
         .choice("minimumTLS", \.minimumTLS, .restart, "The oldest TLS version that is accepted."),
         .integer(
             "handshakes", \.handshakes, 1...1_000_000, .restart,
-            "Maximum concurrent TLS handshakes of the listener on one loop; more are refused."),
+            "Maximum number of concurrent TLS handshakes per loop. Further connections are "
+                + "refused."),
     ]
 }

@@ -88,7 +88,7 @@ package struct SettingRow: Sendable {
 
     /// Writes a value that `allows` has accepted.
     package func write(_ value: SettingValue, to settings: inout TenantSettings) {
-        invariant(allows(value), "\(name) = \(value)")
+        invariant(allows(value), "invalid value \(value) for setting \(name)")
         switch (field, value) {
         case (.flag(let path), .number(let value)): settings[keyPath: path] = value == 1
         case (.number(let path, _, _), .number(let value)): settings[keyPath: path] = value
@@ -150,7 +150,7 @@ package struct SettingRow: Sendable {
         case .policy:
             return SlowConsumerPolicy.allCases.map(\.name).joined(separator: ", ")
         case .groups:
-            return "names with commas between (\(GroupNames.bytesMax) bytes in all), or * for all"
+            return "comma-separated names (at most \(GroupNames.bytesMax) bytes), or * for all"
         }
     }
 
@@ -196,12 +196,12 @@ package enum SettingError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .unknown(let name, let suggestion):
-            "there is no setting '\(name.escapedForLog)'"
+            "unknown setting '\(name.escapedForLog)'"
                 + (suggestion.map { "; did you mean '\($0)'?" } ?? "")
         case .badValue(let setting, let value, let valid):
             "\(setting): '\(value.escapedForLog)' is not allowed; it must be \(valid)"
         case .contradiction(let text): text
-        case .badBytes(let text): "stored settings are damaged: \(text)"
+        case .badBytes(let text): "stored settings are corrupt: \(text)"
         }
     }
 }

@@ -3,34 +3,33 @@ let referenceSettingRows: [SettingRow] = [
     SettingRow(
         1, "MQTT3Enabled", .flag(\.mqtt31Enabled),
         .none, .nextPacket,
-        "Accept MQTT 3.1; turned off, its clients are sent away (reason code 0x98)."),
+        "Accept MQTT 3.1. Disabling it disconnects those clients (reason code 0x98)."),
     SettingRow(
         2, "MQTT4Enabled", .flag(\.mqtt311Enabled),
         .none, .nextPacket,
-        "Accept MQTT 3.1.1; turned off, its clients are sent away (reason code 0x98)."),
+        "Accept MQTT 3.1.1. Disabling it disconnects those clients (reason code 0x98)."),
     SettingRow(
         3, "MQTT5Enabled", .flag(\.mqtt5Enabled),
         .none, .nextPacket,
-        "Accept MQTT 5.0; turned off, its clients are sent away (reason code 0x98)."),
+        "Accept MQTT 5.0. Disabling it disconnects those clients (reason code 0x98)."),
     SettingRow(
         4, "NoLWTWhenServerShuttingDown", .optionalFlag(\.noWillWhenServerShuttingDown),
         .none, .nextPacket,
-        "Wills at an orderly shutdown: true discards them, false publishes them, auto publishes "
-            + "those of clients that do not reconnect."),
+        "What happens to wills at a graceful shutdown: `true` discards them, `false` publishes "
+            + "them, and `auto` publishes only those of clients that do not reconnect."),
     SettingRow(
         5, "DebugModeEnabled", .flag(\.debugModeEnabled),
         .none, .nextPacket,
-        "Emit the events of every single message (PUB_ACKED, QOS1_PUSHED, DISTED "
-            + "and so on)."),
+        "Emit per-message events such as PUB_ACKED, QOS1_PUSHED and DISTED."),
     SettingRow(
         6, "ForceTransient", .flag(\.forceTransient),
         .none, .nextConnect,
-        "Treat every session as one that ends with its connection."),
+        "Make every session transient, so that it ends with its connection."),
     SettingRow(
         7, "ByPassPermCheckError", .flag(\.bypassPermissionCheckError),
         .none, .nextPacket,
-        "Let an action pass if its permission check fails to answer. Off: it is "
-            + "refused."),
+        "Allow an action if its permission check fails with an error. If false, the action is "
+            + "denied."),
     SettingRow(
         8, "PayloadFormatValidationEnabled", .flag(\.payloadFormatValidationEnabled),
         .none, .nextPacket,
@@ -54,71 +53,69 @@ let referenceSettingRows: [SettingRow] = [
     SettingRow(
         13, "MaximumQoS", .number(\.maximumQoS, 0...2, unlimited: nil),
         .none, .nextPacket,
-        "The highest QoS of a publish or will (reason code 0x9B)."),
+        "Maximum QoS of a publish or will (reason code 0x9B)."),
     SettingRow(
         14, "MaxTopicLevelLength", .number(\.topicLevelLengthMax, 1...65_535, unlimited: nil),
         .characters, .nextPacket,
-        "The longest level of a topic."),
+        "Maximum length of one topic level, counted in UTF-8 bytes."),
     SettingRow(
         15, "MaxTopicLevels", .number(\.topicLevelsMax, 1...65_535, unlimited: nil),
         .none, .nextPacket,
-        "The most levels of a topic."),
+        "Maximum number of levels in a topic."),
     SettingRow(
         16, "MaxTopicLength", .number(\.topicLengthMax, 1...65_535, unlimited: nil),
         .characters, .nextPacket,
-        "The longest topic or topic filter; a filter with a wildcard or a share name has 65280 "
-            + "at most."),
+        "Maximum length of a topic or topic filter, counted in UTF-8 bytes. A filter with a "
+            + "wildcard or a share name is also limited to 65280."),
     SettingRow(
         17, "MaxTopicAlias", .number(\.topicAliasMax, 0...65_535, unlimited: nil),
         .none, .nextConnect,
-        "The highest topic alias of a client; also how many the server uses "
-            + "towards it."),
+        "Highest topic alias that a client may use. Also limits the aliases that the server uses "
+            + "for that client."),
     SettingRow(
         18, "MaxSharedGroupMembers", .number(\.sharedGroupMembersMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,
-        "Members of one group of one shared filter."),
+        "Maximum members of one shared subscription group."),
     SettingRow(
         19, "MaxTopicFiltersPerInbox",
         .number(\.topicFiltersPerSessionMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,
-        "Subscriptions of one session."),
+        "Maximum subscriptions of one session."),
     SettingRow(
         20, "MsgPubPerSec", .number(\.publishesPerSecond, 0...1_000_000, unlimited: 0),
         .perSecond, .nextPacket,
-        "Publishes per second of one connection (reason code 0x96)."),
+        "Maximum publish rate of one connection (reason code 0x96)."),
     SettingRow(
         21, "ReceivingMaximum", .number(\.receiveMaximum, 1...65_535, unlimited: 0),
         .messages, .nextConnect,
-        "QoS 1 and 2 publishes of a client that may be open at once; an MQTT 5 client that sends "
-            + "more is disconnected (reason code 0x93). If unlimited, reading pauses at 200."),
+        "Maximum in-flight QoS 1 and 2 publishes from one client. An MQTT 5 client that exceeds "
+            + "it is disconnected (reason code 0x93). If unlimited, reading pauses at 200."),
     SettingRow(
         22, "InBoundBandWidth", .number(\.inboundBytesPerSecond, 0...Int.max, unlimited: 0),
         .bytesPerSecond, .nextPacket,
-        "Bytes per second read from one connection; reading slows down."),
+        "Maximum read rate of one connection. Reading is throttled."),
     SettingRow(
         23, "OutBoundBandWidth", .number(\.outboundBytesPerSecond, 0...Int.max, unlimited: 0),
         .bytesPerSecond, .nextPacket,
-        "Bytes per second of messages written to one connection; the rest waits in the "
-            + "session's queue."),
+        "Maximum rate at which messages are written to one connection. Further messages wait in "
+            + "the session's queue."),
     SettingRow(
         24, "MaxLastWillBytes", .number(\.willBytesMax, 1...262_144_000, unlimited: nil),
         .bytes, .nextConnect,
-        "The largest will payload; the packet limit holds as well."),
+        "Maximum size of a will payload. The packet size limit also applies."),
     SettingRow(
         25, "MaxUserPayloadBytes", .number(\.packetBytesMax, 1...268_435_456, unlimited: nil),
         .bytes, .nextConnect,
-        "The largest packet, announced in CONNACK; also the largest body of an "
-            + "API publish."),
+        "Maximum packet size, announced in CONNACK. Also limits the body of an API publish."),
     SettingRow(
         26, "MinSendPerSec", .number(\.sendWindowMin, 1...65_535, unlimited: nil),
         .messages, .nextPacket,
-        "The least number of unacknowledged messages towards a client that reads "
-            + "slowly."),
+        "Minimum send window (unacknowledged messages) for a client that reads slowly."),
     SettingRow(
         27, "MaxResendTimes", .number(\.resendTimesMax, 0...Int.max, unlimited: nil),
         .none, .none,
-        "Re-sending inside a connection is forbidden by MQTT 5; a message is sent "
-            + "again only after a reconnect."),
+        "MQTT 5 forbids resending within a connection, so a message is resent only after a "
+            + "reconnect."),
     SettingRow(
         28, "ResendTimeoutSeconds", .number(\.resendTimeoutSeconds, 1...Int.max, unlimited: nil),
         .seconds, .none,
@@ -127,50 +124,50 @@ let referenceSettingRows: [SettingRow] = [
         29, "MaxTopicFiltersPerSub",
         .number(\.topicFiltersPerSubscribeMax, 1...1_000, unlimited: nil),
         .none, .nextPacket,
-        "Topic filters in one SUBSCRIBE or UNSUBSCRIBE."),
+        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE."),
     SettingRow(
         30, "MaxGroupFanout", .number(\.groupFanoutMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,
-        "Shared groups served per message."),
+        "Maximum shared groups that receive one message."),
     SettingRow(
         31, "MaxPersistentFanout", .number(\.persistentFanoutMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,
-        "Stored sessions that receive one message, shared groups apart."),
+        "Maximum persistent sessions that receive one message, not counting shared groups."),
     SettingRow(
         32, "MaxPersistentFanoutBytes",
         .number(\.persistentFanoutBytesMax, 1...Int.max, unlimited: Int.max),
         .bytes, .nextPacket,
-        "Bytes of one message over all stored sessions that receive it."),
+        "Maximum total size of one message's copies for all persistent sessions that receive it."),
     SettingRow(
         33, "MaxSessionExpirySeconds",
         .optionalNumber(\.sessionExpirySecondsMax, 1...0xFFFF_FFFF),
         .seconds, .nextConnect,
-        "The longest session expiry, and that of every persistent 3.x session. With auto, a 3.x "
-            + "session lasts 30 days and an MQTT 5 session as long as it asks."),
+        "Maximum session expiry, which is also the expiry of every persistent MQTT 3.x session. "
+            + "With `auto`, an MQTT 3.x session lasts 30 days and an MQTT 5 session as long as "
+            + "it requests."),
     SettingRow(
         34, "MinSessionExpirySeconds",
         .number(\.sessionExpirySecondsMin, 1...0xFFFF_FFFF, unlimited: nil),
         .seconds, .nextConnect,
-        "The shortest session expiry other than 0."),
+        "Minimum session expiry other than 0."),
     SettingRow(
         35, "MinKeepAliveSeconds", .number(\.keepAliveSecondsMin, 1...65_534, unlimited: nil),
         .seconds, .nextConnect,
-        "The shortest keep alive other than 0; a shorter one is raised and the "
-            + "client told."),
+        "Minimum keep alive other than 0. A shorter one is raised, and MQTT 5 clients receive "
+            + "the new value in CONNACK."),
     SettingRow(
         36, "SessionInboxSize",
         .number(\.sessionQueueMessagesMax, 1...1_000_000_000, unlimited: nil),
         .messages, .nextPacket,
-        "Messages queued for one session or shared group; "
-            + "QoS 0 of an offline session is bounded "
-            + "apart by the same number."),
+        "Maximum messages queued for one session or shared group. The QoS 0 messages of an "
+            + "offline session have a separate limit of the same size."),
     SettingRow(
         37, "QoS0DropOldest", .flag(\.qos0DropOldest),
         .none, .nextPacket,
-        "A full QoS 0 queue drops its oldest message instead of the newest."),
+        "When a QoS 0 queue is full, drop its oldest message instead of the newest."),
     SettingRow(
         38, "RetainMessageMatchLimit",
         .number(\.retainedMatchesMax, 0...Int(Int32.max), unlimited: Int(Int32.max)),
         .messages, .nextPacket,
-        "Retained messages sent per topic filter of a SUBSCRIBE."),
+        "Maximum retained messages sent per topic filter of a SUBSCRIBE."),
 ]

@@ -30,7 +30,7 @@ package enum SettingTable {
 
     /// The settings part of the reference page, in Markdown.
     package static var reference: String {
-        var page = "| Setting | Default | Valid | Unit | Changes apply | Meaning |\n"
+        var page = "| Setting | Default | Valid values | Unit | Changes apply | Description |\n"
         page += "|---|---|---|---|---|---|\n"
         for row in rows {
             page += "| `\(row.name)` | \(row.text(row.defaultValue)) | \(row.validText) "

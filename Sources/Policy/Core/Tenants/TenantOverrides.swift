@@ -85,7 +85,7 @@ package struct TenantOverrides: Equatable, Sendable {
             var reader = ByteReader(bytes)
             let version = try reader.readUInt8(bytes)
             guard version == Self.formatVersion || version == Self.formatVersionWithTexts else {
-                throw SettingError.badBytes("format version \(version) is not known")
+                throw SettingError.badBytes("unknown format version \(version)")
             }
             values = [:]
             for _ in 0..<(try reader.readUInt16(bytes)) {
@@ -98,7 +98,8 @@ package struct TenantOverrides: Equatable, Sendable {
                 let range = try reader.takeLengthPrefixed16(bytes).range
                 let text = bytes.withUnsafeBytes { String(validating: $0[range], as: UTF8.self) }
                 guard kind == 1, let text else {
-                    throw SettingError.badBytes("row \(number) has neither a number nor a text")
+                    throw SettingError.badBytes(
+                        "the value of row \(number) is neither a number nor valid text")
                 }
                 values[number] = .text(text)
             }
@@ -108,7 +109,7 @@ package struct TenantOverrides: Equatable, Sendable {
         } catch let error as SettingError {
             throw error
         } catch {
-            throw .badBytes("they end too early")
+            throw .badBytes("the data is truncated")
         }
     }
 }

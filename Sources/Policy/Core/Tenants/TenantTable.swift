@@ -65,7 +65,7 @@ package struct TenantTable: Sendable {
             return
         }
         guard stored[tenant] != nil || stored.count < Self.maximumTenants else {
-            throw .contradiction("there are \(stored.count) tenants already, which is the limit")
+            throw .contradiction("tenant limit reached: \(stored.count) tenants already exist")
         }
         let base = configured[tenant].map { $0.applied(to: defaults.applied(to: .standard)) }
         let checked = overrides.check(over: base ?? defaults.applied(to: .standard))

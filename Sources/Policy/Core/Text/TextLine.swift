@@ -77,7 +77,7 @@ package struct TextLine: Sendable {
             part.unicodeScalars.append(escaped ?? scalar)
         }
         if text.unicodeScalars.contains(where: \.isCurlyQuote) { throw curlyQuotes }
-        throw error("has an open quotation mark", "close it with \"")
+        throw error("has an unterminated quote", "close it with \"")
     }
 
     /// A rule with one of these characters would load and then match nothing.

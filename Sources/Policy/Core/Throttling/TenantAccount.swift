@@ -24,7 +24,9 @@ package final class TenantAccount: Sendable {
     package func giveBack(_ resource: ResourceType, _ amount: Int) {
         if resource.isRate { return }
         let before = cells.subtract(Int(resource.rawValue), UInt64(amount))
-        invariant(before >= UInt64(amount), "\(resource.name): gave back \(amount) of \(before)")
+        invariant(
+            before >= UInt64(amount),
+            "\(resource.name): released \(amount) but only \(before) was in use")
     }
 
     /// Changes a total that is counted elsewhere and only made known here.

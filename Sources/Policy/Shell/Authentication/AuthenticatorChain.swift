@@ -26,8 +26,9 @@ package struct AuthenticatorChain: Authenticator {
             guard case .notMine = response else { return response }
         }
         if let method = request.method {
-            return .refused(.badMethod("no authenticator speaks the method '\(method)'"))
+            return .refused(.badMethod("unsupported authentication method '\(method)'"))
         }
-        return .refused(.notAuthorized("no authenticator knows the client"))
+        return .refused(
+            .notAuthorized("no method in authentication.order accepts the client's credentials"))
     }
 }

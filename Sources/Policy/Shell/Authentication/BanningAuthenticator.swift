@@ -13,7 +13,7 @@ struct BanningAuthenticator: Authenticator {
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        if bansRequest(request) { return .refused(.banned("banned by client id or address")) }
+        if bansRequest(request) { return .refused(.banned("banned by client ID or address")) }
         let check = BanCheck(
             clientID: request.clientID, address: request.address, bans: bansClient)
         return inner.authenticate(request) { completion(check.applyBans($0)) }.map(check.applyBans)
