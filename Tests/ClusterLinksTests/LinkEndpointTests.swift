@@ -12,7 +12,7 @@ struct LinkEndpointTests {
         return BlockChecker.encode([UInt64(body.count) << 32], 0).prefix(4) + body
     }
 
-    @Test("every loop reaches every loop, in order", arguments: PollerKind.backends)
+    @Test("blocks from every loop reach every loop in order", arguments: PollerKind.backends)
     func allToAll(poller: PollerKind) throws {
         let rig = try LinkRig(poller)
         rig.meet()
@@ -47,7 +47,9 @@ struct LinkEndpointTests {
         }
     }
 
-    @Test("a new life of a node is told before its first block", arguments: PollerKind.backends)
+    @Test(
+        "a peer's restart is reported before its first block is delivered",
+        arguments: PollerKind.backends)
     func newLife(poller: PollerKind) throws {
         let rig = try LinkRig(poller) {
             $0.retryMax = .milliseconds(20)
@@ -77,7 +79,7 @@ struct LinkEndpointTests {
         #expect(fresh.handlers[0].blocks.map(\.bytes) == [[4]])
     }
 
-    @Test("what is sent once a new life is known waits for it")
+    @Test("blocks sent after a peer's new epoch is known wait for the new process")
     func knownLife() throws {
         let rig = try LinkRig(.epoll) { $0.retryMax = .milliseconds(20) }
         rig.meet()
@@ -100,7 +102,7 @@ struct LinkEndpointTests {
         #expect(fresh.handlers[0].blocks.map(\.bytes) == [[3]])
     }
 
-    @Test("a node that comes back under its old incarnation is heard all the same")
+    @Test("a node that restarts with its old incarnation can still communicate")
     func sameIncarnation() throws {
         let rig = try LinkRig(.epoll)
         rig.meet()
@@ -124,7 +126,9 @@ struct LinkEndpointTests {
         #expect(fresh.handlers[0].blocks.map(\.bytes) == [[5]])
     }
 
-    @Test("a long block arrives in parts, cut between frames", arguments: PollerKind.backends)
+    @Test(
+        "a large block arrives in parts that are split at frame boundaries",
+        arguments: PollerKind.backends)
     func parts(poller: PollerKind) throws {
         let rig = try LinkRig(poller) { $0.blockBytesMax = 500_000 }
         rig.meet()
@@ -147,7 +151,7 @@ struct LinkEndpointTests {
         }
     }
 
-    @Test("passing blocks arrive on an open link and are dropped without one")
+    @Test("best-effort blocks are delivered on an open link and dropped without one")
     func passing() throws {
         let rig = try LinkRig(.epoll)
         let handler = rig.nodes[0].handlers[2]
@@ -163,7 +167,7 @@ struct LinkEndpointTests {
         #expect(handler.links.backlog == 0)
     }
 
-    @Test("a block beyond the limit is taken alone, and dead nodes leave the living their share")
+    @Test("an oversized block is accepted alone, and dead peers cannot use up a live peer's share")
     func limits() throws {
         let rig = try LinkRig(.epoll) {
             $0.unconfirmedMax = 100_000
@@ -190,7 +194,7 @@ struct LinkEndpointTests {
         #expect(handler.links.backlog == 0)
     }
 
-    @Test("a block beyond the limit waits for half of the room, not for all of it")
+    @Test("an oversized block needs only half of the buffer to be free")
     func longBlock() throws {
         let rig = try LinkRig(.epoll) { $0.unconfirmedMax = 100_000 }
         let handler = rig.nodes[0].handlers[0]
@@ -204,7 +208,9 @@ struct LinkEndpointTests {
         #expect(late == [.taken, .full, .taken])
     }
 
-    @Test("a node that reads nothing costs what may be unconfirmed", arguments: PollerKind.backends)
+    @Test(
+        "a peer that stops reading uses no more memory than the unconfirmed limit",
+        arguments: PollerKind.backends)
     func stalled(poller: PollerKind) throws {
         let rig = try LinkRig(poller) {
             $0.blockBytesMax = 1_000_000
@@ -236,7 +242,9 @@ struct LinkEndpointTests {
         #expect(target.blocks.map(\.bytes) == (0..<sent).map { block($0, 50_000) })
     }
 
-    @Test("a loop that takes no mail holds back its senders", arguments: PollerKind.backends)
+    @Test(
+        "a loop that takes no mail applies backpressure to its senders",
+        arguments: PollerKind.backends)
     func stalledLoop(poller: PollerKind) throws {
         let rig = try LinkRig(poller) {
             $0.blockBytesMax = 1_000_000
@@ -253,7 +261,7 @@ struct LinkEndpointTests {
             sent += 1
             rig.run(turns: 20) { false }
         }
-        #expect(sent < 400, "nothing held the sender back")
+        #expect(sent < 400, "the sender got no backpressure")
         #expect(node.loops.reduce(0) { $0 + $1.blockBytes } < 12_000_000)
         node.stalled = nil
         rig.run { node.handlers[2].blocks.count == sent && handler.links.backlog == 0 }

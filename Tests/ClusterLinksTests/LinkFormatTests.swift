@@ -2,7 +2,7 @@ import Base
 import Cluster
 import Testing
 
-@Suite("Formats of links")
+@Suite("Link formats")
 struct LinkFormatTests {
     private let identity = LinkIdentity(
         address: WorkerAddress(node: NodeID(0x0102), worker: .consensus),
@@ -13,7 +13,7 @@ struct LinkFormatTests {
         bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
     }
 
-    @Test("greetings have the bytes that they had in version 1")
+    @Test("handshake messages match their golden bytes")
     func handshakes() {
         var writer = ByteWriter()
         LinkFormat.encode(LinkHello(identity, to: NodeID(9)), into: &writer)
@@ -33,7 +33,7 @@ struct LinkFormatTests {
                 == .whole(LinkWelcome(identity, .unknownNode), size: writer.count))
     }
 
-    @Test("a later version may say more, and a part is waited for")
+    @Test("a later version's handshake may be longer, and a partial one is incomplete")
     func growth() {
         var writer = ByteWriter()
         var hello = LinkHello(identity, to: NodeID(9))
@@ -49,7 +49,7 @@ struct LinkFormatTests {
         #expect([0x41, 0x51].withUnsafeBytes { LinkFormat.hello($0) } == .damaged)
     }
 
-    @Test("a queue gives numbered frames, and again what is not confirmed")
+    @Test("a queue produces numbered frames and resends the unconfirmed ones")
     func queue() {
         var queue = LinkQueue(stream: 1)
         let blocks: [[UInt8]] = [[1, 2], [], [3]]

@@ -114,7 +114,9 @@ struct LinkGroupTests {
         func draining() {}
     }
 
-    @Test("all loops talk to all on their own threads", arguments: PollerKind.backends)
+    @Test(
+        "all loops exchange blocks with all others, each on its own thread",
+        arguments: PollerKind.backends)
     func threads(poller: PollerKind) throws {
         var options = LoopOptions(poller: poller, workers: 2)
         options.hasClusterLoop = true

@@ -17,8 +17,8 @@ struct LinkMachineTests {
         static let all = [
             Faults(name: "none"), Faults(name: "broken connections", breaks: 20),
             Faults(name: "one-way silence", breaks: 5, cuts: 3),
-            Faults(name: "new lives", breaks: 10, deaths: 3),
-            Faults(name: "removed and set again", breaks: 10, removals: 5),
+            Faults(name: "restarts", breaks: 10, deaths: 3),
+            Faults(name: "peers removed and added again", breaks: 10, removals: 5),
             Faults(name: "everything", breaks: 10, cuts: 1, deaths: 1, removals: 2),
         ]
     }
@@ -51,14 +51,14 @@ struct LinkMachineTests {
                 #expect(target?.checker.got[loop.checker.address]?.number == number)
             }
         }
-        #expect(net.blocks > 300, "\(net.blocks) blocks prove little")
+        #expect(net.blocks > 300, "\(net.blocks) blocks are too few for a meaningful run")
         let resent = net.loops.joined().reduce(0) { $0 + $1.machine.counters.resentBytes }
         #expect(
             resent > 0 || faults.breaks == 0 || faults.deaths > 0,
-            "no fault has made anybody send again")
+            "no fault caused a resend")
     }
 
-    @Test("late repeats of a dead connection leave the living one its confirmation")
+    @Test("late duplicates from a dead connection do not take the live one's confirmation")
     func lateRepeats() {
         let net = LinkNet(nodes: 2, workers: 3, seed: Seed(1))
         let sender = net.loops[0][0]

@@ -316,22 +316,24 @@ final class BlockChecker {
         }
         let filler = block[32...]
         if !filler.indices.allSatisfy({ filler[$0] == UInt8(truncatingIfNeeded: ($0 - 32) &* 7) }) {
-            faults.append("damaged block from \(sender)")
+            faults.append("corrupt block from \(sender)")
         }
         if words[3] != address.worker.rawValue.asWord { faults.append("a block for another loop") }
         if words[2] == 0 {
-            if !passing.insert(Array(block.prefix(32))).inserted { faults.append("passing twice") }
+            if !passing.insert(Array(block.prefix(32))).inserted {
+                faults.append("duplicate best-effort block")
+            }
             return
         }
         let now = Got(life: words[0], round: words[1], number: words[2])
         let last = got[sender]
         if let last, last.life == now.life, last.round == now.round {
             let isNext = now.number == last.number + 1 || last.isOver && now.number == 1
-            if !isNext { faults.append("\(sender): \(now) behind \(last)") }
+            if !isNext { faults.append("\(sender): \(now) after \(last)") }
         } else {
             let isLater = last.map { ($0.life, $0.round) < (now.life, now.round) } ?? true
             if !isLater || now.number != 1 {
-                faults.append("\(sender): \(now) behind \(String(describing: last))")
+                faults.append("\(sender): \(now) after \(String(describing: last))")
             }
         }
         got[sender] = now

@@ -4,7 +4,7 @@ import EventLoops
 import TestKit
 import Testing
 
-@Suite("Sealed links")
+@Suite("Encrypted links")
 struct LinkTLSTests {
     private func key(_ byte: UInt8) -> [UInt8] { Array(repeating: byte, count: 32) }
 
@@ -26,7 +26,7 @@ struct LinkTLSTests {
         return isDone
     }
 
-    @Test("nodes that share a key talk", arguments: PollerKind.backends)
+    @Test("nodes that share a key can communicate", arguments: PollerKind.backends)
     func sharedKey(poller: PollerKind) throws {
         let keys = try (0..<2).map { _ in try LinkTLS(clusterKeys: [key(1)]) }
         let rig = try LinkRig(poller, tls: keys)
@@ -35,7 +35,7 @@ struct LinkTLSTests {
         #expect(rig.nodes[0].loops.contains { $0.tlsCounters.handshakes > 0 })
     }
 
-    @Test("a key is changed node by node")
+    @Test("a key can be rotated one node at a time")
     func rotation() throws {
         let rig = try LinkRig(
             .epoll,
@@ -43,7 +43,8 @@ struct LinkTLSTests {
         #expect(talk(rig))
     }
 
-    @Test("another key, or none, opens nothing", arguments: PollerKind.backends)
+    @Test(
+        "a node with a different key or no key cannot open a link", arguments: PollerKind.backends)
     func strangers(poller: PollerKind) throws {
         let good = try LinkTLS(clusterKeys: [key(1)])
         for other in [try LinkTLS(clusterKeys: [key(2)]), nil] {
@@ -67,7 +68,8 @@ struct LinkTLSTests {
         #expect(throws: TLSError.self) { try LinkTLS(clusterKeys: []) }
     }
 
-    @Test("random bytes at a sealed port cost nothing", arguments: Seed.series(3))
+    @Test(
+        "random bytes sent to a TLS port leak no connection or session", arguments: Seed.series(3))
     func randomBytes(seed: Seed) throws {
         let rig = try LinkRig(.epoll, nodes: 1, tls: [LinkTLS(clusterKeys: [key(1)])])
         var random = seed.random()
@@ -85,7 +87,8 @@ struct LinkTLSTests {
     }
 
     @Test(
-        "nodes with certificates talk, and one without is refused", arguments: PollerKind.backends)
+        "nodes with certificates can communicate, and a node without one is rejected",
+        arguments: PollerKind.backends)
     func certificates(poller: PollerKind) throws {
         let directory = try TemporaryDirectory("links")
         // One certificate for all nodes, which has signed itself.

@@ -4,7 +4,7 @@ import EventLoops
 import TestKit
 import Testing
 
-@Suite("Strangers at the links' port")
+@Suite("Unexpected connections to the link port")
 struct LinkStrangerTests {
     private func rig(_ poller: PollerKind, isBootstrapping: Bool = false) throws -> LinkRig {
         let rig = try LinkRig(poller, nodes: 1) {
@@ -61,7 +61,7 @@ struct LinkStrangerTests {
         return (client, welcome.verdict)
     }
 
-    @Test("a greeting is answered with the reason why not", arguments: PollerKind.backends)
+    @Test("a rejected handshake gets a response with the reason", arguments: PollerKind.backends)
     func verdicts(poller: PollerKind) throws {
         let rig = try rig(poller)
         let own = NodeID(1)
@@ -88,10 +88,10 @@ struct LinkStrangerTests {
         let told = rig.nodes[0].handlers.flatMap(\.events).contains {
             if case .turnedAway(_?, _) = $0 { true } else { false }
         }
-        #expect(told, "nobody was told of a stranger")
+        #expect(told, "no rejected peer was reported")
     }
 
-    @Test("a copy of a running node is turned away, also if it passes for a later life")
+    @Test("a copy of a running node is rejected, even if it claims a later epoch")
     func copy() throws {
         let rig = try LinkRig(.epoll, nodes: 2)
         rig.meet()
@@ -106,7 +106,7 @@ struct LinkStrangerTests {
     }
 
     @Test(
-        "an old life of a node is turned away behind a new one, except before there is a cluster",
+        "a node's old epoch is rejected after a newer one was seen, except during bootstrap",
         arguments: [(false, LinkVerdict.outdated), (true, .welcome)])
     func outdated(isBootstrapping: Bool, verdict: LinkVerdict) throws {
         let rig = try rig(.epoll, isBootstrapping: isBootstrapping)
@@ -117,7 +117,7 @@ struct LinkStrangerTests {
     }
 
     @Test(
-        "random bytes end a connection and cost nothing", arguments: PollerKind.backends,
+        "random bytes close the connection and leak no memory", arguments: PollerKind.backends,
         Seed.series(6))
     func randomBytes(poller: PollerKind, seed: Seed) throws {
         let rig = try rig(poller)
@@ -140,7 +140,7 @@ struct LinkStrangerTests {
         #expect(rig.nodes[0].loops.reduce(0) { $0 + $1.blockBytes } < 100_000)
     }
 
-    @Test("frames that no node sends end the link", arguments: PollerKind.backends)
+    @Test("malformed frames close the link", arguments: PollerKind.backends)
     func damagedFrames(poller: PollerKind) throws {
         let rig = try rig(poller)
         let huge: [UInt8] = [0xFF, 0xFF, 0xFF, 0xFF, 0, 0, 0, 0, 2]
@@ -158,7 +158,9 @@ struct LinkStrangerTests {
         }
     }
 
-    @Test("the silent are closed, and few may be silent at once", arguments: PollerKind.backends)
+    @Test(
+        "connections without a handshake are limited in number and closed after a timeout",
+        arguments: PollerKind.backends)
     func silent(poller: PollerKind) throws {
         let rig = try rig(poller)
         let clients = (0..<40).map { _ in LoopbackClient(port: rig.nodes[0].port) }

@@ -32,7 +32,7 @@ struct BootstrapTests {
     }
 
     @Test(
-        "whatever is lost and whoever restarts, all begin, after all have consented",
+        "despite losses and restarts all nodes bootstrap, and only after all have agreed",
         arguments: Seed.series(20))
     func begins(seed: Seed) {
         var random = SeededRandom(seed: seed.value)
@@ -56,7 +56,7 @@ struct BootstrapTests {
         #expect(initialMembers.values.allSatisfy { $0.disk == .bootstrapped && !$0.isRefused })
     }
 
-    @Test("who comes with an empty disk to a cluster that has begun is refused")
+    @Test("a node with an empty disk is rejected by a cluster that is already bootstrapped")
     func lostDisk() {
         var machine = BootstrapMachine(stage: .willing, others: [NodeID(2), NodeID(3)])
         machine.hear(NodeID(2), .consented)
@@ -66,7 +66,7 @@ struct BootstrapTests {
         #expect(machine.next == .refuse)
     }
 
-    @Test("who has consented begins once another has founded the cluster, whoever is away")
+    @Test("a node that has agreed starts once another has bootstrapped, even if a third is down")
     func lateInitialMember() {
         var machine = BootstrapMachine(stage: .consented, others: [NodeID(2), NodeID(3)])
         machine.hear(NodeID(2), .consented)
@@ -75,7 +75,7 @@ struct BootstrapTests {
         #expect(machine.next == .begin)
     }
 
-    @Test("news have their bytes")
+    @Test("a bootstrap status has the documented encoding")
     func format() {
         let frame = BootstrapStatus.frame(.consented, kind: 61)
         #expect(frame == [0, 0, 0, 3, 61, 1, 2])

@@ -52,7 +52,7 @@ struct ExchangeTests {
         }
     }
 
-    @Test("after it both know what either knew, and the next has nothing but lines")
+    @Test("an exchange merges both nodes' state, and the next one sends only a digest")
     func merges() {
         var (one, other) = (Self.machine(1), Self.machine(2))
         var (third, fourth) = (Self.machine(3), Self.machine(4))
@@ -69,7 +69,7 @@ struct ExchangeTests {
         #expect(again.count == 2 && again[1] < 100)
     }
 
-    @Test("a death is old news there: the member may object first")
+    @Test("a death learned in an exchange only marks the member suspect, so it can refute it")
     func death() {
         var (one, other) = (Self.machine(1), Self.machine(2))
         var third = Self.machine(3)
@@ -88,7 +88,7 @@ struct ExchangeTests {
         #expect(other.member(NodeID(3))?.state == .suspect)
     }
 
-    @Test("a copied data directory is told to the copy, whoever it asks")
+    @Test("a copied data directory is reported, whichever node the copy contacts")
     func copy() {
         var (first, seed) = (Self.machine(1), Self.machine(2))
         Self.exchange(&first, &seed)
@@ -105,7 +105,7 @@ struct ExchangeTests {
             Self.warnings(&first) == [.ownNodeTaken(by: other.address, isSuperseded: false)])
     }
 
-    @Test("a seed list that names only the node itself makes a cluster of one, without a word")
+    @Test("a seed list with only the node itself gives a one-node cluster without warnings")
     func itself() {
         var one = Self.machine(1)
         var same = one
@@ -114,7 +114,7 @@ struct ExchangeTests {
         #expect(one.members.count == 1)
     }
 
-    @Test("clusters that meet refuse each other, and both are told")
+    @Test("nodes of different clusters reject each other, and both report it")
     func otherCluster() {
         var one = Self.machine(1)
         let foreign = ClusterID(high: 1, low: 1)

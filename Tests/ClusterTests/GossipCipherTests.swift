@@ -3,11 +3,11 @@ import Cluster
 import TestKit
 import Testing
 
-@Suite("Sealed gossip")
+@Suite("Encrypted gossip")
 struct GossipCipherTests {
     private static func key(_ fill: UInt8) -> ClusterKey {
         guard let key = ClusterKey([UInt8](repeating: fill, count: ClusterKey.byteCount)) else {
-            Issue.record("a key of the right size is refused")
+            Issue.record("a key of the right size was rejected")
             return key(fill)
         }
         return key
@@ -29,7 +29,7 @@ struct GossipCipherTests {
         _ seal: inout GossipCipher, _ bytes: [UInt8], _ carrier: GossipCarrier = .datagram
     ) -> CipherOutcome { bytes.withRawSpan { seal.open($0, from: carrier) } }
 
-    @Test("what one node seals another opens, once, and only as it was sent")
+    @Test("an encrypted message is accepted only once, and only if it is unmodified")
     func once() {
         var (one, other) = (
             Self.seal([Self.key(1)], session: 1), Self.seal([Self.key(1)], session: 2)
@@ -41,7 +41,9 @@ struct GossipCipherTests {
         for index in bytes.indices {
             var changed = bytes
             changed[index] ^= 0x10
-            if case .message = Self.open(&other, changed) { Issue.record("byte \(index) is free") }
+            if case .message = Self.open(&other, changed) {
+                Issue.record("byte \(index) is not authenticated")
+            }
         }
         #expect(Self.open(&other, bytes) == .message(message))
         #expect(Self.open(&other, bytes) == .replayed)
@@ -49,7 +51,7 @@ struct GossipCipherTests {
         #expect(Self.open(&other, Array(bytes.prefix(40))) == .notSealed)
     }
 
-    @Test("a key is replaced without a moment in which nodes do not understand each other")
+    @Test("nodes can communicate at every step of a key rotation")
     func rotation() {
         let (old, new) = (Self.key(1), Self.key(2))
         var nodes = [Self.seal([old], session: 1), Self.seal([old], session: 2)]
@@ -71,7 +73,7 @@ struct GossipCipherTests {
     }
 
     @Test(
-        "the window takes each number once, in any order within its reach",
+        "the replay window accepts each number once, in any order within its range",
         arguments: Seed.series(50))
     func window(seed: Seed) {
         var random = seed.random()
@@ -93,7 +95,7 @@ struct GossipCipherTests {
         }
     }
 
-    @Test("keys are read from Base64 of 32 bytes, and never shown")
+    @Test("keys are parsed from 32 bytes of Base64 and are never printed")
     func keys() {
         let text = String(decoding: Base64.encode([UInt8](repeating: 7, count: 32)), as: UTF8.self)
         let key = ClusterKey(base64: text)

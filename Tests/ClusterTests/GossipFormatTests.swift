@@ -3,7 +3,7 @@ import Cluster
 import Testing
 
 /// Golden bytes of Docs/FORMATS.md, section Gossip.
-@Suite("Formats of gossip")
+@Suite("Gossip formats")
 struct GossipFormatTests {
     private static let head =
         "01010110" + "0000000000000007" + "0000000000000008" + "00000000000003e8"
@@ -19,7 +19,7 @@ struct GossipFormatTests {
         return writer.array
     }
 
-    @Test("the head of a message")
+    @Test("a message header matches its golden bytes")
     func head() {
         let head = GossipHead(
             format: 1, versions: .current, kind: .exchangeOpen, cluster: ScriptedPeers.cluster,
@@ -34,7 +34,7 @@ struct GossipFormatTests {
         }
     }
 
-    @Test("news of a member and of a fact")
+    @Test("member and metadata updates match their golden bytes")
     func update() {
         var memberUpdate = ScriptedPeers.memberUpdate(
             NodeID(2), .suspect, incarnation: 4, by: NodeID(5))
@@ -85,7 +85,7 @@ struct GossipFormatTests {
         }
     }
 
-    @Test("the content of a state exchange")
+    @Test("the content of a state exchange matches its golden bytes")
     func exchange() {
         var content = ExchangeContent()
         content.digest = [
@@ -120,7 +120,7 @@ struct GossipFormatTests {
         }
     }
 
-    @Test("a sealed message")
+    @Test("an encrypted message matches its golden bytes")
     func sealed() throws {
         let key = try #require(ClusterKey([UInt8](0..<32)))
         var seal = GossipCipher(keys: [key], session: CipherSession(high: 1, low: 2))

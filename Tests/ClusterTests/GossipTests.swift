@@ -10,7 +10,8 @@ struct GossipTests {
         try #require(ClusterKey([UInt8](repeating: fill, count: ClusterKey.byteCount)))
     }
 
-    @Test("who hears where another's gossip is needs no seeds", arguments: PollerKind.backends)
+    @Test(
+        "a node that learns a peer's gossip address needs no seeds", arguments: PollerKind.backends)
     func heardOf(poller: PollerKind) throws {
         let rig = GossipRig(poller)
         var options = GossipRig.options(1)
@@ -29,7 +30,7 @@ struct GossipTests {
     }
 
     @Test(
-        "nodes find each other by a name, tell their facts, miss the dead and greet the returned",
+        "nodes join by host name, share metadata, detect a dead node and accept its restart",
         arguments: PollerKind.backends)
     func life(poller: PollerKind) throws {
         let rig = GossipRig(poller)
@@ -66,7 +67,7 @@ struct GossipTests {
         #expect(rig.nodes.allSatisfy { $0.notes.warnings.isEmpty })
     }
 
-    @Test("a node that leaves is known to have left", arguments: PollerKind.backends)
+    @Test("a node that leaves is marked as left", arguments: PollerKind.backends)
     func leaving(poller: PollerKind) throws {
         let rig = GossipRig(poller)
         let seed = try rig.start(GossipRig.options(1))
@@ -79,7 +80,7 @@ struct GossipTests {
         #expect(seed.gossip.member(NodeID(2))?.state == .left)
     }
 
-    @Test("without the key nobody comes in, and both sides are told why")
+    @Test("nodes without the key cannot join, and the seed reports why")
     func strangers() throws {
         let rig = GossipRig(.epoll)
         var options = GossipRig.options(1)
@@ -102,7 +103,7 @@ struct GossipTests {
         #expect(rig.nodes.allSatisfy { $0.present == 1 })
     }
 
-    @Test("beyond loopback gossip asks for a key, unless told to be insecure")
+    @Test("gossip on a non-loopback address requires a key unless it is configured as insecure")
     func unsecured() throws {
         let rig = GossipRig(.epoll)
         var options = GossipRig.options(1)
@@ -123,7 +124,7 @@ struct GossipTests {
     }
 
     @Test(
-        "streams that say nothing, nonsense or too much end, and others are served meanwhile",
+        "idle, malformed and oversized streams are closed while other peers are served",
         arguments: PollerKind.backends)
     func hostileStreams(poller: PollerKind) throws {
         let rig = GossipRig(poller)

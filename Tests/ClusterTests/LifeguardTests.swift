@@ -6,7 +6,7 @@ import Testing
 /// Accurate Failure Detection".
 @Suite("Lifeguard")
 struct LifeguardTests {
-    @Test("a node that hears nobody, not even its helpers, trusts itself less and takes more time")
+    @Test("a node that hears from no peer or indirect prober lowers its health and probes slower")
     func selfDoubt() {
         var peers = ScriptedPeers(peers: 20)
         _ = peers.run(.seconds(20))
@@ -18,7 +18,7 @@ struct LifeguardTests {
             peers.machine.counters.probes - before <= UInt64(Duration.seconds(45) / interval) + 1)
     }
 
-    @Test("helpers who say that they failed too prove that this node is well")
+    @Test("nacks from indirect probers keep local health good")
     func nacks() {
         var peers = ScriptedPeers(peers: 8)
         _ = peers.runAnswering(.seconds(30), except: [NodeID(4)])
@@ -26,7 +26,7 @@ struct LifeguardTests {
         #expect(peers.machine.health.points == 0)
     }
 
-    @Test("a helper that hears nothing says so before the other gives up, and forwards a late ack")
+    @Test("an indirect prober sends a nack before the requester times out, and forwards a late ack")
     func sendsNack() {
         var peers = ScriptedPeers(peers: 3) { $0.probeInterval = .seconds(5) }
         let ping = peers.say(
@@ -39,7 +39,7 @@ struct LifeguardTests {
         #expect(late.map(\.head.kind) == [.ack])
     }
 
-    @Test("a suspicion lasts long while nobody confirms it, and each accuser shortens it")
+    @Test("an unconfirmed suspicion has a long timeout, and each confirmation shortens it")
     func confirmations() {
         let options = MembershipOptions(
             node: NodeID(1), epoch: LivenessEpoch(1), address: .unknown)
@@ -54,10 +54,10 @@ struct LifeguardTests {
         }
         #expect(lengths == [.seconds(12), .seconds(7), .milliseconds(4_080), .seconds(2)])
         let isFurther = suspicion.confirm(by: NodeID(6))
-        #expect(!isFurther, "more accusers change nothing, and are not passed on")
+        #expect(!isFurther, "further confirmations are ignored and not forwarded")
     }
 
-    @Test("with too few members to confirm it, a suspicion is short from the start")
+    @Test("with too few members to confirm it, a suspicion has the short timeout from the start")
     func fewMembers() {
         let options = MembershipOptions(
             node: NodeID(1), epoch: LivenessEpoch(1), address: .unknown)
@@ -68,7 +68,7 @@ struct LifeguardTests {
         }
     }
 
-    @Test("whoever talks to a suspect tells it first of all what it is suspected of")
+    @Test("a message to a suspect carries the suspicion as its first update")
     func buddies() {
         var peers = ScriptedPeers(peers: 4)
         _ = peers.runAnswering(.seconds(10))
@@ -79,13 +79,13 @@ struct LifeguardTests {
         let response = peers.say(
             peers.head(.ping, from: suspect, number: 3), about: ScriptedPeers.own)
         guard case .member(let first) = response.first?.update.first else {
-            Issue.record("no news for the suspect")
+            Issue.record("no update for the suspect")
             return
         }
         #expect(first.node == suspect && first.state == .suspect)
     }
 
-    @Test("a node that was stopped gives everybody the time back that it did not listen")
+    @Test("a node that was paused extends its timeouts by the length of the pause")
     func lateness() {
         var peers = ScriptedPeers(peers: 3)
         _ = peers.runAnswering(.seconds(3))
@@ -100,13 +100,13 @@ struct LifeguardTests {
         #expect(peers.told(NodeID(2)) == [.suspect, .alive])
     }
 
-    @Test("a suspect whose objection was lost on the way here is asked again before it is dead")
+    @Test("a suspect whose refutation was lost is probed again before it is declared dead")
     func lastCall() {
         var peers = ScriptedPeers(peers: 40)
         // Just pinged in its turn, and not again for a while.
         let pings = peers.runAnswering(.seconds(30)).filter { $0.head.kind == .ping }
         guard let suspect = pings.last?.to else {
-            Issue.record("nobody is pinged")
+            Issue.record("no ping was sent")
             return
         }
         peers.hear([ScriptedPeers.memberUpdate(suspect, .suspect, by: NodeID(3))])
@@ -117,7 +117,7 @@ struct LifeguardTests {
         #expect(asked.first?.memberUpdate(about: suspect)?.state == .suspect)
     }
 
-    @Test("times grow with the logarithm of the cluster")
+    @Test("retransmissions and the exchange interval grow with the logarithm of the cluster size")
     func scale() {
         #expect(
             [1, 9, 10, 99, 100, 999, 1_000].map {

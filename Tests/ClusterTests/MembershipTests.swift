@@ -6,7 +6,7 @@ import Testing
 struct MembershipTests {
     private static let cluster = ScriptedPeers.cluster
 
-    @Test("a node that starts again elsewhere is the same member, and its facts begin anew")
+    @Test("a node that restarts at another address stays the same member, in a new epoch")
     func restart() {
         var peers = ScriptedPeers(peers: 3)
         let node = NodeID(2)
@@ -22,7 +22,7 @@ struct MembershipTests {
         #expect(peers.state(of: node) == .alive)
     }
 
-    @Test("two processes with one id are told, and the first keeps its place")
+    @Test("a duplicate node ID is reported, and the first process stays the member")
     func duplicate() {
         var peers = ScriptedPeers(peers: 3)
         var copy = ScriptedPeers.alive(NodeID(2), incarnation: 3)
@@ -33,7 +33,7 @@ struct MembershipTests {
         #expect(peers.machine.member(NodeID(2))?.address == own)
     }
 
-    @Test("a node whose id another process has says so; if that one began later, it falls silent")
+    @Test("a node reports another process with its ID, and goes silent if that has a later epoch")
     func ownDuplicate() {
         var peers = ScriptedPeers(peers: 3)
         var copy = ScriptedPeers.alive(ScriptedPeers.own, incarnation: 3)
@@ -48,7 +48,7 @@ struct MembershipTests {
         #expect(peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own).isEmpty)
     }
 
-    @Test("a node of another cluster is refused, told why, and told once in a minute")
+    @Test("a node of another cluster is rejected with a reason, and reported once a minute")
     func otherCluster() {
         var peers = ScriptedPeers(peers: 1)
         let other = ClusterID(high: 5, low: 5)
@@ -72,7 +72,7 @@ struct MembershipTests {
         #expect(peers.warnings.last == .refused(.otherCluster, by: address))
     }
 
-    @Test("a node without a cluster takes that of a member it knows, and not that of a stranger")
+    @Test("a node without a cluster ID adopts it from a known member, not from an unknown node")
     func adopts() {
         var peers = ScriptedPeers(peers: 0) { $0.cluster = .none }
         peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
@@ -84,7 +84,7 @@ struct MembershipTests {
         #expect(peers.events.contains(.joined(Self.cluster)))
     }
 
-    @Test("nodes speak the newest format that both read; without one they refuse each other")
+    @Test("nodes use the newest format that both support, and reject each other if there is none")
     func versions() {
         var peers = ScriptedPeers(peers: 0) {
             $0.versions = ProtocolVersions(oldest: 2, newest: 4)
@@ -118,7 +118,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("a node that leaves tells the others, and says when they know")
+    @Test("a leaving node notifies its peers and reports when it has left")
     func leaving() {
         var peers = ScriptedPeers(peers: 6)
         _ = peers.runAnswering(.seconds(3))
@@ -131,7 +131,7 @@ struct MembershipTests {
         #expect(peers.run(.seconds(5)).isEmpty)
     }
 
-    @Test("a member that has left is not tried again, one that has failed is, and is then met anew")
+    @Test("a member that left is not probed again; a failed one is, and gets an exchange on return")
     func healing() {
         var peers = ScriptedPeers(peers: 3)
         peers.hear([
@@ -152,7 +152,7 @@ struct MembershipTests {
         #expect(peers.exchanges == [ScriptedPeers.address(of: NodeID(2))])
     }
 
-    @Test("who ended long ago is forgotten, and nobody is met by the news of its end")
+    @Test("long-gone members are forgotten, and an update about their end does not add them again")
     func forgetting() {
         var peers = ScriptedPeers(peers: 3) {
             $0.healTime = .seconds(100)
@@ -173,7 +173,7 @@ struct MembershipTests {
         #expect(peers.machine.members.count == 2)
     }
 
-    @Test("the table has a limit, and says when it is reached")
+    @Test("the member table does not grow beyond its limit")
     func tableLimit() {
         var peers = ScriptedPeers(peers: MembershipLimits.membersMax + 50)
         #expect(peers.machine.members.count == MembershipLimits.membersMax)
@@ -182,7 +182,7 @@ struct MembershipTests {
         #expect(peers.machine.counters.malformed == 0)
     }
 
-    @Test("a seed is tried at growing intervals while nobody is there")
+    @Test("an unresponsive seed is retried with increasing backoff")
     func seeds() {
         var peers = ScriptedPeers(peers: 0)
         let seed = ScriptedPeers.address(of: NodeID(1))

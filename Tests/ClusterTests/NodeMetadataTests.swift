@@ -3,7 +3,7 @@ import Cluster
 import TestKit
 import Testing
 
-@Suite("Facts that nodes tell about themselves")
+@Suite("Node metadata")
 struct NodeMetadataTests {
     private static let epoch = LivenessEpoch(1)
 
@@ -17,7 +17,7 @@ struct NodeMetadataTests {
     /// The owner changes its facts, gossip brings some changes, in any order; an exchange brings
     /// the rest. Another node passes on what it has.
     @Test(
-        "whatever gossip loses or overtakes, an exchange brings the same facts everywhere",
+        "an exchange makes metadata converge, whatever gossip loses or reorders",
         arguments: Seed.series(200))
     func converges(seed: Seed) {
         var random = seed.random()
@@ -57,7 +57,7 @@ struct NodeMetadataTests {
         }
     }
 
-    @Test("withdrawn facts are remembered up to a number, and who is behind gets everything")
+    @Test("a limited number of deleted entries is kept, and a lagging peer gets all metadata")
     func boundedHistory() {
         var clock = HybridClock()
         var map = NodeMetadata(epoch: Self.epoch)
@@ -76,7 +76,7 @@ struct NodeMetadataTests {
         #expect(map.page(since: map.complete, epoch: Self.epoch).metadata.isEmpty)
     }
 
-    @Test("facts have limits, and what exceeds them is refused whole")
+    @Test("a metadata entry that exceeds a limit is rejected entirely")
     func limits() {
         var clock = HybridClock()
         var map = NodeMetadata(epoch: Self.epoch)
@@ -92,7 +92,7 @@ struct NodeMetadataTests {
         #expect(results == [false, false, false, true, true, true, false, true])
     }
 
-    @Test("a new life of a node begins with nothing, and the old one is not heard any more")
+    @Test("a new epoch starts with empty metadata, and entries of older epochs are ignored")
     func lives() {
         var map = NodeMetadata(epoch: LivenessEpoch(3))
         let metadataEntry = MetadataEntry(name: "a", value: [1], stamp: HybridStamp(9))

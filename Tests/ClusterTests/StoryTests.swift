@@ -3,9 +3,11 @@ import GossipSimulation
 import TestKit
 import Testing
 
-@Suite("Gossip, simulated")
+@Suite("Simulated gossip")
 struct StoryTests {
-    @Test("after any story the running nodes know exactly each other", arguments: Seed.series(20))
+    @Test(
+        "after any scenario, each running node's member list is exactly the running nodes",
+        arguments: Seed.series(20))
     func stories(seed: Seed) {
         var run = GossipRun(seed: seed.value)
         let report = run.run()

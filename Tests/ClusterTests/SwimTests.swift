@@ -19,7 +19,7 @@ struct SwimTests {
         #expect(Set(rounds).count == rounds.count)
     }
 
-    @Test("a member that does not answer is pinged through others, then suspected, then dead")
+    @Test("an unresponsive member is probed indirectly, then suspected, then declared dead")
     func detection() {
         var peers = ScriptedPeers(peers: 6)
         let silent = NodeID(3)
@@ -31,7 +31,7 @@ struct SwimTests {
         for node in [1, 2, 4, 5, 6] as [UInt64] { #expect(peers.told(NodeID(node)).isEmpty) }
     }
 
-    @Test("an ack that a helper brings is as good as one's own")
+    @Test("an ack relayed by an indirect prober counts like a direct ack")
     func indirectAck() {
         var peers = ScriptedPeers(peers: 4)
         let hidden = NodeID(2)
@@ -44,7 +44,7 @@ struct SwimTests {
         #expect(peers.machine.health.points == 0)
     }
 
-    @Test("an ack under another number, or from another member, proves nothing")
+    @Test("an ack with the wrong number or from the wrong member is ignored")
     func wrongAck() {
         var peers = ScriptedPeers(peers: 1)
         _ = peers.run(.seconds(2)) { peers, message in
@@ -58,7 +58,7 @@ struct SwimTests {
         #expect(peers.told(NodeID(1)).first == .suspect)
     }
 
-    @Test("who is asked to ping for another forwards the ack under the other's number")
+    @Test("an indirect prober forwards the ack with the requester's number")
     func helping() {
         var peers = ScriptedPeers(peers: 3)
         let (origin, target) = (NodeID(1), NodeID(2))
@@ -74,7 +74,7 @@ struct SwimTests {
         #expect(forwarded.first?.about == target)
     }
 
-    @Test("a ping for another node, which had this address before, is not answered")
+    @Test("a ping for a node that previously had this address gets no response")
     func oldAddress() {
         var peers = ScriptedPeers(peers: 1)
         let other = peers.say(peers.head(.ping, from: NodeID(1), number: 5), about: NodeID(55))
@@ -85,7 +85,7 @@ struct SwimTests {
     }
 
     @Test(
-        "the statement of the highest epoch, incarnation and state holds, in whatever order",
+        "the update with the highest epoch, incarnation and state wins, in any order",
         arguments: Seed.series(50))
     func order(seed: Seed) {
         var random = seed.random()
@@ -107,7 +107,7 @@ struct SwimTests {
         }
     }
 
-    @Test("a member that is suspected, or held dead, objects with a higher incarnation")
+    @Test("a member that is suspected or declared dead refutes it with a higher incarnation")
     func refutation() {
         for state in [MemberState.suspect, .dead] {
             var peers = ScriptedPeers(peers: 3)
@@ -128,7 +128,7 @@ struct SwimTests {
         }
     }
 
-    @Test("each piece of news is passed on a bounded number of times", arguments: [3, 20, 150])
+    @Test("each update is retransmitted a bounded number of times", arguments: [3, 20, 150])
     func repetitions(count: Int) {
         var peers = ScriptedPeers(peers: count)
         _ = peers.runAnswering(.seconds(60))
@@ -138,7 +138,7 @@ struct SwimTests {
         #expect(sent.count == MemberScale.repetitions(members: count + 2, factor: 4))
     }
 
-    @Test("many news go out in datagrams that fit, the least told first")
+    @Test("updates are packed into datagrams within the size limit, least transmitted first")
     func packing() {
         var peers = ScriptedPeers(peers: 300) { $0.probeInterval = .seconds(3_600) }
         var sizes: [Int] = []

@@ -3,7 +3,7 @@ import Dist
 import KV
 import Testing
 
-@Suite("formats of dist")
+@Suite("Formats of the dist store")
 struct DistFormatTests {
     static let address = WorkerAddress(node: NodeID(2), worker: WorkerIndex(3))
     static let transient = RouteReceiver.transient(
@@ -20,7 +20,7 @@ struct DistFormatTests {
     }
 
     @Test(
-        "keys and values have the bytes of the format",
+        "keys and values have the documented encoding",
         arguments: [
             (
                 Route(tenant: Array("t".utf8), filter: Array("a/b".utf8), receiver: transient),
@@ -60,7 +60,7 @@ struct DistFormatTests {
         #expect(DistKeys.normalised(prefix) == prefix)
     }
 
-    @Test("a command, its result and the patch that it causes have the bytes of the format")
+    @Test("a command, its result and its patch have the documented encoding")
     func command() {
         let bench = MachineBench(seed: 1)
         let route = Route(
@@ -78,7 +78,7 @@ struct DistFormatTests {
             ])
     }
 
-    @Test("a fence is kept under the range's first key and read back")
+    @Test("a fence is stored under the range's first key and reloaded")
     func fence() {
         let bench = MachineBench(seed: 1, startKey: [2])
         bench.apply { $0.fence(NodeID(2), through: LivenessEpoch(4)) }
@@ -89,7 +89,7 @@ struct DistFormatTests {
         #expect(again.apply { $0.add(route) }.codes == [.epochVoid])
     }
 
-    @Test("a tenant's filters with wildcards lie in its bounds, and nobody else's")
+    @Test("a tenant's wildcard bounds contain its own wildcard filters and no others")
     func bounds() {
         let bounds = DistKeys.wildcardBounds(tenant: Array("t".utf8))
         for filter in ["#", "+", "a/#", "z/+/z"] {

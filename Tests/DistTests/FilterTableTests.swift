@@ -2,7 +2,7 @@ import Base
 import Dist
 import Testing
 
-@Suite("filter table of a worker")
+@Suite("A worker's filter table")
 struct FilterTableTests {
     /// What is subscribed: filter to session to subscriber.
     struct Naive {
@@ -11,7 +11,8 @@ struct FilterTableTests {
     }
 
     @Test(
-        "subscribers of every token are as in a plain dictionary", arguments: [1, 2, 3] as [UInt64])
+        "the subscribers of every token match a reference dictionary",
+        arguments: [1, 2, 3] as [UInt64])
     func likeNaive(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var table = FilterTable(seed: seed)
@@ -79,7 +80,7 @@ struct FilterTableTests {
         }
     }
 
-    @Test("each member of a group has a token of its own, and no plain subscriber shares it")
+    @Test("each group member has its own token, which no ordinary subscriber shares")
     func members() {
         var table = FilterTable(seed: 1)
         Array("$share/g/a/+".utf8).withUnsafeBytes { filter in
@@ -98,7 +99,7 @@ struct FilterTableTests {
             #expect(table.subscribers(first.token).map(\.subscriptionID) == [9])
             guard case .last(let vacated) = table.remove(session: 1, slot: first.token.slot)
             else {
-                Issue.record("the member's entry stayed")
+                Issue.record("the member's entry was not removed")
                 return
             }
             #expect(vacated.isMember && vacated.filter == Array(filter))

@@ -27,7 +27,7 @@ struct GroupTurnTests {
         #expect(receivers(300, of: 100, every: .microseconds(30)).suffix(3) == [0, 1, 2])
     }
 
-    @Test("members of a busy group have runs, and parts that differ by a sixteenth at most")
+    @Test("members of a busy group get runs of messages, and their shares differ by at most 1/16")
     mutating func busy() {
         var parts = [Int](repeating: 0, count: 10)
         for step in 1...40 {
@@ -43,7 +43,7 @@ struct GroupTurnTests {
         #expect(zip(later, later.dropFirst()).allSatisfy { $0 != $1 })
     }
 
-    @Test("a large group that is slow while it takes turns gets fast within a second")
+    @Test("a large group that is slowed by round-robin switches to runs within a second")
     mutating func begins() {
         var list: [Int] = []
         let end = now + .seconds(1)
@@ -57,7 +57,7 @@ struct GroupTurnTests {
         #expect(zip(last, last.dropFirst()).count { $0 != $1 } < 500)
     }
 
-    @Test("who has no room is passed over, and his turn with him")
+    @Test("a member without capacity is skipped and loses its turn")
     mutating func full() {
         _ = receivers(20_000, of: 4, every: .microseconds(10))
         let member = turn.first(of: 4, now: now)

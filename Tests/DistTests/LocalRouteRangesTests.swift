@@ -73,10 +73,10 @@ final class LocalRouteBench {
     }
 }
 
-@Suite("answers from ranges on the same worker")
+@Suite("Matching against ranges on the same worker")
 struct LocalRouteRangesTests {
     @Test(
-        "an answer is what the routes say now; what is kept of it is so once all patches have come",
+        "a match reflects the current routes, and so does a cached plan once all patches arrive",
         arguments: [1, 2, 3, 4] as [UInt64])
     func likeNaive(seed: UInt64) {
         var dice = RouteDice(seed: seed)
@@ -104,7 +104,7 @@ struct LocalRouteRangesTests {
                 let tenant = dice.tenant()
                 let topic = dice.topic()
                 guard let (plan, isHit) = bench.plan(tenant, topic) else {
-                    Issue.record("no answer, seed \(seed) step \(step)")
+                    Issue.record("no plan, seed \(seed) step \(step)")
                     return
                 }
                 defer { plan.release() }
@@ -119,7 +119,7 @@ struct LocalRouteRangesTests {
             if step % 1_500 == 1_499 { bench.fence(NodeID(2)) }
             if step % 100 == 99 { for machine in bench.machines { machine.applyDue() } }
         }
-        #expect(responses > 100 && hits > 100, "\(responses) answers, \(hits) hits, seed \(seed)")
+        #expect(responses > 100 && hits > 100, "\(responses) misses, \(hits) hits, seed \(seed)")
         #expect(bench.cache.metrics.unreadableMessages == 0)
     }
 
@@ -131,7 +131,7 @@ struct LocalRouteRangesTests {
                 address: MachineBench.workers[0], epoch: LivenessEpoch(1), token: token))
     }
 
-    @Test("topics that match the same filters have one plan, until one of these changes")
+    @Test("topics that match the same filters share one plan until one of the filters changes")
     func shared() throws {
         let bench = LocalRouteBench(seed: 1)
         for member in 0..<20 {
@@ -147,12 +147,12 @@ struct LocalRouteRangesTests {
         #expect(try base("a/2") == first)
         bench.change(route("b/+", 99), isAddition: true)
         bench.change(route("b/+", 99), isAddition: false)
-        #expect(try base("a/3") == first, "another filter's change is none of this one's")
+        #expect(try base("a/3") == first, "a change to another filter must not replace the plan")
         bench.change(route("a/+", 50, group: "g"), isAddition: true)
         #expect(try base("a/4") == base("a/5"))
     }
 
-    @Test("members of groups have equal parts of many new plans with a message each")
+    @Test("group members get equal shares of the first messages of many new plans")
     func turns() throws {
         let bench = LocalRouteBench(seed: 1)
         var parts = [Int](repeating: 0, count: 4)
@@ -171,7 +171,7 @@ struct LocalRouteRangesTests {
         #expect(parts.allSatisfy { (25...75).contains($0) }, "\(parts)")
     }
 
-    @Test("a session that matches by several filters has them together in the plan")
+    @Test("the entries of a session that matches several filters are adjacent in the plan")
     func filtersTogether() throws {
         let bench = LocalRouteBench(seed: 1)
         for filter in ["a/b", "a/+", "a/#"] {
@@ -192,7 +192,7 @@ struct LocalRouteRangesTests {
         #expect(zip(clients, clients.dropFirst()).count { $0 != $1 } == 19)
     }
 
-    @Test("a topic that comes often is kept; of those that come once, few are")
+    @Test("a frequent topic is cached, and few one-off topics are")
     func kept() throws {
         let bench = LocalRouteBench(seed: 1)
         for number in 0..<160 {

@@ -156,10 +156,10 @@ final class CacheBench {
     }
 }
 
-@Suite("route cache of a worker")
+@Suite("A worker's route cache")
 struct RouteCacheTests {
     @Test(
-        "a plan is what a new match would say, however questions, answers and patches interleave",
+        "a cached plan equals a fresh match however queries, responses and patches interleave",
         arguments: [1, 2, 3, 4, 5, 6] as [UInt64])
     func likeNaive(seed: UInt64) {
         var dice = RouteDice(seed: seed)
@@ -197,7 +197,7 @@ struct RouteCacheTests {
                     Issue.record(
                         """
                         seed \(seed) step \(step) topic \(String(decoding: topic, as: UTF8.self)): \
-                        too much \(plan.lines.filter { expected.lines[$0.key] != $0.value }), \
+                        unexpected \(plan.lines.filter { expected.lines[$0.key] != $0.value }), \
                         missing \(expected.lines.filter { plan.lines[$0.key] != $0.value })
                         """)
                     return
@@ -209,7 +209,7 @@ struct RouteCacheTests {
         #expect(bench.cache.metrics.unreadableMessages == 0)
     }
 
-    @Test("a topic that nobody subscribed to is remembered, until somebody does")
+    @Test("a topic without subscribers is cached as empty until a client subscribes")
     func negative() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
@@ -221,13 +221,13 @@ struct RouteCacheTests {
             tenant: tenant, filter: Array("a/+".utf8),
             receiver: .transient(address: bench.own, epoch: LivenessEpoch(1), token: 7))
         bench.change(route, isAddition: true)
-        #expect(bench.lookup(tenant, topic)?.count == 0, "not told yet")
+        #expect(bench.lookup(tenant, topic)?.count == 0, "the patch has not arrived yet")
         settle(bench)
         #expect(bench.lookup(tenant, topic)?.count == 1)
-        #expect(bench.cache.metrics.queries == 1, "the plan was patched, not asked for again")
+        #expect(bench.cache.metrics.queries == 1, "the plan was patched, not queried again")
     }
 
-    @Test("a patch that never came makes every plan a question again")
+    @Test("a lost patch invalidates all cached plans")
     func lostPatch() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
@@ -249,12 +249,12 @@ struct RouteCacheTests {
         bench.mail[1].removeAll()
         add("y/+", 3)
         settle(bench)
-        #expect(bench.lookup(tenant, topic) == nil, "what was lost may have been for it")
+        #expect(bench.lookup(tenant, topic) == nil, "the lost patch may have affected it")
         settle(bench)
         #expect(bench.lookup(tenant, topic)?.count == 1)
     }
 
-    @Test("more wildcard patches than the ring holds make a topic a miss, never a wrong plan")
+    @Test("overflowing the ring of wildcard patches causes a cache miss, never a wrong plan")
     func ringOverflow() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
@@ -275,7 +275,7 @@ struct RouteCacheTests {
         #expect(bench.lookup(tenant, topic)?.count == 0)
     }
 
-    @Test("a question ends, and misses nothing, however many routes change between its pages")
+    @Test("a query completes and misses nothing, however many routes change between its pages")
     func churn() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
@@ -301,11 +301,11 @@ struct RouteCacheTests {
                 while !bench.mail[index].isEmpty { bench.deliver(index) }
             }
         }
-        #expect(rounds > 2, "the answer has several pages")
+        #expect(rounds > 2, "the response has several pages")
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
-    @Test("a question does not begin again while fewer routes change than it has receivers")
+    @Test("a query does not restart while fewer routes change than it has receivers")
     func churnOfReceivers() {
         var limits = RouteCacheLimits()
         limits.queryPatchesMax = 4
@@ -332,12 +332,12 @@ struct RouteCacheTests {
                 while !bench.mail[index].isEmpty { bench.deliver(index) }
             }
         }
-        #expect(rounds > 8, "the answer has many pages")
+        #expect(rounds > 8, "the response has many pages")
         #expect(bench.cache.metrics.queriesAgain == 0)
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
-    @Test("a question ends although receivers of other topics go between any two of its pages")
+    @Test("a query completes even if receivers of other topics are removed between all its pages")
     func shrinkingSets() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
@@ -370,7 +370,7 @@ struct RouteCacheTests {
     }
 
     /// The half's answers show patches that came under the whole's name.
-    @Test("an open question begins again when a range is cut")
+    @Test("a pending query restarts when a range is split")
     func splitRange() {
         let bench = CacheBench(seed: 1)
         #expect(bench.lookup(Array("t1".utf8), Array("a/b".utf8)) == nil)
@@ -389,7 +389,7 @@ struct RouteCacheTests {
     }
 
     @Test(
-        "patches that come before an answer is whole say together what they say one by one",
+        "patches that arrive during a query have the same effect together as one by one",
         arguments: 1...20 as ClosedRange<UInt64>)
     func patchesTogether(seed: UInt64) {
         var dice = RouteDice(seed: seed)
@@ -431,7 +431,7 @@ struct RouteCacheTests {
         #expect(bench.cache.metrics.queriesAgain == 0)
     }
 
-    @Test("places are told once how far their patches are in force, with the message's head")
+    @Test("patch progress is reported once to each home worker, with a machine message header")
     func progress() {
         let bench = CacheBench(seed: 1)
         for filter in ["a", "b", "c"] {
@@ -465,7 +465,7 @@ struct RouteCacheTests {
         }
     }
 
-    @Test("plans sort members of a group by nearness and keep an ordered publisher with one member")
+    @Test("plans sort group members by locality and keep an ordered publisher on one member")
     func groups() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)
@@ -515,7 +515,7 @@ struct RouteCacheTests {
         }
     }
 
-    @Test("members of a group have equal parts of many topics with a message each")
+    @Test("group members get equal shares of the first messages of many topics")
     func turnsOfTopics() {
         let bench = CacheBench(seed: 1)
         let tenant = Array("t1".utf8)

@@ -4,10 +4,10 @@ import KV
 import MQTT
 import Testing
 
-@Suite("routes of a range")
+@Suite("A range's route table")
 struct RouteTableTests {
     @Test(
-        "a range answers like a plain list of routes, whatever is added, removed or fenced",
+        "a range matches like a plain list of routes after any additions, removals and fences",
         arguments: [1, 2, 3] as [UInt64])
     func likeNaive(seed: UInt64) {
         var dice = RouteDice(seed: seed)
@@ -51,12 +51,12 @@ struct RouteTableTests {
         for route in naive.table.values { bench.apply { $0.remove(route) } }
         #expect(bench.machine.routeCount == 0)
         #expect(bench.machine.filterCount == 0)
-        #expect(bench.machine.liveBytes == 0, "memory is given back")
+        #expect(bench.machine.liveBytes == 0, "memory is released")
         #expect(bench.pairs.allSatisfy { $0.value.first == DistKeys.fenceValue })
     }
 
     @Test(
-        "pages of any size add up to the whole answer, also when routes change between them",
+        "pages of any size add up to the complete result, even if routes change between them",
         arguments: [1, 2, 3] as [UInt64])
     func pages(seed: UInt64) {
         var dice = RouteDice(seed: seed)
@@ -94,12 +94,13 @@ struct RouteTableTests {
             let hasAll = expected.allSatisfy { (lines[$0.key] ?? 0) >= $0.value }
             #expect(hasAll, "seed \(seed) step \(step)")
             let tooMany = expected.contains { (lines[$0.key] ?? 0) > $0.value }
-            #expect(!tooMany || !touched.table.isEmpty, "twice: seed \(seed) step \(step)")
+            #expect(
+                !tooMany || !touched.table.isEmpty, "duplicate route: seed \(seed) step \(step)")
             for route in touched.table.values { bench.apply { $0.remove(route) } }
         }
     }
 
-    @Test("a group takes as many members as the limit says", arguments: [true, false])
+    @Test("a group accepts members only up to its limit", arguments: [true, false])
     func groupLimit(isStored: Bool) {
         let bench = MachineBench(seed: 1)
         let codes = (1...3).map { number -> [RouteCode] in
@@ -119,7 +120,7 @@ struct RouteTableTests {
         #expect(codes == [[.added], [.added], [.groupFull]])
     }
 
-    @Test("members of a life that is over fill no group, whether they were swept or not")
+    @Test("members of a fenced epoch do not count towards the group limit, swept or not")
     func groupLimitBehindFence() {
         let benches = [MachineBench(seed: 1), MachineBench(seed: 2)]
         var naive = NaiveRoutes()
@@ -150,7 +151,7 @@ struct RouteTableTests {
         #expect(naive.count == 3)
     }
 
-    @Test("an answer begins again when its receivers were laid out anew between two pages")
+    @Test("a paged match restarts if its receivers were reorganized between two pages")
     func beginsAgain() {
         let bench = MachineBench(seed: 4)
         let tenant = Array("t".utf8)
@@ -169,12 +170,12 @@ struct RouteTableTests {
         #expect(hasMore && !cursor.isEmpty && !draft.stored.isEmpty)
         bench.apply { for route in routes.dropFirst(5) { $0.remove(route) } }
         let goesOn = bench.page(tenant, Array("a".utf8), cursor: &cursor, draft: &draft)
-        #expect(goesOn && cursor.isEmpty && draft.stored.isEmpty, "what was told is void")
+        #expect(goesOn && cursor.isEmpty && draft.stored.isEmpty, "earlier pages are discarded")
         while bench.page(tenant, Array("a".utf8), cursor: &cursor, draft: &draft) {}
         #expect(PlanContent(draft) == PlanContent(Array(routes.prefix(5))))
     }
 
-    @Test("fifty thousand stored sessions on one filter are answered in bounded pages")
+    @Test("fifty thousand persistent sessions on one filter are returned in bounded pages")
     func largeFanOut() {
         let bench = MachineBench(seed: 9)
         let filter = Array("alarm/all".utf8)
@@ -223,7 +224,7 @@ struct RouteTableTests {
         }
     }
 
-    @Test("filters with misplaced wildcards and damaged commands are refused, never trapped on")
+    @Test("misplaced wildcards and corrupt commands are rejected without a crash")
     func malformed() {
         let bench = MachineBench(seed: 1)
         let receiver = RouteReceiver.stored(
@@ -255,7 +256,7 @@ struct RouteTableTests {
     }
 
     @Test(
-        "a range cut anywhere answers as before from its two halves",
+        "the two halves of a range split at any key return the same matches as before",
         arguments: [1, 2, 3] as [UInt64])
     func split(seed: UInt64) {
         var dice = RouteDice(seed: seed)
@@ -272,7 +273,7 @@ struct RouteTableTests {
         let requested =
             seed == 1 ? left.machine.middleKey : keys[dice.random.below(keys.count)]
         guard let requested, let key = left.machine.splitKey(near: requested) else {
-            Issue.record("no key to cut at")
+            Issue.record("no split key")
             return
         }
         #expect(KeyOrder.compare(requested, key) <= 0)
@@ -307,7 +308,7 @@ struct RouteTableTests {
             left.machine.routeCount + right.machine.routeCount == naive.count)
     }
 
-    @Test("an answer is held until every worker of the node has the patch in force")
+    @Test("a response is held until every worker of the node has applied the patch")
     func held() {
         let bench = MachineBench(seed: 1)
         let route = Route(
@@ -320,17 +321,17 @@ struct RouteTableTests {
         #expect(first.hold == 2)
         acknowledge(bench, 0, 2)
         #expect(bench.released == 0)
-        #expect(bench.apply { $0.add(route) }.hold == 2, "a repeat waits like the first")
+        #expect(bench.apply { $0.add(route) }.hold == 2, "a retry is held like the original")
         acknowledge(bench, 1, 1)
         #expect(bench.released == 1)
         acknowledge(bench, 1, 9)
-        #expect(bench.released == 1, "nobody can be ahead")
+        #expect(bench.released == 1, "a patch number that was never sent is ignored")
         acknowledge(bench, 1, 2)
         #expect(bench.released == 2)
-        #expect(bench.apply { $0.add(route) }.hold == nil, "everybody has it")
+        #expect(bench.apply { $0.add(route) }.hold == nil, "all workers have the patch")
     }
 
-    @Test("after a cut the new half holds answers as the whole did, until every worker is as far")
+    @Test("the new half of a split holds responses until every worker has the earlier patches")
     func heldAfterCut() throws {
         let bench = MachineBench(seed: 1)
         func route(_ filter: String) -> Route {
@@ -365,7 +366,7 @@ struct RouteTableTests {
                 let exact = DistKeys.exactKey(tenant: [1], topic: Array($0.utf8))
                 return KeyOrder.compare(exact, key) >= 0
             })
-        #expect(half.apply { $0.add(route(last)) }.hold == 40, "the whole's patch is awaited")
+        #expect(half.apply { $0.add(route(last)) }.hold == 40, "awaits the parent's patch")
         #expect(half.apply { $0.remove(route(last)) }.hold == 41)
         acknowledge(half, 0, 41)
         acknowledge(half, 1, 40)

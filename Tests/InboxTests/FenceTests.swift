@@ -28,7 +28,7 @@ struct FenceTests {
         return writer.array
     }
 
-    @Test("stored sessions are free again and begin to expire, wills are published, once")
+    @Test("a fence detaches persistent sessions, starts their expiry and publishes wills once")
     func connections() throws {
         var stored = TestClient("stored")
         try stored.connect(host, expiry: 60)
@@ -47,7 +47,7 @@ struct FenceTests {
         #expect(host.show(stored) == nil)
     }
 
-    @Test("what was never sent still expires, but for QoS 2, of which nobody knows")
+    @Test("unsent messages still expire after a fence, except QoS 2, which may have been sent")
     func expiry() throws {
         var client = TestClient("client")
         try client.connect(host)
@@ -64,7 +64,7 @@ struct FenceTests {
         #expect(again.store == host.store)
     }
 
-    @Test("another node's sessions, and those of a later life, stay")
+    @Test("a fence does not affect sessions of another node or of a later epoch")
     func others() throws {
         var client = TestClient("client")
         try client.connect(host)
@@ -74,7 +74,7 @@ struct FenceTests {
         #expect(host.show(client)?.isAttached == true)
     }
 
-    @Test("a group loses the members that were lost, and goes with the last")
+    @Test("a fence removes the node's group members, and the group ends with its last member")
     func members() {
         let group = SessionName(
             tenant: InboxHarness.tenant,
@@ -96,7 +96,7 @@ struct FenceTests {
         #expect(host.store.isEmpty)
     }
 
-    @Test("a fence that is cut short by a restart is carried on with, and ends the same")
+    @Test("a fence interrupted by a restart is resumed and gives the same result")
     func restart() throws {
         var clients: [TestClient] = []
         for number in 0..<3_000 {
@@ -110,7 +110,7 @@ struct FenceTests {
             output: host.output)
         host.settle()
         let left = clients.count { host.show($0)?.isAttached == true }
-        #expect(left > 0 && left < 3_000, "one slice let go \(3_000 - left)")
+        #expect(left > 0 && left < 3_000, "one slice detached \(3_000 - left)")
         let again = host.rebuilt()
         again.lead()
         again.pass(seconds: 0)
@@ -119,7 +119,7 @@ struct FenceTests {
         #expect(clients.allSatisfy { again.show($0)?.isAttached == false })
     }
 
-    @Test("a fence that waits behind another is carried on with after a restart, too")
+    @Test("a fence queued behind another is also resumed after a restart")
     func waiting() throws {
         for number in 0..<4_000 {
             var client = TestClient("client-\(number)", token: UInt64(number))
@@ -141,7 +141,7 @@ struct FenceTests {
         #expect(again.show(other)?.isAttached == false)
     }
 
-    @Test("sessions that nobody holds are looked at in slices, too")
+    @Test("a fence also scans detached sessions in slices")
     func slices() throws {
         for number in 0..<InboxLimits.fencedRecordsPerApply + 1_000 {
             var client = TestClient("client-\(number)", token: UInt64(number))
@@ -153,7 +153,7 @@ struct FenceTests {
         host.machine.fence(
             NodeID(2), through: LivenessEpoch(1), at: host.position, output: host.output)
         host.settle()
-        #expect(host.store.count == rows + 1, "the fence is not done with")
+        #expect(host.store.count == rows + 1, "the fence is still in progress")
         host.pass(seconds: 0)
         #expect(host.store.count == rows)
     }

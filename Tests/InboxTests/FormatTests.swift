@@ -181,7 +181,7 @@ struct FormatTests {
             bytes: "01 11 0001 74 0004 616e6e61 0000000000000005 000003e8 00010000 81"),
     ]
 
-    @Test("Commands have these bytes, and are read back from them", arguments: commands)
+    @Test("each command matches its golden bytes and round-trips", arguments: commands)
     func command(golden: Golden) {
         #expect(golden.command.encoded == Self.hex(golden.bytes))
         #expect(InboxCommand.decode(Self.hex(golden.bytes)) == golden.command)
@@ -189,7 +189,7 @@ struct FormatTests {
         #expect(InboxCommand.decode([2] + Self.hex(golden.bytes).dropFirst()) == nil)
     }
 
-    @Test("A claim has these bytes")
+    @Test("a claim matches its golden bytes")
     func claim() {
         let query = InboxQuery.claim(
             ClaimQuery(
@@ -201,7 +201,7 @@ struct FormatTests {
         #expect(bytes.withUnsafeBytes { InboxQuery.decode($0) } == query)
     }
 
-    @Test("Questions are read back")
+    @Test("queries round-trip")
     func queries() {
         let all: [InboxQuery] = [
             .list(ListQuery(tenant: [0x74], cursor: [1, 2], limit: 5)), .show(Self.anna),
@@ -212,7 +212,7 @@ struct FormatTests {
         }
     }
 
-    @Test("A push has these bytes")
+    @Test("a push matches its golden bytes")
     func push() throws {
         let bytes = Self.hex(
             """
@@ -230,7 +230,7 @@ struct FormatTests {
         #expect(PushMessage.packetID(ofSequence: 64_512) == 1)
     }
 
-    @Test("A push that several sessions share has these bytes")
+    @Test("a push shared by several sessions matches its golden bytes")
     func sharedPush() throws {
         let host = InboxHarness()
         var clients = [TestClient("anna", token: 7), TestClient("bert", token: 8)]
@@ -253,7 +253,7 @@ struct FormatTests {
         #expect(bytes.dropLast().withUnsafeBytes { PushMessage.decodeShared($0) } == nil)
     }
 
-    @Test("A credit has these bytes")
+    @Test("a credit message matches its golden bytes")
     func credit() {
         let credit = CreditMessage(
             session: Self.anna, ownerEpoch: OwnerEpoch(5), cursor: 3, restarts: true,
@@ -269,7 +269,7 @@ struct FormatTests {
         #expect(bytes.withUnsafeBytes { CreditMessage.decode($0) } == credit)
     }
 
-    @Test("A session's rows have these keys and values")
+    @Test("a session's rows have the documented keys and values")
     func rows() throws {
         let host = InboxHarness()
         var anna = TestClient("anna")
@@ -305,9 +305,7 @@ struct FormatTests {
         #expect(host.store[keys[3]] == [1, 0xAB])
     }
 
-    @Test(
-        "A shared body lies in its receivers' lowest bucket, named by time and place in the log"
-    )
+    @Test("a shared body is stored in its receivers' lowest bucket, keyed by time and log position")
     func body() throws {
         let host = InboxHarness()
         var clients = [TestClient("anna"), TestClient("bert")]
@@ -320,7 +318,7 @@ struct FormatTests {
         #expect(host.store[key] == [1, 0x6D])
     }
 
-    @Test("Messages of two commands of one entry, each for the same two sessions, keep two bodies")
+    @Test("two inserts in one log entry for the same two sessions store two separate bodies")
     func bodiesOfOneEntry() throws {
         let host = InboxHarness()
         var clients = [TestClient("anna"), TestClient("bert")]

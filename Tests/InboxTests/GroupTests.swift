@@ -89,7 +89,7 @@ struct GroupTests {
         )?.statuses.first
     }
 
-    @Test("Messages wait for a member with room and are spread by room")
+    @Test("messages wait for a member with credit and are distributed by credit")
     func spread() throws {
         let incarnation = try #require(join("anna"))
         #expect(join("bert") == incarnation)
@@ -103,7 +103,7 @@ struct GroupTests {
         #expect(leased().map(\.text) == ["3"])
     }
 
-    @Test("Late words of a member's earlier connection take nothing from its later one")
+    @Test("late credit from a member's earlier connection does not affect its current one")
     func lateCredit() throws {
         let incarnation = try #require(join("anna"))
         _ = join("bert")
@@ -118,7 +118,7 @@ struct GroupTests {
         #expect(leased().map(\.token) == [4])
     }
 
-    @Test("What is being read for a member when the range is cut, the other half sends")
+    @Test("a message being read for a member during a split is sent by the new half")
     func cutWhileReading() throws {
         let incarnation = try #require(join("anna"))
         _ = insert("1", incarnation)
@@ -135,7 +135,7 @@ struct GroupTests {
         #expect(right.leased().map(\.text) == ["2"])
     }
 
-    @Test("QoS 1 that was not acknowledged goes to another member [MQTT-4.8.2-4]")
+    @Test("an unacknowledged QoS 1 message goes to another member [MQTT-4.8.2-4]")
     func redispatch() throws {
         let incarnation = try #require(join("anna"))
         _ = join("bert")
@@ -148,7 +148,7 @@ struct GroupTests {
         #expect(leased().map(\.token) == [2])
     }
 
-    @Test("Members that stay keep what they hold, whoever goes")
+    @Test("remaining members keep their leased messages when others leave")
     func someGo() throws {
         let names = ["anna", "bert", "carl", "dora"]
         var incarnation: UInt64 = 0
@@ -172,7 +172,7 @@ struct GroupTests {
         #expect(leased().map(\.token) == [3])
     }
 
-    @Test("QoS 2 that was taken stays its member's, also under the next leader [MQTT-4.8.2-5]")
+    @Test("a taken QoS 2 message stays with its member, even under a new leader [MQTT-4.8.2-5]")
     func taken() throws {
         let incarnation = try #require(join("anna"))
         _ = join("bert")
@@ -192,7 +192,7 @@ struct GroupTests {
         #expect(leased().isEmpty && host.takeDrops().map(\.count) == [1])
     }
 
-    @Test("A taken message that its member has acknowledged is not dropped when that one leaves")
+    @Test("a taken and acknowledged message is not reported as dropped when its member leaves")
     func takenAndAcknowledged() throws {
         let incarnation = try #require(join("anna"))
         _ = join("bert")
@@ -205,7 +205,7 @@ struct GroupTests {
         #expect(host.takeDrops().isEmpty)
     }
 
-    @Test("What a stored member held when its node was lost goes to others, and it gets no more")
+    @Test("a persistent member on a fenced node loses its leases to others and gets no new ones")
     func lostNode() throws {
         let node = NodeID(2)
         func grant(_ member: String, token: UInt64) {
@@ -233,7 +233,7 @@ struct GroupTests {
         #expect(leased().map(\.token) == [3])
     }
 
-    @Test("A taken message that was never sent may go to another member")
+    @Test("a taken message that was never sent may go to another member")
     func givenBack() throws {
         let incarnation = try #require(join("anna"))
         _ = join("bert")
@@ -248,7 +248,7 @@ struct GroupTests {
         #expect(leased().map(\.token) == [2])
     }
 
-    @Test("A member has room again for what expired before it could take it")
+    @Test("a member regains credit for a message that expired before it was taken")
     func expiredBeforeTake() throws {
         let incarnation = try #require(join("anna"))
         _ = insert("1", incarnation, qos: 2, expiry: 5)
@@ -257,12 +257,12 @@ struct GroupTests {
         host.pass(seconds: 6)
         #expect(host.takeDrops().map(\.reason) == [.messageExpired])
         _ = insert("2", incarnation, qos: 2)
-        #expect(leased().isEmpty, "it holds as much as it may")
+        #expect(leased().isEmpty, "the member has no credit left")
         #expect(take(1, "anna") == .noSession)
         #expect(leased().map(\.text) == ["2"])
     }
 
-    @Test("A member has room again for what expired before it acknowledged it")
+    @Test("a member regains credit for a message that expired before it was acknowledged")
     func expiredBeforeAcknowledgement() throws {
         let incarnation = try #require(join("anna"))
         _ = insert("1", incarnation, expiry: 5)
@@ -275,7 +275,7 @@ struct GroupTests {
         #expect(leased().map(\.text) == ["2"])
     }
 
-    @Test("A member that holds many bytes gets nothing more before it has acknowledged some")
+    @Test("a member at its byte limit gets no more messages until it acknowledges one")
     func heldBytes() throws {
         let incarnation = try #require(join("anna"))
         let half = String(repeating: "x", count: InboxLimits.groupLeaseBytesPerMember / 2)
@@ -286,7 +286,7 @@ struct GroupTests {
         #expect(leased().map(\.text) == ["3"])
     }
 
-    @Test("A refusal by the member ends the message [MQTT-4.8.2-6]; the last member, the group")
+    @Test("a rejected message is discarded [MQTT-4.8.2-6], and a group ends with its last member")
     func endings() throws {
         let incarnation = try #require(join("anna"))
         _ = insert("1", incarnation)
@@ -301,7 +301,7 @@ struct GroupTests {
         #expect(join("anna") != incarnation)
     }
 
-    @Test("A group that comes back in time does not get an outbox's message again")
+    @Test("a group that is recreated in time still deduplicates an outbox message")
     func remembered() throws {
         func insert() -> [InsertOutcome] {
             let message = InsertCommand.Message(
@@ -317,17 +317,17 @@ struct GroupTests {
         _ = try #require(join("anna"))
         #expect(insert() == [.stored])
         #expect(leave("anna") == 0)
-        #expect(insert() == [.noSession], "nobody is there")
+        #expect(insert() == [.noSession], "the group has no members")
         host.pass(seconds: 30)
         let other = GroupTests.copy(host)
         _ = try #require(join("bert"))
         #expect(insert() == [.duplicate])
-        #expect(other.host.store.count == 3, "what it is, its counters and the source")
+        #expect(other.host.store.count == 3, "the record, counters and source rows")
         other.host.pass(seconds: 31)
         #expect(other.host.store.isEmpty)
     }
 
-    @Test("No client can be taken for a group, and no stranger is given its messages")
+    @Test("a client cannot attach under a group's ID, and non-members get no messages")
     func strangers() throws {
         let incarnation = try #require(join("anna"))
         _ = insert("1", incarnation)

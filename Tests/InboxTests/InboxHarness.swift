@@ -56,7 +56,7 @@ final class InboxHarness {
                 delete: { key in engine.pairs[key.array] = nil })
             for response in output.responses {
                 let bytes = Array(output.responseBytes.bytes[response.bytes.range])
-                #expect(responses[response.ticket.rawValue] == nil, "a ticket is answered twice")
+                #expect(responses[response.ticket.rawValue] == nil, "a query got two responses")
                 responses[response.ticket.rawValue] = bytes
             }
             reads += output.reads
@@ -131,7 +131,7 @@ final class InboxHarness {
             settle()
             rounds += 1
         }
-        #expect(rounds < 10_000, "due work never ends")
+        #expect(rounds < 10_000, "due work does not finish")
     }
 
     @discardableResult

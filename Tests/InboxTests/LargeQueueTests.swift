@@ -1,14 +1,14 @@
 import Inbox
 import Testing
 
-@Suite("A queue far beyond what is usual")
+@Suite("A very large queue")
 struct LargeQueueTests {
     private static let count = 1_000_000
     private static let page = 4_000
 
     /// What one message costs must not grow with those before it: with a million that would end
     /// this test only after hours.
-    @Test("One session holds a million messages, and gets them in order")
+    @Test("one session holds a million messages and receives them in order")
     func million() throws {
         let host = InboxHarness()
         var anna = TestClient("anna")

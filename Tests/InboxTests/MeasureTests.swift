@@ -6,7 +6,7 @@ import Testing
 /// Sizes and costs; the sizes are asked for, the costs are Perf's to hold.
 @Suite("Sizes of an inbox range")
 struct MeasureTests {
-    @Test("An offline session with one subscription takes at most 300 bytes in memory")
+    @Test("an offline session with one subscription takes at most 300 bytes of memory")
     func sessionBytes() throws {
         let host = InboxHarness()
         let count = 4000
@@ -28,7 +28,7 @@ struct MeasureTests {
         }
         let metrics = host.machine.metrics
         #expect(metrics.sessions == count && metrics.owners == 0)
-        #expect(metrics.queues == 0 && metrics.extras == 0, "an idle session keeps no more")
+        #expect(metrics.queues == 0 && metrics.extras == 0, "an idle session needs neither")
         // Every range has 256 KiB of bucket heads, whatever it holds.
         let each = (metrics.sessionBytes - 256 * 1024) / count
         #expect(each <= 300, "\(each) bytes a session")

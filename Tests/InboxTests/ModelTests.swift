@@ -35,10 +35,10 @@ private struct PlainSession {
     }
 }
 
-@Suite("Stored sessions against a plain model")
+@Suite("Persistent sessions compared with a reference model")
 struct ModelTests {
     @Test(
-        "Whatever clients do, each finds the session that plain bookkeeping says",
+        "sessions match the reference model after random client operations",
         arguments: 1...20 as ClosedRange<UInt64>)
     func random(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)

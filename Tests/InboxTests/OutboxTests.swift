@@ -42,7 +42,7 @@ struct OutboxTests {
                     ])))
     }
 
-    @Test("A recovered range gives no sequence that it may have given before")
+    @Test("a recovered range does not reuse a sequence number that it may have assigned before")
     func recovered() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -53,7 +53,7 @@ struct OutboxTests {
         #expect(host.takeOutbox().map(\.source.sequence) == [1, 1 << 32])
     }
 
-    @Test("A QoS 2 publish is recorded once, until PUBREL frees its packet id")
+    @Test("a QoS 2 publish is recorded once until PUBREL frees its packet ID")
     func once() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -71,7 +71,7 @@ struct OutboxTests {
         #expect(anna.attached.inboundPacketIDs == [5])
     }
 
-    @Test("Entries are fanned out in order, a window at a time, and again after a retry's time")
+    @Test("entries are fanned out in order, a window at a time, and again after the retry timeout")
     func windowAndRetry() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -90,7 +90,7 @@ struct OutboxTests {
         #expect(host.takeOutbox().isEmpty && host.machine.metrics.unfinished == 0)
     }
 
-    @Test("What an outbox has not sent when its range is cut is sent by the other half")
+    @Test("outbox entries that are unsent at a split are sent by the new half")
     func cutWithUnsent() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -103,7 +103,7 @@ struct OutboxTests {
         #expect(right.takeOutbox().map(\.source.sequence) == next)
     }
 
-    @Test("What was accepted is fanned out by the next leader, with the same source")
+    @Test("a new leader fans out accepted entries with the same source")
     func leaderChange() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -118,7 +118,7 @@ struct OutboxTests {
         #expect(publish(anna, 3, "three", other)?.sequence == 3)
     }
 
-    @Test("An outbox outlives its session")
+    @Test("an outbox outlives its session")
     func outlives() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -133,7 +133,7 @@ struct OutboxTests {
         #expect(host.store.isEmpty)
     }
 
-    @Test("A publish with a known idempotency key adds nothing, until the key is forgotten")
+    @Test("a publish with a known idempotency key adds nothing until the key expires")
     func idempotency() throws {
         let api = SessionName(
             tenant: InboxHarness.tenant, clientID: InboxKeys.publisherID(Array("key".utf8)))
@@ -160,7 +160,7 @@ struct OutboxTests {
         #expect(InboxResult.status(of: host.apply(.outboxPublish(forged))) == .malformed)
     }
 
-    @Test("The owner of before can neither publish nor release")
+    @Test("a publish from a previous owner or for an unknown session is rejected")
     func fenced() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -171,7 +171,7 @@ struct OutboxTests {
         #expect(publish(TestClient("nobody"), 1, "x")?.status == .noSession)
     }
 
-    @Test("An outbox is bounded, and says so when it is half full")
+    @Test("an outbox is bounded and reports when it is half full")
     func bounded() throws {
         var anna = TestClient("anna")
         try anna.connect(host)

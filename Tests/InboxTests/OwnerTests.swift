@@ -3,7 +3,7 @@ import Inbox
 import KV
 import Testing
 
-@Suite("Owners of client ids")
+@Suite("Owners of client IDs")
 struct OwnerTests {
     let host = InboxHarness()
 
@@ -32,7 +32,7 @@ struct OwnerTests {
         host.settle()
     }
 
-    @Test("A free client id is granted at once, above the term's first epoch")
+    @Test("a free client ID is granted immediately, with an owner epoch based on the term")
     func free() throws {
         let granted = try #require(respond(claim("anna", token: 1), host))
         #expect(granted.status == .ok && !granted.hasRecord)
@@ -41,7 +41,7 @@ struct OwnerTests {
         #expect(other.ownerEpoch > granted.ownerEpoch)
     }
 
-    @Test("A second connection waits until the first has released")
+    @Test("a second connection waits until the first has released the client ID")
     func takeover() throws {
         let first = try #require(respond(claim("anna", token: 1), host))
         let second = claim("anna", token: 2)
@@ -57,7 +57,7 @@ struct OwnerTests {
         #expect(respond(claim("anna", token: 3), host) == nil)
     }
 
-    @Test("Several claimants come in order, each evicted for the next; the newest stays")
+    @Test("claims are granted in order, each owner is evicted for the next, and the newest stays")
     func line() throws {
         var owner = try #require(respond(claim("anna", token: 1), host))
         let tickets = (2...4).map { claim("anna", token: UInt64($0)) }
@@ -72,7 +72,7 @@ struct OwnerTests {
         }
     }
 
-    @Test("A full line gives up its oldest claimant")
+    @Test("a full claim queue supersedes its oldest claim")
     func bounded() throws {
         _ = claim("anna", token: 1)
         let first = claim("anna", token: 2)
@@ -83,7 +83,7 @@ struct OwnerTests {
         #expect(host.responses.count == 2)
     }
 
-    @Test("A repeated claim is harmless: an owner hears its epoch again, a waiter keeps its place")
+    @Test("a repeated claim is idempotent: an owner keeps its epoch, and a waiter its position")
     func repeats() throws {
         let owner = try #require(respond(claim("anna", token: 1), host))
         #expect(respond(claim("anna", token: 1), host)?.ownerEpoch == owner.ownerEpoch)
@@ -95,7 +95,7 @@ struct OwnerTests {
         #expect(respond(again, host)?.status == .ok)
     }
 
-    @Test("A client id is bound to the principal of its owner and of its stored session")
+    @Test("a client ID is bound to the principal of its owner and of its persistent session")
     func principals() throws {
         _ = claim("anna", token: 1)
         #expect(respond(claim("anna", token: 2, principal: "eve"), host)?.status == .notAuthorised)
@@ -108,7 +108,7 @@ struct OwnerTests {
         #expect(respond(claim("bert", token: 2), host)?.status == .ok)
     }
 
-    @Test("The same client id of another tenant is another client")
+    @Test("the same client ID in another tenant is a different client")
     func tenants() throws {
         _ = claim("anna", token: 1)
         var other = TestClient("anna").session
@@ -121,14 +121,14 @@ struct OwnerTests {
         #expect(respond(ticket, host)?.status == .ok)
     }
 
-    @Test("A replica that does not lead grants nothing")
+    @Test("a replica that is not the leader grants no claim")
     func notLeader() {
         host.machine.leadershipChanged(nil, output: host.output)
         host.settle()
         #expect(respond(claim("anna", token: 1), host)?.status == .notLeader)
     }
 
-    @Test("A new leader knows attached sessions from the log, and its epochs are higher")
+    @Test("a new leader knows attached sessions from the log and grants higher owner epochs")
     func newLeader() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -145,7 +145,7 @@ struct OwnerTests {
         #expect(granted.hasStoredSession && granted.incarnation == anna.incarnation)
     }
 
-    @Test("A session that is ended just when its leader is new takes its connection with it")
+    @Test("terminating a session just after a leader change evicts its connection")
     func endedByNewLeader() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -158,7 +158,7 @@ struct OwnerTests {
         #expect(other.takeEvictions().map(\.reason) == [.terminated])
     }
 
-    @Test("A session that was ended while nobody led takes its connection with it afterwards")
+    @Test("a session terminated without a leader has its connection evicted once it is announced")
     func endedWithoutLeader() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -177,7 +177,7 @@ struct OwnerTests {
         #expect(other.takeEvictions().map(\.reason) == [.terminated])
     }
 
-    @Test("A new leader with a lower term still gives higher epochs")
+    @Test("a new leader with a lower term still grants higher owner epochs")
     func lowTerm() throws {
         host.term = 9
         host.lead()
@@ -191,7 +191,7 @@ struct OwnerTests {
         #expect(granted.ownerEpoch > anna.epoch)
     }
 
-    @Test("An announced owner is evicted like any other, and a fenced node releases its owners")
+    @Test("an announced owner is evicted like any other, and a fence releases its node's owners")
     func announcedAndFenced() throws {
         let far = WorkerAddress(node: NodeID(2), worker: WorkerIndex(3))
         host.send(.ownerAnnounce, from: far) {
@@ -208,7 +208,7 @@ struct OwnerTests {
         #expect(granted.ownerEpoch.rawValue > 77 << 32)
     }
 
-    @Test("A fenced node's claimants do not get what its connections leave")
+    @Test("a fence supersedes the node's waiting claims instead of granting them")
     func fencedClaimant() throws {
         let far = WorkerAddress(node: NodeID(2), worker: WorkerIndex(3))
         var clients = (1...3).map { TestClient("anna", token: UInt64($0)) }
@@ -223,7 +223,7 @@ struct OwnerTests {
         #expect(respond(ticket, host)?.status == .ok)
     }
 
-    @Test("An attach with an older owner epoch than the session's is refused")
+    @Test("an attach with an older owner epoch than the session's is rejected")
     func staleAttach() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -238,7 +238,7 @@ struct OwnerTests {
         #expect(host.show(anna)?.isStored == true)
     }
 
-    @Test("A detach with an older owner epoch than the session's leaves it attached")
+    @Test("a detach with an older owner epoch than the session's leaves it attached")
     func staleDetach() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -254,7 +254,7 @@ struct OwnerTests {
         #expect(anna.disconnect(host) != nil)
     }
 
-    @Test("Ten thousand owners take at most 64 bytes each besides client id and principal")
+    @Test("ten thousand owners take at most 64 bytes each, besides client ID and principal")
     func memory() {
         for number in 0..<10_000 { _ = claim("client-\(number)", token: UInt64(number)) }
         #expect(host.machine.metrics.owners == 10_000)

@@ -156,7 +156,7 @@ struct PagingTests {
         #expect(received == Array(0..<2_000))
     }
 
-    @Test("a session that goes offline gives up the memory of its backlog")
+    @Test("a session that goes offline releases the memory of its backlog")
     func pagesOut() throws {
         var anna = TestClient("anna")
         try pair.connect(&anna, limits: limits)

@@ -26,13 +26,15 @@ struct PostponedWillTests {
         #expect(host.takeOutbox().map(\.record) == [Array("offline".utf8)])
     }
 
-    @Test("the will comes after its wait, however short the session", arguments: [0, 3, 600])
+    @Test(
+        "the will is published after its delay, however short the session expiry is",
+        arguments: [0, 3, 600])
     func published(expiry: UInt32) throws {
         try shutDown(expiry: expiry)
         expectWill(after: 10, host)
     }
 
-    @Test("a client that reconnects cancels it", arguments: [0, 600], [true, false])
+    @Test("a client that reconnects cancels its will", arguments: [0, 600], [true, false])
     func cancelled(expiry: UInt32, cleanStart: Bool) throws {
         try shutDown(expiry: expiry)
         var again = TestClient("plug", token: 2)
@@ -43,7 +45,7 @@ struct PostponedWillTests {
         #expect(host.takeOutbox().isEmpty)
     }
 
-    @Test("the wait begins again after a restart", arguments: [8, 3_600])
+    @Test("the delay starts again after a restart", arguments: [8, 3_600])
     func restarted(downSeconds: UInt64) throws {
         try shutDown(expiry: 0)
         let restarted = host.rebuilt()

@@ -3,11 +3,11 @@ import Inbox
 import KV
 import Testing
 
-@Suite("Queues of stored sessions")
+@Suite("Queues of persistent sessions")
 struct QueueTests {
     let host = InboxHarness()
 
-    @Test("What was queued while Anna was away is pushed in order when she returns")
+    @Test("messages queued while a client is offline are pushed in order when it reconnects")
     func offlineThenOnline() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -26,7 +26,7 @@ struct QueueTests {
         #expect(!pushes.contains { $0.flags.isRedelivery })
     }
 
-    @Test("An owner that is caught up gets the message at apply, without a read")
+    @Test("an owner that is caught up gets a message when it is applied, without a read")
     func straightPush() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -39,7 +39,7 @@ struct QueueTests {
         #expect(pushes.first?.flags.qos == 2)
     }
 
-    @Test("Nothing is pushed beyond the credit, and the rest follows with new credit")
+    @Test("pushes stop at the credit limit and resume with new credit")
     func creditBounds() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -54,7 +54,7 @@ struct QueueTests {
         #expect(text(host.takePushes()) == ["five"])
     }
 
-    @Test("What leaves behind a message that stays takes no memory with it")
+    @Test("messages acknowledged after an older, unacknowledged one do not hold memory")
     func gaps() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -69,7 +69,7 @@ struct QueueTests {
         #expect(host.takePushes().map(\.sequence) == [1, 5_001])
     }
 
-    @Test("A message for several sessions stores its body once, until the last has it")
+    @Test("a shared body is stored once and deleted when its last session no longer needs it")
     func sharedBody() throws {
         var clients = ["anna", "bert", "carl"].map { TestClient($0) }
         for at in clients.indices { try clients[at].connect(host) }
@@ -85,7 +85,7 @@ struct QueueTests {
         #expect(bodies() == 0)
     }
 
-    @Test("A message for many sessions that are online is sent once to each of their workers")
+    @Test("a message for many online sessions is sent once to each of their workers")
     func sharedPush() throws {
         var clients = (0..<20).map { TestClient("client-\($0)", token: UInt64($0 + 1)) }
         for at in clients.indices {
@@ -105,7 +105,7 @@ struct QueueTests {
         }
     }
 
-    @Test("While many reads are open, only who needs another one waits, and each has its turn")
+    @Test("at the limit of open reads, only sessions that need a read wait, and all are served")
     func manyReads() throws {
         let most = RangeLimits.openReadsMax
         var clients = (0..<most + 3).map { TestClient("client-\($0)", token: UInt64($0 + 1)) }
@@ -135,7 +135,7 @@ struct QueueTests {
         #expect(host.takePushMessages().map(\.connectionToken) == clients.map(\.token) + [1])
     }
 
-    @Test("A large message is read for a few of its sessions at a time")
+    @Test("a large message is read for only a few of its sessions at a time")
     func largeReads() throws {
         var clients = (0..<20).map { TestClient("client-\($0)", token: UInt64($0 + 1)) }
         for at in clients.indices {
@@ -152,7 +152,7 @@ struct QueueTests {
         #expect(host.takePushMessages().map(\.connectionToken) == clients.map(\.token))
     }
 
-    @Test("A resumed session gets DUP for what was sent, and PUBREL for what was received")
+    @Test("a resumed session gets DUP for sent messages and PUBREL for those with a PUBREC")
     func resume() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -171,7 +171,7 @@ struct QueueTests {
         #expect(host.show(anna)?.queuedMessages == 0)
     }
 
-    @Test("After a crash of the owner everything that was pushed may have been sent")
+    @Test("after the owner crashes, all pushed messages count as possibly sent")
     func crashOfOwner() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -191,7 +191,7 @@ struct QueueTests {
     }
 
     @Test(
-        "A full queue drops by its policy",
+        "a full queue drops messages according to its policy",
         arguments: [
             (QueuePolicy.dropOldest, InsertOutcome.storedDroppingOldest, ["two", "three"]),
             (.dropNewest, .droppedFullMessages, ["one", "two"]),
@@ -208,7 +208,7 @@ struct QueueTests {
     }
 
     @Test(
-        "A full queue refuses what is to spare others, whatever its policy",
+        "under any policy, a full queue drops a new message that must not displace others",
         arguments: QueuePolicy.allCases)
     func sparesOthers(policy: QueuePolicy) throws {
         var anna = TestClient("anna")
@@ -221,7 +221,7 @@ struct QueueTests {
         #expect(text(host.takePushes()) == ["one"])
     }
 
-    @Test("The limit in bytes holds too, and what never fits is not made room for")
+    @Test("the byte limit is enforced, and a message that can never fit displaces nothing")
     func bytesLimit() throws {
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 10, policy: .dropOldest))
@@ -231,7 +231,7 @@ struct QueueTests {
         #expect(host.show(anna)?.queuedBytes == 6)
     }
 
-    @Test("A route of another incarnation, or of nobody, is stale")
+    @Test("a route for another incarnation or an unknown session is stale")
     func staleRoutes() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -244,7 +244,7 @@ struct QueueTests {
             ])
     }
 
-    @Test("A queue is filled to its last byte, and takes none beyond it")
+    @Test("a queue fills exactly to its byte limit")
     func lastByte() throws {
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 10, policy: .dropNewest))
@@ -254,7 +254,7 @@ struct QueueTests {
         #expect(host.insert("1", to: [anna.receiver()]) == [.droppedFullBytes])
     }
 
-    @Test("Acknowledgements of an owner that was superseded are refused")
+    @Test("acknowledgements from a superseded owner are rejected")
     func staleAcknowledgement() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -267,7 +267,7 @@ struct QueueTests {
         #expect(anna.acknowledge(host, [1]) == [.ok])
     }
 
-    @Test("QoS 0 reaches an owner with credit only; stored only if asked for")
+    @Test("QoS 0 is pushed only to an owner with credit, and is stored only on request")
     func qos0() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -285,7 +285,7 @@ struct QueueTests {
         #expect(text(pushes) == ["live"] && pushes.first?.sequence == 0)
     }
 
-    @Test("QoS 0 is pushed to a worker as far as a turn's mail to it has room, the rest is counted")
+    @Test("QoS 0 pushes beyond a worker's mail limit for the turn are dropped and counted")
     func unloggedFlood() throws {
         let room = InboxLimits.unloggedMailMax >> 20
         var receivers: [InsertCommand.Receiver] = []
@@ -308,7 +308,7 @@ struct QueueTests {
         }
     }
 
-    @Test("QoS 0 out of an outbox comes once, however often the message is sent again")
+    @Test("a QoS 0 message from an outbox is delivered once, however often it is retried")
     func repeatedQoS0() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -320,7 +320,7 @@ struct QueueTests {
         #expect(text(host.takePushes()) == ["will"])
     }
 
-    @Test("Expired messages of a session that is away are removed by the range's time, counted")
+    @Test("an offline session's messages expire by range time and are counted as dropped")
     func messageExpiry() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -339,7 +339,7 @@ struct QueueTests {
         #expect(text(host.takePushes()) == ["long", "always"])
     }
 
-    @Test("A message of QoS 2 that was sent does not expire, before and after a reconnect")
+    @Test("a QoS 2 message that was sent does not expire, before or after a reconnect")
     func sentMessageStays() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -358,7 +358,7 @@ struct QueueTests {
         #expect(text(host.takePushes()) == ["sent"])
     }
 
-    @Test("Entries of one outbox are taken in any order, each once")
+    @Test("entries of one outbox are accepted in any order, each exactly once")
     func sourcesOutOfOrder() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -369,12 +369,12 @@ struct QueueTests {
             for again in order.prefix(while: { $0 != sequence }) + [sequence] {
                 let source = OutboxSource(identity: 9, origin: 1, sequence: again)
                 let outcome = host.insert("m", to: [anna.receiver(qos: 2)], source: source)
-                #expect(outcome == [.duplicate], "\(again) behind \(sequence)")
+                #expect(outcome == [.duplicate], "\(again) after \(sequence)")
             }
         }
     }
 
-    @Test("Repeats out of one outbox are dropped, whatever comes between")
+    @Test("duplicates from one outbox are dropped, whatever happens in between")
     func sources() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -392,7 +392,7 @@ struct QueueTests {
                 == [.stored])
     }
 
-    @Test("A repeat is known as one, however many others have published since")
+    @Test("a duplicate is detected however many other sources have published since")
     func manySources() throws {
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
@@ -411,7 +411,7 @@ struct QueueTests {
         #expect(publish(1) == [.stored])
     }
 
-    @Test("A full list of publishers makes room for many at once, the same at every replica")
+    @Test("a full source list evicts many sources at once, identically on every replica")
     func fullSources() throws {
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
@@ -434,7 +434,7 @@ struct QueueTests {
         #expect(restarted.store == host.store)
     }
 
-    @Test("The window of unacknowledged entries never repeats a packet id")
+    @Test("the window of unacknowledged entries never repeats a packet ID")
     func packetIDWindow() throws {
         var anna = TestClient("anna")
         try anna.connect(host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))

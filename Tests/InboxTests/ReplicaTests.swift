@@ -238,7 +238,7 @@ struct ReplicaTests {
     }
 
     @Test(
-        "A follower, and one rebuilt from its rows, answer and store what the leader does",
+        "a follower, also when rebuilt from its rows, returns and stores the same as the leader",
         arguments: 1...12 as ClosedRange<UInt64>)
     func lockStep(seed: UInt64) {
         var history = RandomHistory(seed: seed)
@@ -265,7 +265,7 @@ struct ReplicaTests {
                 follower.machine.describe(group) == leader.machine.describe(group),
                 "seed \(seed), step \(step)")
         }
-        #expect(follower.sent.isEmpty, "a follower said something")
+        #expect(follower.sent.isEmpty, "a follower sent a message")
         pass(1_000_000, [leader, follower])
         #expect(leader.store == follower.store)
     }
@@ -308,7 +308,7 @@ struct ReplicaTests {
     }
 
     @Test(
-        "A range that is cut at random goes on as if it had not been, also when rebuilt",
+        "a range split at random behaves like an unsplit one, also when rebuilt",
         arguments: 1...12 as ClosedRange<UInt64>)
     func split(seed: UInt64) throws {
         var history = RandomHistory(seed: seed &* 977)
@@ -370,7 +370,7 @@ struct ReplicaTests {
         halves.insert((right, key), at: at + 1)
     }
 
-    @Test("Cuts fall between buckets only")
+    @Test("split keys fall only on bucket boundaries")
     func splitKeys() {
         let machine = InboxHarness().machine
         #expect(machine.splitKey(near: [1, 2]) == [1, 2])
@@ -381,7 +381,7 @@ struct ReplicaTests {
         #expect(machine.middleKey == nil)
     }
 
-    @Test("A list has each session once, wherever the range is cut between two pages")
+    @Test("a listing has each session once, wherever the range is split between two pages")
     func splitList() throws {
         let names = (0..<6).map { "client-\($0)" }
         for cutName in names {
@@ -405,7 +405,7 @@ struct ReplicaTests {
         }
     }
 
-    @Test("Owners and their credit go along with a split")
+    @Test("owners and their credit move with a split")
     func splitOwners() throws {
         let host = InboxHarness()
         var clients = (0..<20).map { TestClient("client-\($0)", token: UInt64($0)) }
@@ -430,7 +430,7 @@ struct ReplicaTests {
         }
     }
 
-    @Test("Damaged commands, questions and messages change nothing and stop nobody")
+    @Test("corrupt commands, queries and messages are handled without a crash or inconsistency")
     func damaged() throws {
         var history = RandomHistory(seed: 5)
         var random = SeededRandom(seed: 6)

@@ -4,7 +4,7 @@ import KV
 import Testing
 
 /// What the parts of a range that was cut get of a message that was on its way to it.
-@Suite("Shares of a message")
+@Suite("Dividing an insert among ranges")
 struct SharesTests {
     private func receiver(_ name: String) -> InsertCommand.Receiver {
         .init(
@@ -27,7 +27,7 @@ struct SharesTests {
         command.encoded.withRawSpan { InsertCommand.shares(of: $0, in: parts) }
     }
 
-    @Test("every receiver is in the share of the part that has its key")
+    @Test("every receiver goes to the range that contains its key")
     func parts() throws {
         let names = (0..<40).map { "client-\($0)" }
         let middle = InboxKeys.bucketStart(0x8000)
@@ -46,7 +46,7 @@ struct SharesTests {
         }
     }
 
-    @Test("what concerns one part goes there whole")
+    @Test("a command that concerns only one range is not divided")
     func whole() {
         let parts = [KeyBounds(start: [], end: nil)]
         #expect(shares(.insert(command(["a", "b"])), parts) == nil)

@@ -20,7 +20,7 @@ struct SubscriptionTests {
                         }))))
     }
 
-    @Test("A machine that goes takes back what it has counted: the next one counts it again")
+    @Test("a discarded machine withdraws its usage, and its replacement counts it again")
     func usage() throws {
         let ledger = UsageLedger()
         let options = InboxMachine.Options(home: InboxHarness.home, hashSeed: 7, usage: ledger)
@@ -78,7 +78,7 @@ struct SubscriptionTests {
                         isLate: isLate))))
     }
 
-    @Test("Subscriptions of an owner that was superseded are refused")
+    @Test("subscription changes from a superseded owner are rejected")
     func staleOwner() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -91,7 +91,7 @@ struct SubscriptionTests {
         #expect(unsubscribe(anna, ["a"])?.items.map(\.outcome) == [.changed])
     }
 
-    @Test("Each filter is new, replaced or beyond the limit, and the session resumes with them")
+    @Test("each filter is added, replaced or over the limit, and a resumed session has its filters")
     func outcomes() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -117,7 +117,7 @@ struct SubscriptionTests {
         #expect(anna.attached.subscriptions.map(\.options) == [2, 1])
     }
 
-    @Test("Unsubscribing what is not there changes nothing")
+    @Test("unsubscribing from an unknown filter changes nothing")
     func absent() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -130,7 +130,7 @@ struct SubscriptionTests {
         #expect(host.show(anna)?.subscriptionCount == 0)
     }
 
-    @Test("Open intents go to the home worker when leadership changes, in order")
+    @Test("open intents are sent to the home worker in order when leadership changes")
     func leaderChange() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -146,7 +146,7 @@ struct SubscriptionTests {
         #expect(intents.allSatisfy { $0.incarnation == anna.incarnation })
     }
 
-    @Test("An intent that nobody completes is sent to the home worker after a while")
+    @Test("an uncompleted intent is sent to the home worker after a timeout")
     func retry() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -160,7 +160,7 @@ struct SubscriptionTests {
         #expect(host.takeIntents().isEmpty)
     }
 
-    @Test("A filter's changes follow each other: until one is completed the next is busy")
+    @Test("changes to one filter are serialized: the next is busy until the first completes")
     func busy() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -177,7 +177,7 @@ struct SubscriptionTests {
         #expect(unsubscribe(anna, ["a"])?.items == [.init(outcome: .changed, intent: 3)])
     }
 
-    @Test("What a living node carries out is its own, and the home worker's once it is dead")
+    @Test("an intent is left to its carrier node, and goes to the home worker once that is fenced")
     func carrier() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -203,7 +203,7 @@ struct SubscriptionTests {
         }
     }
 
-    @Test("An intent that two have carried out is followed by what is wanted now")
+    @Test("an intent that was carried out twice is followed by a repair to the current state")
     func repeated() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -218,10 +218,10 @@ struct SubscriptionTests {
         #expect(repair.isAddition && repair.subscription.options == 1)
         let last = complete(anna, [(repair.number, "a")], isLate: true)
         #expect(last?.items.first?.wasOpen == true)
-        #expect(host.takeIntents().isEmpty, "now it is as it is to be")
+        #expect(host.takeIntents().isEmpty, "no further repair is needed")
     }
 
-    @Test("Who completes an intent too late learns what is wanted now")
+    @Test("completing an intent too late returns the current state of the subscription")
     func lateWorker() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -232,7 +232,7 @@ struct SubscriptionTests {
         #expect(complete(TestClient("nobody"), [(1, "a")])?.items.first?.isWanted == false)
     }
 
-    @Test("A clean start removes the routes of the incarnation before, by intents")
+    @Test("a clean start creates intents that remove the previous incarnation's routes")
     func cleanStart() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -247,7 +247,7 @@ struct SubscriptionTests {
         #expect(intents.allSatisfy { $0.incarnation == old.incarnation })
     }
 
-    @Test("More subscriptions than a result holds are asked for by page")
+    @Test("subscriptions that do not fit in one result are queried in pages")
     func pages() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -267,7 +267,7 @@ struct SubscriptionTests {
         #expect(Set(all.map(\.filter)).count == 200)
     }
 
-    @Test("A long list of subscriptions is the same after a restart, whatever came and went")
+    @Test("a long subscription list with additions and removals is the same after a restart")
     func longList() throws {
         var anna = TestClient("anna")
         try anna.connect(host)
@@ -281,7 +281,7 @@ struct SubscriptionTests {
         #expect(host.rebuilt().machine.describe(anna.session) == description)
     }
 
-    @Test("Sessions of a tenant are counted, bounded, listed, ended and expired")
+    @Test("a tenant's sessions are counted, limited, listed, terminated and expired")
     func administration() throws {
         var clients = (0..<5).map { TestClient("client-\($0)") }
         for at in clients.indices { try clients[at].connect(host) }

@@ -5,7 +5,7 @@ import Testing
 
 /// How much an inbox range does in one turn of its loop.
 struct TurnTests {
-    @Test("Messages to thousands of sessions each are applied in several turns")
+    @Test("messages to thousands of sessions each are applied over several turns")
     func manyReceivers() throws {
         let sessions = InboxHarness()
         var receivers: [InsertCommand.Receiver] = []

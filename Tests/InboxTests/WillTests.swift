@@ -40,7 +40,7 @@ struct WillTests {
     }
 
     @Test(
-        "A connection that ends does this to its will",
+        "a detach discards, delays or publishes the will according to its reason and the delay",
         arguments: [
             Detach(reason: .discardWill, delay: 0, expiry: 60, outcome: .discarded),
             Detach(reason: .discardWill, delay: 5, expiry: 0, outcome: .discarded),
@@ -77,7 +77,7 @@ struct WillTests {
     }
 
     @Test(
-        "A connection that takes over does this to the will before it",
+        "a takeover publishes the previous will only if it has no delay or the start is clean",
         arguments: [
             Takeover(delay: 0, cleanStart: false, isDetachedBefore: false, isPublished: true),
             Takeover(delay: 5, cleanStart: false, isDetachedBefore: false, isPublished: false),
@@ -103,7 +103,7 @@ struct WillTests {
         #expect(published().isEmpty)
     }
 
-    @Test("A transient session's will is kept while it is owned, and nothing after it")
+    @Test("a transient session's will is stored while it has an owner, and no rows remain after")
     func transient() throws {
         var anna = TestClient("anna")
         try anna.connect(host, expiry: 0, will: will(10))
@@ -115,14 +115,14 @@ struct WillTests {
         #expect(host.store.isEmpty && host.machine.metrics.sessions == 0)
     }
 
-    @Test("A transient connection without a will leaves no record")
+    @Test("a transient connection without a will leaves no record")
     func nothingKept() throws {
         var anna = TestClient("anna")
         try anna.connect(host, expiry: 0)
         #expect(!anna.attached.isStored && host.store.isEmpty)
     }
 
-    @Test("A will that is due survives the leader: the next one publishes it, once")
+    @Test("a pending will survives a leader change and is published once")
     func survives() throws {
         var anna = TestClient("anna")
         try anna.connect(host, expiry: 60, will: will(5))
@@ -136,7 +136,7 @@ struct WillTests {
         #expect(third.takeOutbox().map(\.source.sequence) == [1])
     }
 
-    @Test("A session that expires takes its rows with it, and its routes by intents")
+    @Test("an expired session's rows are deleted, and intents remove its routes")
     func sessionExpiry() throws {
         var anna = TestClient("anna")
         try anna.connect(host, expiry: 60)
@@ -162,7 +162,7 @@ struct WillTests {
         #expect(host.store.isEmpty && host.machine.metrics.sessions == 0)
     }
 
-    @Test("A session that has a connection again leaves no timer of the time without one")
+    @Test("a reconnect cancels the session's expiry timer")
     func timerAfterReturn() throws {
         var anna = TestClient("anna")
         try anna.connect(host, expiry: 60)
@@ -173,7 +173,7 @@ struct WillTests {
         #expect(host.machine.nextDue == quiet)
     }
 
-    @Test("DISCONNECT may change the expiry interval, down to the end at once")
+    @Test("DISCONNECT may change the expiry interval, and zero ends the session immediately")
     func expiryOverride() throws {
         var anna = TestClient("anna")
         try anna.connect(host, expiry: 60)

@@ -44,7 +44,7 @@ struct FormatTests {
     static let node = "0000000000000102"
     static let head = "02" + "0000000000000011"
 
-    @Test("a command envelope")
+    @Test("a command envelope has the documented encoding")
     func commandEnvelope() throws {
         let text = Self.hex { writer in
             Self.envelope.encode(into: &writer)
@@ -64,7 +64,7 @@ struct FormatTests {
         #expect(read == Self.envelope)
     }
 
-    @Test("an answer to a proposal, and to a question")
+    @Test("proposal responses, queries and query responses have the documented encoding")
     func responses() throws {
         let response = ProposalResponse(.staleBoundary, to: Self.envelope, nextNumber: 8)
         let text1 = Self.hex { response.encode(into: &$0) }
@@ -82,7 +82,7 @@ struct FormatTests {
                 + "0000000000000002" + "0000000000000001" + "0000000000000077")
     }
 
-    @Test("a range descriptor and news of the range map")
+    @Test("range descriptors and range map updates have the documented encoding")
     func descriptors() throws {
         let text =
             "01" + Self.head + "0000000000000002" + "0000000000000003" + "0000000000000004" + "03"
@@ -94,7 +94,7 @@ struct FormatTests {
         #expect(text5 == "010001" + text)
     }
 
-    @Test("a lane table")
+    @Test("a lane table has the documented encoding")
     func laneTable() {
         let text6 = Self.hex { Self.table.encode(into: &$0) }
         #expect(
@@ -104,7 +104,7 @@ struct FormatTests {
                 + "00000001aa")
     }
 
-    @Test("the head of a message to a machine, and leases")
+    @Test("machine message headers and lease messages have the documented encoding")
     func messages() {
         let text7 = Self.hex {
             MachineMessage.encodeHead(
@@ -126,7 +126,7 @@ struct FormatTests {
                 + "0000000000000004" + "00001388" + "000000000000009a" + "0000000000001234")
     }
 
-    @Test("a frame")
+    @Test("a frame has the documented encoding")
     func frame() {
         let sendBuffer = SendBuffer()
         sendBuffer.send(.query, to: Self.address) { $0.append([0xAB, 0xCD]) }
@@ -187,7 +187,7 @@ struct FormatTests {
         },
     ]
 
-    @Test("what was written is read back, and every shorter piece is refused", arguments: formats)
+    @Test("each format round-trips, and every truncated encoding is rejected", arguments: formats)
     func wholeOrNothing(format: Format) throws {
         let span = format.bytes.span.bytes
         var reader = ByteReader(span)
@@ -209,7 +209,7 @@ struct FormatTests {
         }
     }
 
-    @Test("random bytes never trap a reader", arguments: formats, 1...4 as ClosedRange<UInt64>)
+    @Test("random bytes never crash a decoder", arguments: formats, 1...4 as ClosedRange<UInt64>)
     func randomBytes(format: Format, seed: UInt64) {
         var random = SeededRandom(seed: seed)
         for _ in 0..<2000 {

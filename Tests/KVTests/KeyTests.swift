@@ -45,7 +45,7 @@ struct KeyTests {
         }
     }
 
-    @Test("no key string is a prefix of another, and each is read back")
+    @Test("no encoded key string is a prefix of another, and each round-trips")
     func prefixFree() throws {
         let strings: [[UInt8]] = [
             [], [0], [1], [0, 0], [1, 1], [0x61], [0x61, 0], [0x61, 1, 2],
@@ -67,7 +67,7 @@ struct KeyTests {
     }
 
     @Test(
-        "an escape that nobody writes is refused",
+        "an invalid escape sequence is rejected",
         arguments: [[1], [1, 0, 0], [1, 3, 0], [0x61], []] as [[UInt8]])
     func badEscape(bytes: [UInt8]) {
         var reader = ByteReader(bytes.span.bytes)
@@ -75,7 +75,7 @@ struct KeyTests {
     }
 
     @Test(
-        "buckets are part of the format",
+        "bucket hashes have fixed values, as part of the format",
         arguments: [
             ("acme", "sensor-1", 0x81F5), ("acme", "sensor-2", 0xF64F), ("", "", 0x24A0),
             ("a", "a", 0x0DE5), ("tenant", "$share/g/a/b", 0x2782),
@@ -85,7 +85,7 @@ struct KeyTests {
         #expect(bucket == expected, "\(String(bucket, radix: 16))")
     }
 
-    @Test("buckets spread ids of one tenant, and one id over tenants, evenly")
+    @Test("buckets evenly distribute the IDs of one tenant, and one ID across tenants")
     func spread() {
         var byID = [Int](repeating: 0, count: 16)
         var byTenant = [Int](repeating: 0, count: 16)
@@ -98,7 +98,7 @@ struct KeyTests {
         for count in byID + byTenant { #expect((850...1150).contains(count), "\(count)") }
     }
 
-    @Test("a bound behind a prefix is behind all that begin with it and before the next")
+    @Test("the bounds of a prefix contain exactly the keys with that prefix")
     func prefixBounds() {
         let bounds = KeyBounds(prefix: [5, 0xFF])
         #expect(bounds.end == [6])

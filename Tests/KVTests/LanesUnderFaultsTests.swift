@@ -65,7 +65,7 @@ struct LanesUnderFaultsTests {
             }
             guard proposed[token] != nil else { return faults.append("unknown token \(token)") }
             if done[token] != nil || unavailable.contains(token) || unknown.contains(token) {
-                faults.append("token \(token) ended twice")
+                faults.append("token \(token) completed twice")
             }
             var reader = ByteReader(bytes)
             switch completion.status {
@@ -89,7 +89,7 @@ struct LanesUnderFaultsTests {
             let (least, found) = asked[completion.token]!
             let isWhole = !failed.contains(completion.token)
             for (key, count) in least where isWhole && (found[key] ?? 0) < count {
-                faults.append("a question missed \(count - (found[key] ?? 0)) of \(key)")
+                faults.append("a query missed \(count - (found[key] ?? 0)) of \(key)")
             }
             asked[completion.token] = nil
             if isWhole { answered += 1 }
@@ -102,26 +102,30 @@ struct LanesUnderFaultsTests {
                 var last = Array(repeating: UInt64(0), count: net.workers.count)
                 for (position, token) in list.enumerated() {
                     guard let origin = proposed[token], origin.key == key else {
-                        faults.append("\(token) stands under a foreign key")
+                        faults.append("\(token) is stored under the wrong key")
                         continue
                     }
                     if !seen.insert(token).inserted { faults.append("\(token) applied twice") }
                     if let result = done[token], result != UInt32(position) {
-                        faults.append("\(token) at \(position), answered \(result)")
+                        faults.append("\(token) at \(position), but the response said \(result)")
                     }
-                    if unavailable.contains(token) { faults.append("\(token) was unavailable") }
-                    if last[origin.worker] > token { faults.append("\(token) was overtaken") }
+                    if unavailable.contains(token) {
+                        faults.append("\(token) was applied but reported as unavailable")
+                    }
+                    if last[origin.worker] > token {
+                        faults.append("\(token) was applied out of order")
+                    }
                     last[origin.worker] = token
                 }
             }
             for token in done.keys where !seen.contains(token) {
-                faults.append("\(token) was acknowledged and is not there")
+                faults.append("\(token) was acknowledged but is missing")
             }
         }
     }
 
     @Test(
-        "every acknowledged command is applied once and in order, whatever answers are lost",
+        "every acknowledged command is applied once and in order despite lost responses",
         arguments: [0, 10, 50], 1...4 as ClosedRange<UInt64>)
     func exactlyOnce(percent: Int, seed: UInt64) {
         let net = RangeNet(
@@ -147,15 +151,15 @@ struct LanesUnderFaultsTests {
         story.check()
         let splits = net.workers.reduce(0) { $0 + $1.host.metrics.splits }
         let repeats = net.workers.reduce(0) { $0 + $1.host.metrics.repeats }
-        #expect(isQuiet, "seed \(seed), \(percent) per cent: not everything has ended")
+        #expect(isQuiet, "seed \(seed), \(percent) per cent: some requests did not complete")
         #expect(
             story.faults.isEmpty, "seed \(seed), \(percent) per cent: \(story.faults.prefix(5))")
         let damaged = net.workers.reduce(0) { $0 + $1.client.damagedFrames }
-        #expect(damaged == 0, "seed \(seed): answers did not fit what was asked")
+        #expect(damaged == 0, "seed \(seed): responses did not match requests")
         #expect(percent > 10 || story.unknown.isEmpty, "seed \(seed): unknown outcomes")
-        #expect(splits > 0, "seed \(seed): nothing was cut")
-        #expect(story.answered > 0 || percent > 10, "seed \(seed): nothing was asked")
-        #expect(percent == 0 || repeats > 0, "seed \(seed): nothing was repeated")
-        #expect(story.done.count > story.proposed.count / 2, "seed \(seed): little was done")
+        #expect(splits > 0, "seed \(seed): no range was split")
+        #expect(story.answered > 0 || percent > 10, "seed \(seed): no query completed")
+        #expect(percent == 0 || repeats > 0, "seed \(seed): no proposal was retried")
+        #expect(story.done.count > story.proposed.count / 2, "seed \(seed): too few succeeded")
     }
 }

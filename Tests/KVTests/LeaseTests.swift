@@ -4,7 +4,7 @@ import RangeSimulation
 import Testing
 
 /// What a leader owes to nodes that answer questions beside it, and to those that it has not heard.
-@Suite("Leases and lives")
+@Suite("Leases and node liveness")
 struct LeaseTests {
     private static let longest = RangeLimits.leaseTime + RangeLimits.leaseMargin
 
@@ -39,7 +39,7 @@ struct LeaseTests {
         }
     }
 
-    @Test("a new leader answers no command before every lease of the old one has run out")
+    @Test("a new leader responds to no command until all of the old leader's leases have expired")
     func oldLeases() {
         let stage = LeaderStage(.dist)
         propose(1, to: stage)
@@ -49,7 +49,7 @@ struct LeaseTests {
         #expect(stage.take(.proposalResponse, to: 3).count == 1)
     }
 
-    @Test("a command is answered once who has a lease knows of it, or has none any more")
+    @Test("a command's response waits until each lease holder has applied it or lost its lease")
     func otherLease() {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -65,7 +65,7 @@ struct LeaseTests {
         #expect(stage.take(.proposalResponse, to: 3).count == 1)
     }
 
-    @Test("a lease begins behind every command that was answered without its holder")
+    @Test("a lease grant's commit index covers all commands acknowledged without the holder")
     func answeredBefore() throws {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -80,7 +80,7 @@ struct LeaseTests {
         #expect(grant.commitIndex == stage.index)
     }
 
-    @Test("an answer waits for its own entry to be known, not for those behind it")
+    @Test("a response waits for lease holders to apply its own entry, not later entries")
     func entriesBehind() {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -92,7 +92,7 @@ struct LeaseTests {
         #expect(stage.take(.proposalResponse, to: 3).count == 1)
     }
 
-    @Test("a node that does not keep up is not waited for longer because a command is repeated")
+    @Test("retrying a command does not extend the wait for a lagging lease holder")
     func repeatedCommand() {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -107,7 +107,7 @@ struct LeaseTests {
         #expect(!stage.take(.proposalResponse, to: 3).isEmpty)
     }
 
-    @Test("a node that does not keep up delays one command, and has a lease when it has caught up")
+    @Test("a lagging node delays only one command, and gets a lease after it has caught up")
     func delaysOnce() {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -127,7 +127,7 @@ struct LeaseTests {
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
     }
 
-    @Test("a leader that waits for one node does not wake up for the lease that another had")
+    @Test("a leader that waits for one node sets no deadline for another node's expired lease")
     func leaseOfTheDead() {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -162,7 +162,7 @@ struct LeaseTests {
         }
     }
 
-    @Test("a lease is had although its grant comes after the next request")
+    @Test("a lease is acquired even if its grant arrives after the next request was sent")
     func slowGrant() throws {
         let stage = LeaderStage(.dist)
         stage.follow(2)
@@ -172,7 +172,7 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
     }
 
-    @Test("a roster that was only loaded has been told by the time of its first lease")
+    @Test("a node registry that was only loaded is sent to the workers by its first lease")
     func loadedNodeRegistry() throws {
         let loop = WorkerAddress(node: NodeID(1), worker: WorkerIndex(1))
         let stage = LeaderStage(.system, machine: NodeRegistryMachine(loops: [loop]), leader: 2)
@@ -181,7 +181,7 @@ struct LeaseTests {
         #expect(stage.take(.nodeRegistry, to: 1).count == 1)
     }
 
-    @Test("a renewal counts once what the leader had applied is applied here")
+    @Test("a lease renewal takes effect once the replica has applied the grant's commit index")
     func renewal() throws {
         let stage = LeaderStage(.dist)
         stage.follow(2)
@@ -202,7 +202,7 @@ struct LeaseTests {
     }
 
     /// They may have been on workers that there are no more.
-    @Test("no question meets what earlier lives of this node have left in a range")
+    @Test("queries are rejected until this node's earlier epochs are fenced in the range")
     func earlierLife() throws {
         let stage = LeaderStage(.dist)
         stage.pass(Self.longest)
@@ -214,7 +214,7 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
     }
 
-    @Test("a new leader tells all who live the range's time, as the last one may not have")
+    @Test("a new leader writes the range time for all live nodes, in case its predecessor did not")
     func tellsTime() {
         let stage = newOwnerLeader()
         stage.follow(2)
@@ -223,7 +223,7 @@ struct LeaseTests {
         #expect(stage.index == last + 1)
     }
 
-    @Test("a life that the others have ended gets no lease, the next one does")
+    @Test("a fenced epoch gets no lease, but the node's next epoch does")
     func endedLife() {
         let address = LeaderStage.address(1)
         let stage = LeaderStage(.system, machine: NodeRegistryMachine(loops: [address]))
@@ -289,7 +289,7 @@ struct LeaseTests {
         }
     }
 
-    @Test("a new leader says who owns a client id once every node that lives has told it")
+    @Test("a new leader serves client ID owners only after all live nodes complete owner resync")
     func ownerResync() throws {
         let stage = newOwnerLeader()
         confirmNodeRegistry(to: stage)
@@ -299,7 +299,7 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
     }
 
-    @Test("who has not told a new leader is asked again, after ever longer pauses")
+    @Test("an owner resync request without a response is retried with increasing backoff")
     func ownerResyncPauses() {
         let stage = newOwnerLeader()
         var asked: [Int] = []
@@ -310,7 +310,7 @@ struct LeaseTests {
         #expect(asked == [1, 3, 7, 15])
     }
 
-    @Test("a new leader that a living node does not answer says so, for another one to lead")
+    @Test("a new leader reports an unresponsive live node so that another replica can lead")
     func unanswered() {
         let stage = newOwnerLeader()
         stage.pass(RangeLimits.standstillMax)
@@ -321,7 +321,7 @@ struct LeaseTests {
         #expect(stage.take(.nodeSilent, to: 1) == [[0, 0, 0, 0, 0, 0, 0, 2]])
     }
 
-    @Test("somebody may have come to life, as far as a new leader knows: it looks first")
+    @Test("a new leader confirms its node registry before serving, as a node may have started")
     func unknownLives() throws {
         let stage = newOwnerLeader()
         resyncOwners(of: 1, to: stage)

@@ -26,7 +26,7 @@ struct MembersTests {
             case .done: return way
             case .wait:
                 members.follow(try members.configuration.leavingJoint(), newcomers: [])
-            case .favour: Issue.record("nobody is to lead rather than another")
+            case .favour: Issue.record("unexpected step: the request names no preferred leader")
             case .handOver(let heir):
                 leader = heir
                 way.append("leader \(heir)")
@@ -36,7 +36,7 @@ struct MembersTests {
                 way.append(changed.description)
             }
         }
-        Issue.record("never done: \(way)")
+        Issue.record("reconfiguration did not finish: \(way)")
         return way
     }
 
@@ -55,7 +55,7 @@ struct MembersTests {
         #expect(step == .wait)
     }
 
-    @Test("a voter that goes is needed until the change is over")
+    @Test("an outgoing voter's vote is needed until the configuration change completes")
     func goes() {
         var members = GroupMembers(voters: [NodeID(1)], learners: [NodeID(2)])
         members.configuration.voters = JointQuorum(
@@ -65,7 +65,7 @@ struct MembersTests {
         #expect(!members.needsVote(of: NodeID(1)) && members.needsVote(of: NodeID(2)))
     }
 
-    @Test("a node takes another's place in one step, and a leader that is to go hands over first")
+    @Test("a node replaces another in one step, and an outgoing leader transfers leadership first")
     func replaces() throws {
         var members = GroupMembers(voters: [NodeID(1), NodeID(2), NodeID(3)])
         #expect(
@@ -76,7 +76,7 @@ struct MembersTests {
         #expect(members.nodes.map(\.node) == [NodeID(2), NodeID(3), NodeID(4)])
     }
 
-    @Test("nobody gives up a vote while those who stay could not elect a leader")
+    @Test("no voter is removed while the remaining voters could not elect a leader")
     func staysAble() throws {
         let members = GroupMembers(voters: (1...5).map { NodeID($0) })
         func step(_ able: [UInt64]) -> MembersStep {
@@ -89,7 +89,8 @@ struct MembersTests {
         #expect(step([1, 2, 5]) == .change(change))
     }
 
-    @Test("once all are where they are to be, the lead goes to whom the wish names, if it can")
+    @Test(
+        "once the members match the request, leadership moves to the preferred node if it is able")
     func favours() {
         let members = GroupMembers(voters: (1...3).map { NodeID($0) })
         var request = Self.request([1, 2, 3])
@@ -106,7 +107,7 @@ struct MembersTests {
         #expect(step(leader: 1, able: [1, 2, 3]) != .favour(ReplicaID(3)))
     }
 
-    @Test("a replica id is never given twice, also after its node has left")
+    @Test("a replica ID is never reused, even after its node has left")
     func neverReused() throws {
         var members = GroupMembers(voters: [NodeID(1), NodeID(2)])
         _ = try Self.run(&members, Self.request([1]))
@@ -117,7 +118,7 @@ struct MembersTests {
         #expect(members.lastReplica == ReplicaID(4))
     }
 
-    @Test("members are read back as written, and as the release before wrote them")
+    @Test("members round-trip, and the previous release's encoding is decoded")
     func bytes() throws {
         var members = GroupMembers(voters: [NodeID(1), NodeID(2)], learners: [NodeID(9)])
         _ = try Self.run(&members, Self.request([1, 9]))

@@ -19,7 +19,7 @@ struct MemoryEngineTests {
     }
 
     @Test(
-        "the engine holds what a sorted dictionary holds", arguments: 1...6 as ClosedRange<UInt64>)
+        "the engine's contents match a sorted dictionary", arguments: 1...6 as ClosedRange<UInt64>)
     func againstModel(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let engine = MemoryEngine()
@@ -54,7 +54,7 @@ struct MemoryEngineTests {
         #expect(Self.pairs(engine, .all) == all.flatMap { [$0.key, $0.value] }, "seed \(seed)")
     }
 
-    @Test("a batch is carried out in order: the last word on a key holds")
+    @Test("a batch is applied in order, so the last write to a key wins")
     func batchOrder() {
         let engine = MemoryEngine()
         var batch = WriteBatch()
@@ -69,7 +69,7 @@ struct MemoryEngineTests {
         #expect(Self.value(engine, [3]) == nil)
     }
 
-    @Test("an engine that keeps nothing says so")
+    @Test("the volatile engine stores nothing and reports that it is empty")
     func volatile() {
         let engine = VolatileEngine()
         var batch = WriteBatch()

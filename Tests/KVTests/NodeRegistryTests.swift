@@ -3,7 +3,7 @@ import KV
 import TestKit
 import Testing
 
-@Suite("The roster: who belongs to a cluster, and who lives")
+@Suite("Node registry: cluster membership and liveness")
 struct NodeRegistryTests {
     /// A machine of the `system` range, and what it has told and stored.
     private final class Rig {
@@ -67,7 +67,7 @@ struct NodeRegistryTests {
         }
     }
 
-    @Test("the first founder's word counts, and everything survives a restart")
+    @Test("only the first bootstrap command takes effect, and the registry survives a restart")
     func bootstrap() {
         let rig = Rig.bootstrapped()
         #expect(rig.apply(.found([(NodeID(9), Rig.address(9))], votersMax: 5)) == .done)
@@ -79,7 +79,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry == nodeRegistry)
     }
 
-    @Test("a node joins, moves and comes back, and is one node all the time")
+    @Test("a node keeps one entry when it joins, changes address and restarts")
     func joining() {
         let rig = Rig.bootstrapped()
         #expect(rig.apply(.admit(NodeID(4), Rig.address(4))) == .done)
@@ -93,7 +93,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry.nodes.count == 4)
     }
 
-    @Test("who has left is gone when its life is over, and is never let in again")
+    @Test("a node that has left is gone once its epoch is fenced, and is never readmitted")
     func leaving() {
         let rig = Rig.bootstrapped()
         #expect(rig.apply(.left(NodeID(3))) == .unknown)
@@ -113,7 +113,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry.all(.gone) == [NodeID(3)])
     }
 
-    @Test("who dies while others do not have its votes yet comes back, and goes on leaving")
+    @Test("a node that dies before handing over its votes can restart and finish leaving")
     func deathWhileLeaving() {
         let rig = Rig.bootstrapped(2)
         #expect(rig.apply(.leave(NodeID(1))) == .done)
@@ -129,7 +129,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry.all(.gone) == [NodeID(1)])
     }
 
-    @Test("who leaves and starts again may end its own earlier life, or be removed once it is dead")
+    @Test("a leaving node may fence its earlier epoch on restart, or be removed once it is dead")
     func restartWhileLeaving() {
         let rig = Rig.bootstrapped()
         rig.end(3, 1)
@@ -144,7 +144,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry.all(.gone) == [NodeID(1)])
     }
 
-    @Test("standings and commands are stored as earlier versions know them")
+    @Test("standings and commands keep the encoding of earlier releases")
     func format() {
         #expect(
             [NodeRegistry.Standing.stays, .leaves, .gone, .left].map(\.rawValue) == [0, 1, 2, 3])
@@ -154,7 +154,7 @@ struct NodeRegistryTests {
         #expect(NodeRegistryCommand.left(NodeID(9)).encoded == [1, 5] + node)
     }
 
-    @Test("the living leave, the dead are removed, and somebody stays")
+    @Test("only a live node may leave, only a dead node may be removed, and one node must stay")
     func refusals() {
         let rig = Rig.bootstrapped(2)
         #expect(rig.apply(.remove(NodeID(2))) == .alive)
@@ -166,7 +166,7 @@ struct NodeRegistryTests {
         #expect(rig.apply(.remove(NodeID(2))) == .unknown)
     }
 
-    @Test("an expelled node has gone with all its lives, whether it was known or not")
+    @Test("an expelled node has all its epochs fenced, whether or not it was registered")
     func expelled() {
         let rig = Rig.bootstrapped()
         for node in [2, 9] as [UInt64] {
@@ -178,7 +178,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry.alive == [NodeID(1), NodeID(3)])
     }
 
-    @Test("a full roster forgets who went first, and nobody else")
+    @Test("a full registry forgets only the node that was removed first")
     func limit() {
         let rig = Rig.bootstrapped(2)
         for node in 3...UInt64(RangeLimits.replicasMax) {
@@ -196,7 +196,7 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry.nodes.count == count)
     }
 
-    @Test("bytes that are no command change nothing")
+    @Test("a malformed command changes nothing")
     func malformed() {
         let rig = Rig.bootstrapped()
         let before = rig.machine.nodeRegistry
@@ -223,7 +223,7 @@ struct NodeRegistryTests {
             voting: voting, following: [])
     }
 
-    @Test("each of a few nodes has a replica, an odd number votes, and all get as many")
+    @Test("in a small cluster each node has a replica, and odd-sized voter sets are spread evenly")
     func placement() {
         for count in 1...7 as ClosedRange<UInt64> {
             let rig = Rig.bootstrapped(count)
@@ -238,7 +238,11 @@ struct NodeRegistryTests {
         }
     }
 
-    @Test("of many nodes all have the roster, the same seven the routes, and voters the sessions")
+    @Test(
+        """
+        in a large cluster all nodes hold the registry, the same seven the routes, and only voters \
+        the sessions
+        """)
     func placementOfMany() {
         let rig = Rig.bootstrapped(10)
         func holders(_ store: StoreKind, away: Set<NodeID> = []) -> [Set<NodeID>] {
@@ -255,7 +259,7 @@ struct NodeRegistryTests {
         #expect(Set(holders(.inbox)).map(\.count) == Array(repeating: 3, count: 10))
     }
 
-    @Test("the number of copies outlives a start, and is seven where the founders named none")
+    @Test("the number of copies survives a restart, and is seven if bootstrap did not set it")
     func copies() throws {
         let command = NodeRegistryCommand.found(
             [(NodeID(1), Rig.address(1))], votersMax: 3, copiesMax: 4)
@@ -267,7 +271,7 @@ struct NodeRegistryTests {
         #expect(earlier.withRawSpan { try? NodeRegistryCommand($0) }?.encoded == earlier + [7])
     }
 
-    @Test("of two nodes the one that votes goes on doing so; what three voted in is shared")
+    @Test("with two nodes the current voter stays, and ranges that had three voters are spread")
     func placementOfTwo() {
         let rig = Rig.bootstrapped(2)
         let all = [NodeID(1), NodeID(2), NodeID(3)]
@@ -282,7 +286,7 @@ struct NodeRegistryTests {
         #expect(votes.count == 2)
     }
 
-    @Test("where the last node that stays is removed, nobody else gets a vote")
+    @Test("removing the last staying node does not make a leaving node a voter")
     func placementOfNobody() {
         let rig = Rig.bootstrapped(2)
         #expect(rig.apply(.leave(NodeID(1))) == .done)
@@ -292,7 +296,7 @@ struct NodeRegistryTests {
         #expect(voters.isEmpty && learners == [NodeID(1)])
     }
 
-    @Test("leaders are spread over the voters, and the next one leads where one is dead")
+    @Test("leaders are spread over the voters, and the next voter replaces a dead leader")
     func leaders() {
         let rig = Rig.bootstrapped(3)
         func leader(_ number: UInt64) -> NodeID? {
@@ -304,7 +308,7 @@ struct NodeRegistryTests {
         #expect(leader(0) == other && leader(1) == other)
     }
 
-    @Test("who leaves keeps a copy and has no vote; who has gone has neither")
+    @Test("a leaving node is a learner, and a node that is gone has no replica")
     func placementOfLeaving() {
         let rig = Rig.bootstrapped(4)
         for command in [NodeRegistryCommand.leave(NodeID(2)), .left(NodeID(2))] {
@@ -318,7 +322,7 @@ struct NodeRegistryTests {
         #expect(Self.address(rig, 1).learners.isEmpty)
     }
 
-    @Test("who is away for long loses its votes only to others who can take them")
+    @Test("a long-absent node loses its votes only if other nodes can take them")
     func placementOfAbsent() {
         let rig = Rig.bootstrapped(4)
         let absent = NodeID(1)

@@ -21,7 +21,7 @@ struct PassingOnTests {
         return Array(sendBuffer.block(to: leader).bytes.array.dropFirst(5))
     }
 
-    @Test("name their author to whoever answers, over however many hosts they come")
+    @Test("a forwarded message names its original author after any number of hops")
     func author() throws {
         let addresses = (1...4).map { WorkerAddress(node: NodeID($0), worker: WorkerIndex(2)) }
         var writer = ByteWriter()
@@ -42,7 +42,7 @@ struct PassingOnTests {
         }
     }
 
-    @Test("are not delivered behind newer ones of their author, if they are never repeated")
+    @Test("a message that is never retried is dropped if a newer one from its author arrived first")
     func overtaken() throws {
         let addresses = (1...4).map { WorkerAddress(node: NodeID($0), worker: WorkerIndex(0)) }
         let range = RangeDescriptor(
@@ -91,7 +91,7 @@ struct PassingOnTests {
         return message.array
     }
 
-    @Test("find room in a full queue, but for QoS 0: nobody would repeat them")
+    @Test("a full queue drops QoS 0 messages but accepts other messages that are never retried")
     func fullQueue() {
         let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         let range = RangeDescriptor(
@@ -118,7 +118,7 @@ struct PassingOnTests {
         #expect(machine.messages == count + 2)
     }
 
-    @Test("are taken by their size, and a range with many does not keep the others waiting")
+    @Test("messages are processed by byte budget, so a busy range does not starve the others")
     func fairness() {
         let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         let bounds = [KeyBounds(start: [], end: [0x80]), KeyBounds(start: [0x80], end: nil)]
@@ -146,7 +146,7 @@ struct PassingOnTests {
         #expect(machines.map(\.messages) == [3, 1])
     }
 
-    @Test("are not passed on to a new leader behind newer ones that the last one has had")
+    @Test("a message is not forwarded to a new leader if the old leader processed a newer one")
     func overtakenAtLastLeader() {
         let sendBuffer = SendBuffer()
         let addresses = (1...3).map { WorkerAddress(node: NodeID($0), worker: WorkerIndex(0)) }
@@ -189,7 +189,7 @@ struct PassingOnTests {
     }
 
     @Test(
-        "reach the leader from a replica that does not lead, if they are for leaders",
+        "a follower forwards messages that are meant for the leader",
         arguments: [MessageKind.inboxCredit, .groupCredit, .routePatchApplied])
     func follower(kind: MessageKind) {
         let sendBuffer = SendBuffer()

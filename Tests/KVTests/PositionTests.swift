@@ -6,7 +6,7 @@ import Testing
 struct PositionTests {
     private let address = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
 
-    @Test("Commands of one batch have one index and rising places in it, from 0 in each batch")
+    @Test("commands of one batch share an index and have ordinals that count up from 0")
     func ordinals() {
         let range = RangeDescriptor(
             id: RangeID(store: .inbox, number: 1), bounds: .all, leader: address,

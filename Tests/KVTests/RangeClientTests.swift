@@ -131,7 +131,7 @@ struct RangeClientTests {
         }
     }
 
-    @Test("commands of one turn travel in one batch, and end each with its own token")
+    @Test("commands of one turn are sent in one batch, and each completes with its own token")
     func oneBatch() {
         let lonely = Lonely()
         for token in 1...3 as ClosedRange<UInt64> { #expect(lonely.propose(token) == nil) }
@@ -143,7 +143,7 @@ struct RangeClientTests {
         #expect(lonely.client.nextDeadline == .distantFuture)
     }
 
-    @Test("sixteen batches are under way at most; the next waits for the oldest, not for any")
+    @Test("at most sixteen batches are in flight, and the next waits for the oldest to complete")
     func window() {
         let lonely = Lonely()
         var sent: [UInt64] = []
@@ -161,7 +161,7 @@ struct RangeClientTests {
     }
 
     @Test(
-        "a refused lane stops, and goes on from its oldest number",
+        "a lane pauses after a rejection and resumes from its oldest batch",
         arguments: [ProposalStatus.busy, .gap, .notLeader])
     func stops(status: ProposalStatus) {
         let lonely = Lonely()
@@ -181,7 +181,7 @@ struct RangeClientTests {
         #expect(lonely.taken() == ["1 done"])
     }
 
-    @Test("a lost answer is asked for again, ever more slowly")
+    @Test("a proposal without a response is retried with increasing backoff")
     func repeats() {
         let lonely = Lonely()
         #expect(lonely.propose(1) == nil)
@@ -202,7 +202,7 @@ struct RangeClientTests {
         #expect(lonely.taken() == ["1 done"])
     }
 
-    @Test("much that is under way is given time to arrive before it is sent again")
+    @Test("the retry timeout grows with the number of bytes in flight")
     func largeCommand() {
         let lonely = Lonely()
         #expect(lonely.propose(1, size: 64 << 20) == nil)
@@ -212,14 +212,14 @@ struct RangeClientTests {
     }
 
     /// Else the entry would never reach the other voters, and nothing behind it either.
-    @Test("the largest command fits a link, with the entries that may travel before it")
+    @Test("the largest command fits in a link block together with the entries sent before it")
     func largestCommand() {
         let entry = RangeLimits.commandBytesMax + RangeLimits.entryBytesMax
         let message = entry + Int(ConsensusOptions().messageBytesMax)
         #expect(message < LinkOptions().blockBytesMax)
     }
 
-    @Test("who was asked before it led is asked again at once when it leads")
+    @Test("a pending proposal is resent immediately when its target becomes leader")
     func guessedLeader() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
@@ -233,7 +233,7 @@ struct RangeClientTests {
         #expect(lonely.sent() == [], "once for each leader")
     }
 
-    @Test("a member that is wrong about the leader does not keep the client from the others")
+    @Test("a wrong leader hint does not stop the client from trying the other replicas")
     func wrongHints() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
@@ -255,7 +255,7 @@ struct RangeClientTests {
         #expect(asked.contains(7), "asked \(asked)")
     }
 
-    @Test("who answers as a leader does is sent what gets no answer, whoever was guessed since")
+    @Test("one-way messages go to the node that responded as leader, not to a later guess")
     func guessEnds() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8)]
@@ -274,7 +274,7 @@ struct RangeClientTests {
         #expect(receivers == [Self.here])
     }
 
-    @Test("a leader that answers questions is sent at once what is in flight to somebody else")
+    @Test("proposals in flight to another node are resent to a leader that responds to a query")
     func leaderFoundByQuery() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
@@ -290,7 +290,7 @@ struct RangeClientTests {
         #expect(lonely.receiver == Self.here)
     }
 
-    @Test("a silent leader is doubted although the node's own replica answers questions")
+    @Test("the client abandons a silent leader even if the local replica responds to queries")
     func ownReplicaResponses() {
         var range = RangeMap.initialRanges(store: .dist, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(8), NodeID(9), NodeID(7)]
@@ -308,7 +308,7 @@ struct RangeClientTests {
         #expect(lonely.receiver.node == NodeID(9))
     }
 
-    @Test("what is in flight follows a range that was cut and has moved to other nodes")
+    @Test("proposals in flight follow a range that was split and moved to other nodes")
     func cutAndMoved() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         let lonely = Lonely(map: RangeMap([range]))
@@ -328,7 +328,8 @@ struct RangeClientTests {
         #expect(lonely.taken() == ["1 done"])
     }
 
-    @Test("what was never proposed ends without effect, what was ends as unknown, and stays")
+    @Test(
+        "on timeout an unsent command is unavailable; a sent one is unknown and stays in its lane")
     func timeLimits() {
         let lonely = Lonely()
         #expect(lonely.propose(1) == nil)
@@ -352,7 +353,7 @@ struct RangeClientTests {
         #expect(lonely.taken() == ["3 done"])
     }
 
-    @Test("a command waits its own time for its range, not what others have left of theirs")
+    @Test("each waiting command has its own timeout")
     func ownTime() {
         let lonely = Lonely()
         #expect(lonely.propose(1) == nil)
@@ -370,7 +371,7 @@ struct RangeClientTests {
         #expect(lonely.taken() == ["3 unavailable"])
     }
 
-    @Test("what may wait for a range is bounded, in commands and in bytes")
+    @Test("the queue for a range is limited in commands and in bytes")
     func bounds() {
         let lonely = Lonely()
         for token in 1...UInt64(RangeLimits.waitingCommandsMax) {
@@ -389,7 +390,7 @@ struct RangeClientTests {
         #expect(large.sent() == [2])
     }
 
-    @Test("a key without a range, or too long, is refused at once")
+    @Test("a key that has no range or is too long is rejected immediately")
     func refusals() {
         let lost = Lonely(map: RangeMap())
         #expect(lost.propose(1) == .noRange)
@@ -401,7 +402,7 @@ struct RangeClientTests {
                 == .tooLarge)
     }
 
-    @Test("when the epoch is fenced everything ends, and nothing is taken any more")
+    @Test("fencing the epoch completes all pending commands and rejects new ones")
     func fenced() {
         let lonely = Lonely()
         #expect(lonely.propose(1) == nil)
@@ -416,7 +417,7 @@ struct RangeClientTests {
         #expect(lonely.client.nextDeadline == .distantFuture)
     }
 
-    @Test("a question without an answer ends after its time; a late answer is nobody's")
+    @Test("a query without a response times out, and a late response is ignored")
     func unanswered() {
         let lonely = Lonely()
         #expect(
@@ -446,7 +447,7 @@ struct RangeClientTests {
         #expect(lonely.taken() == [])
     }
 
-    @Test("a question that was under way when its range was cut is put to both halves")
+    @Test("a query in flight during a split is resent to both halves")
     func cutInFlight() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8)]
@@ -469,7 +470,7 @@ struct RangeClientTests {
         #expect(lonely.asked() == [range.id, upper.id])
     }
 
-    @Test("random answers never trap a client", arguments: 1...4 as ClosedRange<UInt64>)
+    @Test("random responses never crash a client", arguments: 1...4 as ClosedRange<UInt64>)
     func randomResponses(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let lonely = Lonely()
@@ -494,7 +495,7 @@ struct RangeClientTests {
         }
     }
 
-    @Test("due work, messages and questions cross a net of hosts, also while ranges are cut")
+    @Test("timed work, messages and queries succeed across several hosts, also during splits")
     func wholeNet() {
         let net = RangeNet(workers: 2, ranges: 2, seed: 5)
         let client = net.workers[0].client
@@ -506,7 +507,7 @@ struct RangeClientTests {
             ) { JournalMachine.append(key, 100 + UInt64(index), at: at, into: &$0) }
             #expect(refusal == nil)
         }
-        #expect(net.run { net.stored.count == 12 }, "not everything was due")
+        #expect(net.run { net.stored.count == 12 }, "some timed work did not run")
         for worker in net.workers {
             for range in worker.host.ranges { _ = worker.host.splitInMiddle(range.id) }
         }

@@ -3,7 +3,7 @@ import KV
 import RangeSimulation
 import Testing
 
-@Suite("A range's time goes on evenly, whoever leads")
+@Suite("Range time advances steadily across leader changes")
 struct RangeClockTests {
     private static let minute: UInt64 = 60_000
     private static let start: UInt64 = 100_000 * minute
@@ -16,7 +16,7 @@ struct RangeClockTests {
         WallTime(milliseconds: start + passed)
     }
 
-    @Test("a clock that is ten minutes fast is followed by a hundredth")
+    @Test("range time approaches a clock that is ten minutes fast at a rate of 1%")
     func fast() {
         var clock = RangeClock()
         let ahead = 10 * Self.minute
@@ -26,7 +26,7 @@ struct RangeClockTests {
         #expect(clock.hostTime(at: time) == Self.wall(ahead + Self.minute))
     }
 
-    @Test("a range that is ahead does not stand still until the clock has caught up")
+    @Test("range time that is ahead of the clock keeps advancing while the clock catches up")
     func ahead() {
         var clock = RangeClock()
         clock.takeOver(
@@ -35,7 +35,7 @@ struct RangeClockTests {
         #expect(time == Self.wall(109 * Self.minute))
     }
 
-    @Test("what ended while all nodes were off has ended")
+    @Test("range time includes the period during which all nodes were down")
     func off() {
         var clock = RangeClock()
         let days = 3 * 24 * 60 * Self.minute
@@ -43,7 +43,7 @@ struct RangeClockTests {
         #expect(clock.time(at: Self.instant(1), Self.wall(days + 1)) == Self.wall(days + 1))
     }
 
-    @Test("a new leader whose clock is ten minutes fast ends nothing that has five minutes left")
+    @Test("a new leader whose clock is ten minutes fast expires nothing with five minutes left")
     func newLeader() {
         let stage = FastNode(ahead: 10 * Self.minute, due: Self.wall(5 * Self.minute))
         stage.hearOwnLife(at: Self.wall(0))

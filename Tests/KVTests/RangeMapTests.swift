@@ -15,7 +15,7 @@ struct RangeMapTests {
     }
 
     @Test(
-        "the ranges of a new store cover every key once and live on all workers in turn",
+        "the ranges of a new store cover every key once and are assigned to workers round-robin",
         arguments: StoreKind.allCases, [1, 2, 3, 8, 64])
     func initial(store: StoreKind, count: Int) {
         let list = RangeMap.initialRanges(store: store, count: count, node: Self.node, workers: 3)
@@ -41,7 +41,7 @@ struct RangeMapTests {
         #expect(map.overlapping(.dist, KeyBounds(prefix: [KeySchema.distWildcardArea])).count == 1)
     }
 
-    @Test("any leader is news to a node that starts: what it has stored names its own place")
+    @Test("a starting node accepts any leader update, because its stored map names its own worker")
     func leaderAfterStart() {
         var stored = range(1, [], nil)
         stored.leaderTerm = 5
@@ -53,7 +53,7 @@ struct RangeMapTests {
         #expect(isNew && map[.inbox] == [told])
     }
 
-    @Test("late news of a range that was cut change nothing")
+    @Test("a stale update for a range that has been split is ignored")
     func lateUpdate() {
         let whole = range(1, [], nil)
         let halves = [range(1, [], [5], version: 2), range(9, [5], nil, version: 2)]
@@ -63,7 +63,7 @@ struct RangeMapTests {
         #expect(map[.inbox] == halves)
     }
 
-    @Test("news in any order lead to the same map", arguments: 1...20 as ClosedRange<UInt64>)
+    @Test("updates in any order produce the same map", arguments: 1...20 as ClosedRange<UInt64>)
     func anyOrder(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         // A history of cuts, each announced with both of its halves.
@@ -94,7 +94,7 @@ struct RangeMapTests {
         }
     }
 
-    @Test("a new leader is news, an older one is not")
+    @Test("an update with a newer leader term is accepted, and an older one is ignored")
     func leaders() {
         var map = RangeMap([range(1, [], nil)])
         var newer = range(1, [], nil)

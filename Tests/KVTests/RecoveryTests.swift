@@ -8,7 +8,7 @@ import Testing
 /// Ranges that have lost their majority for good.
 struct RecoveryTests {
     @Test(
-        "ranges go on with all that a survivor had applied, also if the recovery is cut short",
+        "recovered ranges keep all that a survivor had applied, even if recovery is interrupted",
         arguments: [[2, 1], [3, 2], [5, 2], [5, 3]], Seed.series(3))
     func recovers(counts: [Int], seed: Seed) {
         let failures = RecoveryStory(nodes: counts[0], lost: counts[1], seed: seed.value).run()
@@ -21,7 +21,7 @@ struct RecoveryTests {
         #expect(failures.isEmpty, "\(seed)")
     }
 
-    @Test("a replica from before a split covers no keys, and is waited for if it may catch up")
+    @Test("a replica from before a split covers no keys, and recovery waits if it may catch up")
     func staleReplica() {
         let whole = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(1), workers: 1)
         var halves = RangeMap.initialRanges(store: .inbox, count: 2, node: NodeID(2), workers: 1)
@@ -34,7 +34,7 @@ struct RecoveryTests {
         #expect(lower.gaps.map(\.bounds) == [halves[1].bounds])
     }
 
-    @Test("a store without any replica is lost as a whole")
+    @Test("a store without any replica is reported as one gap")
     func lostStore() {
         let ranges = [StoreKind.system, .inbox, .retain].flatMap {
             RangeMap.initialRanges(store: $0, count: 2, node: NodeID(1), workers: 1)
@@ -54,7 +54,7 @@ struct RecoveryTests {
         return view
     }
 
-    @Test("the most up-to-date log goes on, unless it lacks what another has applied")
+    @Test("the most up-to-date log is chosen, unless it lacks entries that another replica applied")
     func heir() {
         let long = view(2, applied: 3, EntryID(term: 2, index: 12))
         let late = view(3, applied: 3, EntryID(term: 2, index: 5), EntryID(term: 3, index: 9))
@@ -62,7 +62,7 @@ struct RecoveryTests {
         #expect(RangeSurvivors([view(1, applied: 6), long, late], lost: []).heir == long)
     }
 
-    @Test("a range that can elect a leader is left to do so")
+    @Test("recovery does not intervene in a range that can elect a leader")
     func election() {
         var views = [view(1, applied: 5), view(2, applied: 5), view(3, applied: 6)]
         #expect(!RangeSurvivors(views, lost: []).isStuck)
@@ -71,7 +71,7 @@ struct RecoveryTests {
         #expect(RangeSurvivors(views, lost: []).isStuck)
     }
 
-    @Test("who knows the term of an imposed entry and lacks the entry does not stand for election")
+    @Test("a replica that knows a forced entry's term but lacks the entry does not campaign")
     func abstains() {
         var options = RaftOptions(id: ReplicaID(1))
         options.forcedTermLeap = 100

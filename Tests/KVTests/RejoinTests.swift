@@ -139,7 +139,7 @@ struct RejoinTests {
         return disk
     }
 
-    @Test("a log with another entry than the state's last one begins anew, the vote stays")
+    @Test("a log that conflicts with the state's last entry is reset, and the vote is kept")
     func contradiction() throws {
         let disk = try Self.diskWithEntries()
         // The power failed between the snapshot's taking its place and the log's being told.
@@ -150,7 +150,7 @@ struct RejoinTests {
         #expect(stored.vote.term == 3 && stored.vote.vote == 1)
     }
 
-    @Test("a replica that took a snapshot does not vote twice in a term")
+    @Test("a replica that installed a snapshot does not vote twice in a term")
     func keepsItsVote() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
@@ -161,7 +161,7 @@ struct RejoinTests {
         #expect(machine.stored?.compacted == LogPosition(index: 50, term: 4))
     }
 
-    @Test("a replica that has no state yet votes, once in a term, also after a restart")
+    @Test("an uninitialized replica votes once per term, even across a restart")
     func newcomerVotes() throws {
         let disk = SimulatedDisk(seed: 1)
         let machine = try LoneMachine(disk)
@@ -198,7 +198,7 @@ struct RejoinTests {
     }
 
     /// It was cut off another one since the last checkpoint, and the home has not come to the cut.
-    @Test("a replica with a log is given up only long after its home must have brought it back")
+    @Test("a replica with a log is abandoned only long after its home should have reopened it")
     func slowReplay() throws {
         for returns in [true, false] {
             let machine = try LoneMachine(try Self.diskWithEntries())
@@ -215,7 +215,7 @@ struct RejoinTests {
         }
     }
 
-    @Test("entries that wait for a majority do not keep the parts of the log before them")
+    @Test("uncommitted entries do not prevent the deletion of earlier log segments")
     func movesItsTail() throws {
         let disk = try Self.diskWithEntries()
         let oldest = try #require(disk.segments().first)
@@ -232,7 +232,7 @@ struct RejoinTests {
     }
 
     /// As one may that is not synced. The leader would wait for what it lacks for ever.
-    @Test("a replica whose disk has lost what it had acknowledged gives way to a new one")
+    @Test("a replica whose disk lost acknowledged entries is removed so that it can be replaced")
     func lostEntries() throws {
         let machine = try LoneMachine(try Self.diskWithEntries())
         machine.open(1, term: 1)
@@ -249,7 +249,7 @@ struct RejoinTests {
     }
 
     /// With a majority given up at once, the range would be lost for ever.
-    @Test("a leader that counts on lost entries hears nothing, and whoever has them is elected")
+    @Test("a leader that relies on lost entries is ignored, and a node that has them is elected")
     func lostByMost() throws {
         let machine = try LoneMachine(try Self.diskWithEntries())
         machine.open(1, term: 1)
@@ -266,7 +266,7 @@ struct RejoinTests {
         #expect(machine.respond(toHeartbeatOf: 1, term: 4)?.kind == .heartbeatResponse)
     }
 
-    @Test("a replica gives way if a leader, whose voters lost entries, replaces what is applied")
+    @Test("a replica is removed if a leader whose voters lost entries overwrites an applied entry")
     func overruled() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
@@ -286,7 +286,7 @@ struct RejoinTests {
         #expect(machine.mail(to: LoneMachine.home).last == .replicaRemoved)
     }
 
-    @Test("a home that opens its replica anew hears again who leads")
+    @Test("a home worker that reopens its replica is sent the leadership state again")
     func toldAgain() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
@@ -296,7 +296,7 @@ struct RejoinTests {
         #expect(machine.mail(to: LoneMachine.home).count { $0 == .leadership } == before + 1)
     }
 
-    @Test("a replica that has no state yet votes once all that is on disk is open")
+    @Test("an uninitialized replica votes only after all replicas on disk have been opened")
     func newcomerBesideSlowHome() throws {
         let slow = RangeID(store: .inbox, number: 2)
         let machine = try LoneMachine(SimulatedDisk(seed: 1), awaited: [slow])
@@ -310,7 +310,7 @@ struct RejoinTests {
         #expect(machine.votes(for: 1, term: 5, index: 60) == true)
     }
 
-    @Test("what is known to be committed is on disk with the next entries")
+    @Test("the commit index is persisted with the next entries")
     func committedIsKept() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
@@ -330,7 +330,7 @@ struct RejoinTests {
         #expect(machine.stored?.vote.commit == 2)
     }
 
-    @Test("a leader is answered that became a member after what the replica has applied")
+    @Test("a replica responds to a leader that joined after the replica's last applied entry")
     func unknownLeader() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
@@ -341,7 +341,7 @@ struct RejoinTests {
         #expect(machine.writes(to: NodeID(5)))
     }
 
-    @Test("a learner that begins anew says so until it hears of a leader")
+    @Test("a restarted learner contacts its peers until it hears from a leader")
     func learnerSeeksLeader() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         let other = WorkerAddress(node: NodeID(3), worker: .consensus)
@@ -354,7 +354,7 @@ struct RejoinTests {
         #expect(machine.mail(to: other).count { $0 == .raft } == asked)
     }
 
-    @Test("who has voted as a newcomer does not confirm the leader of before")
+    @Test("an uninitialized replica that has voted does not confirm the deposed leader")
     func deposedLeader() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         _ = machine.votes(for: 1, term: 5, index: 60)
@@ -366,7 +366,7 @@ struct RejoinTests {
     }
 
     /// A split among those entries leaves the upper half here, which others may count on.
-    @Test("what is committed is applied before a replica is given up")
+    @Test("committed entries are applied before a replica is abandoned")
     func appliesWhatItKnows() throws {
         let disk = try Self.diskWithEntries()
         let machine = try LoneMachine(disk)
@@ -387,7 +387,7 @@ struct RejoinTests {
     }
 
     /// Others may need to know that the change which removed it is in force.
-    @Test("a replica that has gone tells how far it was, also after a restart")
+    @Test("a removed replica reports its last position, even after a restart")
     func endAfterRestart() throws {
         let disk = try Self.diskWithEntries()
         let end = LogPosition(index: 4, term: 2)
@@ -406,7 +406,7 @@ struct RejoinTests {
     }
 
     /// It knows of one member, which is not itself.
-    @Test("a replica that has seen its own removal asks whether it still counts")
+    @Test("a replica that has seen its own removal asks whether it is still a member")
     func asksAfterItsRemoval() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1, on: [1, 2])
@@ -428,7 +428,7 @@ struct RejoinTests {
     }
 
     /// One that stays may not know of the change yet, and need their votes.
-    @Test("those who were removed together do not send each other away")
+    @Test("replicas that were removed together do not confirm each other's removal")
     func removedTogether() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
@@ -454,7 +454,7 @@ struct RejoinTests {
     }
 
     /// Else it would need the votes of those who have left, for ever.
-    @Test("a replica hears from one that has left that the change is in force")
+    @Test("a replica learns from a removed peer that the configuration change is committed")
     func learnsFromWhoeverLeft() throws {
         let disk = try Self.diskWithEntries()
         let machine = try LoneMachine(disk)
@@ -473,7 +473,7 @@ struct RejoinTests {
         #expect(!mail.contains(.replicaRemoved))
     }
 
-    @Test("damage is final only where nobody else has the range")
+    @Test("log corruption is unrecoverable only if no other node has the range")
     func finalDamage() throws {
         let disk = try Self.diskWithEntries()
         var recovery = try EntryLog.inspect(disk, as: LoneMachine.identity)

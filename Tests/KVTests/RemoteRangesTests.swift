@@ -2,7 +2,7 @@ import Base
 import KV
 import Testing
 
-@Suite("What a node knows of ranges that it does not replicate")
+@Suite("Tracking of ranges that a node does not replicate")
 struct RemoteRangesTests {
     private static let own = NodeID(9)
     private static let whole = range(1, .all, version: 1)
@@ -22,7 +22,7 @@ struct RemoteRangesTests {
         return RangeReport(whole, holdings: [holding])
     }
 
-    @Test("a report is read as it was written, and no shorter one is")
+    @Test("a report round-trips, and every truncated encoding is rejected")
     func format() {
         var writer = ByteWriter()
         Self.report(sessions: 3).encode(into: &writer)
@@ -32,7 +32,7 @@ struct RemoteRangesTests {
         }
     }
 
-    @Test("the halves of a split are taken over together")
+    @Test("the two halves of a split are adopted together")
     func split() {
         var remote = RemoteRanges(node: Self.own, usage: UsageLedger())
         let lower = Self.range(1, KeyBounds(start: [], end: [5]), version: 2)
@@ -42,7 +42,7 @@ struct RemoteRangesTests {
         #expect(remote.receive(RangeReport(lower), map: map, now: .zero) == [lower, upper])
     }
 
-    @Test("a tenant's quota counts the last report, until the range comes to this node")
+    @Test("a tenant's quota counts the last report until the range gets a local replica")
     func usage() {
         let ledger = UsageLedger()
         var remote = RemoteRanges(node: Self.own, usage: ledger)
@@ -58,7 +58,7 @@ struct RemoteRangesTests {
         #expect(ledger.amounts(of: [7]) == .zero)
     }
 
-    @Test("a range whose reports have stopped counts as one without a leader")
+    @Test("a range whose reports have stopped is treated as leaderless")
     func silence() {
         var remote = RemoteRanges(node: Self.own, usage: UsageLedger())
         _ = remote.receive(RangeReport(Self.whole), map: RangeMap(), now: .zero)

@@ -3,7 +3,7 @@ import KV
 import Testing
 
 struct SendBufferTests {
-    @Test("a block that a burst has made large gives its memory back once it is empty")
+    @Test("a block enlarged by a burst releases its memory when it is emptied")
     func largeBlock() {
         let block = SendBuffer().block(to: WorkerAddress(node: NodeID(1), worker: WorkerIndex(0)))
         let keepsMemory = [RangeLimits.keptBytesMax, RangeLimits.keptBytesMax + 1].map { count in
@@ -16,7 +16,7 @@ struct SendBufferTests {
         #expect(block.bytes.count == 0)
     }
 
-    @Test("a long block is handed out in parts of whole frames, in order")
+    @Test("a large block is taken in order, in parts that contain whole frames")
     func inParts() {
         let sendBuffer = SendBuffer()
         let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(2))

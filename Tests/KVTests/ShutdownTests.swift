@@ -103,7 +103,7 @@ private final class Trio {
 
 /// A node that ends in good order: nobody has to notice that it is gone.
 struct EndingTests {
-    @Test("who ends gives away what it leads at once, and gets nothing back")
+    @Test("a node that shuts down transfers leadership at once and does not take it back")
     func handsOver() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -118,7 +118,9 @@ struct EndingTests {
         #expect(trio.leader === heir)
     }
 
-    @Test("who ends hands over to a node that has everything that is committed", arguments: 0...1)
+    @Test(
+        "a node that shuts down transfers leadership to a node with all committed entries",
+        arguments: 0...1)
     func passesOverTheLate(late: Int) throws {
         let trio = try Trio()
         trio.tick(100)
@@ -132,7 +134,7 @@ struct EndingTests {
         #expect(trio.leader === others[1 - late])
     }
 
-    @Test("a node that ends knows when others lead what it has led")
+    @Test("a node that shuts down detects that another node has taken over leadership")
     func knowsItsHeirs() {
         let stage = LeaderStage(.inbox)
         #expect(stage.leadsForOthers)
@@ -140,7 +142,7 @@ struct EndingTests {
         #expect(!stage.leadsForOthers)
     }
 
-    @Test("a leader that is to go hands over to a node that is there, and goes on until then")
+    @Test("a leader that is being demoted keeps serving until it can transfer to a live node")
     func passesOverTheDead() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -165,7 +167,7 @@ struct EndingTests {
         #expect(trio.leader === others[1])
     }
 
-    @Test("where all end, somebody goes on leading")
+    @Test("a range keeps a leader when all nodes shut down")
     func allEnd() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -179,7 +181,7 @@ struct EndingTests {
 
 /// A node whose disk does not answer: what it leads would stand still, though others have it all.
 struct HangingDiskTests {
-    @Test("who cannot write gives away what it leads, and may lead again once it can")
+    @Test("a leader whose disk hangs transfers leadership and may lead again after it recovers")
     func handsOver() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -199,7 +201,7 @@ struct HangingDiskTests {
         #expect(trio.leader === first)
     }
 
-    @Test("who writes slowly goes on leading")
+    @Test("a leader with a slow disk keeps leadership")
     func slow() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -215,7 +217,7 @@ struct HangingDiskTests {
         #expect(trio.leader === leader && leader.refusals == 0)
     }
 
-    @Test("where nobody can write, somebody goes on leading")
+    @Test("a range keeps its leader when all disks hang")
     func allHang() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -233,7 +235,7 @@ struct ApartTests {
         member.receive(.nodeSilent) { $0.append(bigEndian: UInt64(4)) }
     }
 
-    @Test("who does not reach a node gives away what it leads, and may lead again after a time")
+    @Test("a leader that cannot reach a node transfers leadership and may lead again later")
     func handsOver() throws {
         let trio = try Trio()
         trio.tick(100)
@@ -252,7 +254,7 @@ struct ApartTests {
         #expect(trio.leader === first)
     }
 
-    @Test("where nobody reaches it, somebody goes on leading")
+    @Test("a range keeps its leader when no replica can reach the node")
     func allApart() throws {
         let trio = try Trio()
         trio.tick(100)

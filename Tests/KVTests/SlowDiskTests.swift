@@ -121,7 +121,7 @@ struct SlowDiskTests {
         }
     }
 
-    @Test("while a checkpoint is being written, no more is taken than memory is meant for")
+    @Test("proposals are rejected at the memory limit while a checkpoint is being written")
     func isBounded() {
         let rig = Rig()
         var taken = 0
@@ -136,7 +136,7 @@ struct SlowDiskTests {
         #expect(rig.propose() == .applied)
     }
 
-    @Test("a range is not cut again while its last cut is still being copied")
+    @Test("a range is not split again while its last split is still being copied")
     func cutsOneByOne() {
         let rig = Rig()
         for _ in 0..<4 { #expect(rig.propose() == .applied) }
@@ -152,7 +152,7 @@ struct SlowDiskTests {
         #expect(rig.host.metrics.splits == 3)
     }
 
-    @Test("what a new half does not find is looked for again until everything has been copied")
+    @Test("a new half retries a read that finds nothing until the split has been fully copied")
     func waitsForCopies() throws {
         let rig = Rig()
         for _ in 0..<2 { #expect(rig.propose() == .applied) }
@@ -175,7 +175,7 @@ struct SlowDiskTests {
         #expect(rig.logPort.tickets.count == 2)
     }
 
-    @Test("what a machine was asked and has not answered is refused when it leads no longer")
+    @Test("a state machine's pending queries are rejected when it loses leadership")
     func refusesOpenQueries() throws {
         let rig = Rig()
         _ = rig.turns()
@@ -195,7 +195,7 @@ struct SlowDiskTests {
     }
 
     /// Its rows lie among those that the store takes for the replica's.
-    @Test("a snapshot waits until the range that was cut off its replica is on disk")
+    @Test("a snapshot is not installed until the range split off from its replica is on disk")
     func replacesBehindTheCut() throws {
         let rig = Rig()
         #expect(rig.propose() == .applied && rig.propose() == .applied)
@@ -219,7 +219,7 @@ struct SlowDiskTests {
         #expect(rig.host.metrics.installs == 1 && rig.machine.usageReturns == 1)
     }
 
-    @Test("a snapshot that comes while the replica before it is being removed is put in place")
+    @Test("a snapshot that arrives during the old replica's removal is installed afterwards")
     func replacesBehindARemoval() {
         let rig = Rig()
         let removal = { (kind: MessageKind) in rig.hear(kind) { $0.append(rangeID: rig.range) } }
@@ -236,7 +236,7 @@ struct SlowDiskTests {
         #expect(rig.logPort.installs == 1)
     }
 
-    @Test("a checkpoint that was asked for is reached, though the range goes on changing")
+    @Test("a requested checkpoint completes even though the range keeps changing")
     func askedFor() {
         let rig = Rig()
         _ = rig.propose()

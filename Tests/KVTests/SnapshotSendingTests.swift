@@ -152,7 +152,7 @@ private final class LoneLeader {
 /// The leader's side of a snapshot.
 struct SnapshotSendingTests {
     /// Four times the range's share of the memory, while nine others need nothing of theirs.
-    @Test("who has taken a snapshot gets from the log what was written meanwhile")
+    @Test("after installing a snapshot, a replica gets the entries written meanwhile from the log")
     func catchesUp() throws {
         let leader = try LoneLeader()
         let last = try leader.beginSnapshot()
@@ -167,7 +167,7 @@ struct SnapshotSendingTests {
     }
 
     /// The sender would begin anew at once if it were told.
-    @Test("a snapshot for which the disk has no room is let go of in silence")
+    @Test("a snapshot that does not fit on disk is dropped without notifying the sender")
     func noRoom() throws {
         let node = try LoneLeader()
         let range = RangeID(store: .inbox, number: 11)
@@ -180,7 +180,7 @@ struct SnapshotSendingTests {
         #expect(node.updateCount == 1)
     }
 
-    @Test("a snapshot waits for the own disk however long it takes, for the other node it does not")
+    @Test("sending a snapshot never times out on the local disk, but does on the receiver")
     func waitsForTheDisk() throws {
         let leader = try LoneLeader()
         let last = try leader.beginSnapshot()

@@ -4,7 +4,7 @@ import Testing
 /// Transcripts of a host: commands, a rule, what left it. A reviewer reads the difference.
 struct TranscriptTests {
     @Test(
-        "a host answers as the transcript says",
+        "a host's responses match the transcript",
         arguments: ["lanes", "holds", "split", "fence", "questions"])
     func transcript(name: String) throws {
         let url = try #require(

@@ -55,7 +55,7 @@ struct FormatTests {
 
     private static let ids = "0000000000000002" + "0000000000000001"
 
-    @Test("a heartbeat carries only the numbers that it has")
+    @Test("a heartbeat encodes only the fields that are set")
     func heartbeat() throws {
         var message = RaftMessage(.heartbeat, to: ReplicaID(2), from: ReplicaID(1), term: 5)
         message.commit = 0x10
@@ -65,7 +65,7 @@ struct FormatTests {
         #expect(try Self.decode(bytes).get() == message)
     }
 
-    @Test("an append with entries")
+    @Test("an append with entries has the documented encoding")
     func appendWithEntries() throws {
         let bytes = Self.bytes(Self.append)
         let first = "00" + "0000000000000004" + "0000000000000011" + "00000002aabb"
@@ -78,7 +78,7 @@ struct FormatTests {
         #expect(try Self.decode(bytes).get() == Self.append)
     }
 
-    @Test("a snapshot with a joint configuration")
+    @Test("a snapshot with a joint configuration has the documented encoding")
     func snapshotMessage() throws {
         let bytes = Self.bytes(Self.snapshot)
         #expect(
@@ -89,7 +89,7 @@ struct FormatTests {
         #expect(try Self.decode(bytes).get() == Self.snapshot)
     }
 
-    @Test("a refused vote that was asked for by the old leader")
+    @Test("a rejected vote for a leadership transfer has the documented encoding")
     func flags() throws {
         var message = RaftMessage(.voteResponse, to: ReplicaID(2), from: ReplicaID(1), term: 5)
         message.isRejected = true
@@ -101,7 +101,7 @@ struct FormatTests {
         #expect(try Self.decode(bytes).get() == message)
     }
 
-    @Test("a hard state")
+    @Test("a hard state has the documented encoding")
     func hardState() throws {
         let state = HardState(term: 5, vote: ReplicaID(2), commit: 0x10)
         var writer = ByteWriter()
@@ -113,7 +113,7 @@ struct FormatTests {
         #expect(isSame)
     }
 
-    @Test("a change of the configuration, and bytes that are none")
+    @Test("a configuration change has the documented encoding, and invalid bytes are rejected")
     func configurationChange() {
         let change = ConfigurationChange(
             [ReplicaChange(.addLearner, ReplicaID(4)), ReplicaChange(.remove, ReplicaID(5))],
@@ -128,7 +128,7 @@ struct FormatTests {
         }
     }
 
-    @Test("what is cut short, too long, unknown or local is refused")
+    @Test("truncated, overlong, unknown and local-only messages are rejected")
     func damaged() {
         for message in [Self.append, Self.snapshot] {
             let bytes = Self.bytes(message)
@@ -148,14 +148,14 @@ struct FormatTests {
         #expect(Self.decode(bytes) == .failure(.unknownValue(0xFF)))
     }
 
-    @Test("a count beyond the bytes at hand reserves nothing")
+    @Test("a count that exceeds the remaining bytes is rejected without allocating")
     func hugeCount() {
         var bytes = Array(Self.bytes(Self.append)[..<52])
         bytes += [0xFF, 0xFF, 0xFF, 0xFF] + [UInt8](repeating: 0, count: 64)
         #expect(Self.decode(bytes) == .failure(.truncated))
     }
 
-    @Test("flipped bits are refused or read as another message, and that one survives a round trip")
+    @Test("a message with flipped bits is rejected or decodes to a message that round-trips")
     func flippedBits() {
         var random = Seed(1).random()
         for message in [Self.append, Self.snapshot] {

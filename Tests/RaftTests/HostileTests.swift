@@ -5,7 +5,7 @@ import Testing
 
 /// Messages from outside never stop a replica, whatever they say and whenever they come.
 struct HostileTests {
-    @Test("no message can stop a replica", arguments: Seed.series(30))
+    @Test("no message can crash a replica", arguments: Seed.series(30))
     func anyMessage(seed: Seed) {
         var random = seed.random()
         let group = PaperGroup(3, random.chance(percent: 50) ? "checkquorum=true prevote=true" : "")

@@ -4,10 +4,10 @@ import Testing
 
 /// Groups under faults: first safety, then liveness. `make simulate-groups` runs more.
 struct SafetyTests {
-    @Test("three replicas keep Raft's promises under faults", arguments: Seed.series(40))
+    @Test("three replicas keep Raft's guarantees under faults", arguments: Seed.series(40))
     func threeReplicas(seed: Seed) { run(seed, count: 3) }
 
-    @Test("five replicas keep Raft's promises under faults", arguments: Seed.series(40))
+    @Test("five replicas keep Raft's guarantees under faults", arguments: Seed.series(40))
     func fiveReplicas(seed: Seed) { run(seed, count: 5) }
 
     private func run(_ seed: Seed, count: Int) {

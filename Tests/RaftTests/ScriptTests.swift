@@ -15,7 +15,7 @@ struct ScriptTests {
             ?? SharedFiles.require("raft-scripts")
     }
 
-    @Test("the common scripts give their transcripts")
+    @Test("the shared scripts produce their expected transcripts")
     func commonScripts() throws {
         guard let folder = Self.sharedFolder else { return }
         let files = scripts(below: folder)
@@ -25,7 +25,7 @@ struct ScriptTests {
         #expect(equal == files.count)
     }
 
-    @Test("our own scripts give their transcripts")
+    @Test("the project's own scripts produce their expected transcripts")
     func ownScripts() throws {
         let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         let files = scripts(below: folder.appendingPathComponent("Scripts"))

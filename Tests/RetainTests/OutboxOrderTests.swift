@@ -28,7 +28,7 @@ struct OutboxOrderTests {
 
     private var retained: UInt8? { bench.pairs.values.first?.last }
 
-    @Test("an old one takes no newer one's place, and brings nothing back that was cleared")
+    @Test("an older message neither replaces a newer one nor restores a cleared topic")
     func overtaken() {
         #expect(set(1, source(1))?.code == .stored)
         // The next leader sends it again.
@@ -42,7 +42,7 @@ struct OutboxOrderTests {
         #expect(retained == nil)
     }
 
-    @Test("others are no concern of it")
+    @Test("ordering applies only among the messages of the same outbox")
     func others() {
         #expect(set(1, source(9))?.code == .stored)
         #expect(set(2, source(1, of: 8))?.code == .replaced)
@@ -54,7 +54,7 @@ struct OutboxOrderTests {
         #expect(retained == 4)
     }
 
-    @Test("every replica knows it, also after a restart and a cut, and none for ever")
+    @Test("an outbox's last sequence survives a restart and a split, and eventually expires")
     func remembered() {
         _ = set(2, source(2))
         let summary = bench.machine.summary
@@ -72,14 +72,14 @@ struct OutboxOrderTests {
         #expect(set(1, source(1))?.code == .replaced)
     }
 
-    @Test("a thousand outboxes fit beside a range's rows")
+    @Test("the sequences of thousands of outboxes stay within a range's summary limit")
     func many() {
         for identity in 1...5_000 as ClosedRange<UInt64> { _ = set(1, source(2, of: identity)) }
         #expect(bench.machine.summary.count <= RangeLimits.summaryBytesMax)
         #expect(set(1, source(1, of: 5_000))?.code == .overtaken)
     }
 
-    @Test("a command has the bytes of the format")
+    @Test("a command has the documented encoding")
     func golden() {
         var command = RetainCommandEncoder()
         command.clear(tenant: [1], topic: [2], source: source(5))

@@ -121,7 +121,7 @@ final class RetainBench {
     }
 }
 
-@Suite("retained messages of a range")
+@Suite("A range's retained messages")
 struct RetainTests {
     static let names = ["a", "b", "c", "", "$s", "a!", "ab", "zz"]
 
@@ -142,7 +142,7 @@ struct RetainTests {
     }
 
     @Test(
-        "a range answers every filter like a plain list, in pages of any size, whatever was set",
+        "a range matches every filter like a plain list, for any page size and any writes",
         arguments: [1, 2, 3, 4] as [UInt64])
     func likeNaive(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -208,10 +208,10 @@ struct RetainTests {
             while bench.apply({ $0.expireTenant(tenant) })[0].version > 0 {}
         }
         #expect(bench.pairs.isEmpty && bench.machine.topicCount == 0)
-        #expect(bench.machine.liveBytes == 0, "memory is given back")
+        #expect(bench.machine.liveBytes == 0, "memory is released")
     }
 
-    @Test("a walk says where it stopped when a record is not in memory")
+    @Test("a walk returns its position when it reaches a record that is not in memory")
     func unread() {
         let bench = RetainBench()
         for topic in ["a/1", "a/2"] {
@@ -229,7 +229,7 @@ struct RetainTests {
         #expect(end == .unread(Array("a/1".utf8)))
     }
 
-    @Test("a machine that goes takes back what it has counted: the next one counts it again")
+    @Test("a discarded machine withdraws its usage, and its replacement counts it again")
     func usage() {
         let ledger = UsageLedger()
         let bench = RetainBench()
@@ -251,7 +251,7 @@ struct RetainTests {
         #expect(ledger.amounts(of: [1]) == held)
     }
 
-    @Test("a record is read from the store once, and not at all if it was written of late")
+    @Test("a record is read from the store at most once, and not at all if recently written")
     func readOnce() {
         var bench = RetainBench()
         let names = (0..<9).map { Array("r/\($0)".utf8) }
@@ -278,7 +278,7 @@ struct RetainTests {
         #expect(bench.recordsRead == 9)
     }
 
-    @Test("more records than are kept in memory are read whole every time")
+    @Test("matches are complete even when the records exceed the cache")
     func fullCache() {
         let bench = RetainBench()
         for number in 0..<700 {
@@ -295,7 +295,7 @@ struct RetainTests {
         }
     }
 
-    @Test("limits of topics and bytes refuse what is new and let go what gets smaller")
+    @Test("topic and byte limits reject growth and allow a record to shrink")
     func limits() {
         let bench = RetainBench()
         func set(_ topic: String, _ size: Int) -> RetainCode {
@@ -313,7 +313,7 @@ struct RetainTests {
         #expect(set("a", 61) == .bytesFull)
         #expect(set("a", 60) == .replaced)
         #expect(set("a", 10) == .replaced)
-        #expect(set("a", 55) == .replaced, "what a record replaces does not count twice")
+        #expect(set("a", 55) == .replaced, "a replaced record's bytes are not counted")
         let response = bench.ask {
             RetainQuery.writeList(tenant: [1], filter: Array("#".utf8), into: &$0)
         }
@@ -322,7 +322,7 @@ struct RetainTests {
         #expect(set("", 1) == .malformed)
     }
 
-    @Test("versions rise over a restart, also where time does not")
+    @Test("versions increase across a restart even if time does not")
     func versionsRise() {
         let bench = RetainBench()
         let tenant = Array("t1".utf8)
@@ -341,7 +341,7 @@ struct RetainTests {
         #expect(set(after, "c") > versions[2])
     }
 
-    @Test("a list names topics and sizes without reading a record")
+    @Test("a listing returns topics and sizes without reading any record")
     func list() {
         let bench = RetainBench()
         for number in 0..<10 {
@@ -365,7 +365,8 @@ struct RetainTests {
     }
 
     @Test(
-        "a range cut anywhere answers as before from its two halves", arguments: [1, 2] as [UInt64])
+        "the two halves of a split range return the same matches as before",
+        arguments: [1, 2] as [UInt64])
     func split(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let left = RetainBench()
@@ -382,7 +383,7 @@ struct RetainTests {
         guard let key = left.machine.middleKey.flatMap({ left.machine.splitKey(near: $0) }),
             let half = left.machine.splitOff(at: key, output: left.output) as? RetainMachine
         else {
-            Issue.record("no key to cut at")
+            Issue.record("no split key")
             return
         }
         let right = RetainBench()
@@ -405,7 +406,7 @@ struct RetainTests {
         }
     }
 
-    @Test("damaged commands and questions are refused, never trapped on")
+    @Test("corrupt commands and queries never cause a crash")
     func damaged() {
         let bench = RetainBench()
         var random = SeededRandom(seed: 3)
@@ -430,7 +431,7 @@ struct RetainTests {
         }
     }
 
-    @Test("keys and values have the bytes of the format")
+    @Test("keys and values have the documented encoding")
     func golden() {
         let bench = RetainBench()
         bench.time = WallTime(milliseconds: 1)

@@ -24,7 +24,7 @@ struct DataDirectoryTests {
         return try #require(metadata[.posixPermissions] as? Int)
     }
 
-    @Test("a node keeps its id, and every start has an epoch of its own")
+    @Test("a node keeps its ID, and each start gets a new epoch")
     func epochs() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
@@ -37,7 +37,7 @@ struct DataDirectoryTests {
         #expect(other.identity.node == NodeID(5))
     }
 
-    @Test("only the owner may enter it, also one that was open before")
+    @Test("only the owner has access, even if the directory had wider permissions before")
     func permissions() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
@@ -49,7 +49,7 @@ struct DataDirectoryTests {
         #expect(try Self.permissions(path + "/identity") == 0o600)
     }
 
-    @Test("a second process is refused and told who holds it")
+    @Test("a second process is rejected with the PID of the lock holder")
     func locked() throws {
         let directory = try TemporaryDirectory()
         let first = try Self.open(directory.file("data"))
@@ -59,7 +59,7 @@ struct DataDirectoryTests {
         withExtendedLifetime(first) {}
     }
 
-    @Test("a directory in format 1 opens and is raised to format 2")
+    @Test("a directory in format 1 opens and is upgraded to format 2")
     func olderFormat() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
@@ -69,7 +69,7 @@ struct DataDirectoryTests {
         #expect(try String(contentsOfFile: path + "/format", encoding: .utf8) == "apus data 2\n")
     }
 
-    @Test("data of a later release, damaged data and somebody else's files are refused")
+    @Test("data from a later release, corrupt data and unrelated files are rejected")
     func refused() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
@@ -86,7 +86,9 @@ struct DataDirectoryTests {
         #expect(Self.refusal(directory.file("other"))?.problem.contains("diary.txt") == true)
     }
 
-    @Test("data of one cluster never joins another", arguments: ["state/rows", "log/1.log"])
+    @Test(
+        "a directory with data from one cluster cannot join another",
+        arguments: ["state/rows", "log/1.log"])
     func clusters(file: String) throws {
         let directory = try TemporaryDirectory()
         let first = ClusterID(high: 1, low: 2)
@@ -103,7 +105,7 @@ struct DataDirectoryTests {
         #expect(error?.kind == .foreign && data?.identity.cluster == first)
     }
 
-    @Test("a start that ended before there was any data binds the directory to nothing")
+    @Test("a start that exits before writing data does not bind the directory to a node or cluster")
     func withoutData() throws {
         let directory = try TemporaryDirectory()
         let second = ClusterID(high: 1, low: 3)
@@ -118,7 +120,7 @@ struct DataDirectoryTests {
         #expect(data?.identity.node == NodeID(6) && data?.identity.cluster == second)
     }
 
-    @Test("what was left of a snapshot makes room before a start writes anything")
+    @Test("leftover snapshot files are deleted before a start writes anything")
     func leftovers() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
@@ -130,14 +132,14 @@ struct DataDirectoryTests {
         #expect(!FileManager.default.fileExists(atPath: piece))
     }
 
-    @Test("the disk tells how much room it has")
+    @Test("the directory reports available and total disk space")
     func space() throws {
         let directory = try TemporaryDirectory()
         let space = try Self.open(directory.file("data")).space()
         #expect(space.available > 0 && space.total >= space.available)
     }
 
-    @Test("an identity has its golden bytes")
+    @Test("an identity file matches its golden bytes")
     func golden() {
         let identity = DataDirectory.Identity(
             cluster: ClusterID(high: 0xAB, low: 0xCD), node: NodeID(5), epoch: LivenessEpoch(2))

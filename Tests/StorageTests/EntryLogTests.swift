@@ -35,7 +35,7 @@ struct EntryLogTests {
         recovery.ranges.flatMap { $0.entries.map(\.bytes) }
     }
 
-    @Test("what was synced is there after a power cut")
+    @Test("synced entries survive a power failure")
     func survives() throws {
         let disk = SimulatedDisk(seed: 1)
         _ = try Self.filled(disk)
@@ -46,7 +46,7 @@ struct EntryLogTests {
         #expect(Self.values(recovery) == [[1], [2], [3], [4], [5]])
     }
 
-    @Test("entries at an index that exists replace the tail")
+    @Test("appending at an existing index replaces the tail")
     func replacesTail() throws {
         let disk = SimulatedDisk(seed: 1)
         let log = try Self.filled(disk)
@@ -56,7 +56,7 @@ struct EntryLogTests {
         #expect(recovery.ranges.map { $0.entries.map(\.term) } == [[1, 1, 1, 2]])
     }
 
-    @Test("a segment goes when the state store has all its entries, and not before")
+    @Test("a segment is deleted only when the state store covers all its entries")
     func removal() throws {
         let disk = SimulatedDisk(seed: 1)
         var log = try Self.filled(disk)
@@ -76,7 +76,7 @@ struct EntryLogTests {
         #expect(recovery.damage.isEmpty && Self.values(recovery) == [[6]])
     }
 
-    @Test("a removed replica is gone, and its id is remembered")
+    @Test("a removed replica's entries are dropped, and its ID is remembered")
     func removedReplica() throws {
         let disk = SimulatedDisk(seed: 1)
         let log = try Self.filled(disk)
@@ -92,7 +92,7 @@ struct EntryLogTests {
         }
     }
 
-    @Test("a log goes on behind a snapshot")
+    @Test("a log continues after a snapshot's position")
     func reset() throws {
         let disk = SimulatedDisk(seed: 1)
         let log = try Self.filled(disk)
@@ -103,7 +103,8 @@ struct EntryLogTests {
         #expect(recovery.ranges.map(\.firstIndex) == [91] && Self.values(recovery) == [[91]])
     }
 
-    @Test("the beginning of a segment that a power cut ended is no damage", arguments: 0...55)
+    @Test(
+        "a segment header torn by a power failure is not reported as corruption", arguments: 0...55)
     func cutHead(size: Int) throws {
         let disk = SimulatedDisk(seed: 1)
         _ = try Self.filled(disk)
@@ -116,7 +117,7 @@ struct EntryLogTests {
         #expect(Self.values(recovery).count == 5)
     }
 
-    @Test("every flipped bit of a log that was closed is found", arguments: Seed.series(4))
+    @Test("every bit flip in a cleanly closed log is detected", arguments: Seed.series(4))
     func flippedBits(seed: Seed) throws {
         var random = seed.random()
         let disk = SimulatedDisk(seed: seed.value)

@@ -154,9 +154,9 @@ private final class SmallNode: LogPort, StateStorePort {
     }
 }
 
-@Suite("A disk that fills up under a node")
+@Suite("A disk that fills up while a node runs")
 struct FullDiskTests {
-    @Test("it ends the node by name, and everything acknowledged is there when there is room again")
+    @Test("a full disk stops the node with a disk-full error and loses no acknowledged write")
     func losesNothing() throws {
         guard let disk = try SmallDisk(bytes: 24 << 20) else {
             return print("skipped: no small disk can be mounted here")

@@ -3,9 +3,9 @@ import KV
 import TestKit
 import Testing
 
-@Suite("The entry log after power cuts")
+@Suite("The entry log after power failures")
 struct LogCrashTests {
-    @Test("a power cut at any write loses nothing that was synced", arguments: Seed.series(3))
+    @Test("a power failure at any write loses no synced data", arguments: Seed.series(3))
     func everyWrite(seed: Seed) throws {
         var cuts = 0
         var removals = 0
@@ -28,28 +28,32 @@ struct LogCrashTests {
         #expect(cuts > 5 && removals > 5, "\(cuts) torn writes, \(removals) segments removed")
     }
 
-    @Test("a log lives through many power cuts, some while it recovers", arguments: Seed.series(20))
+    @Test(
+        "a log survives repeated power failures, some of them during recovery",
+        arguments: Seed.series(20))
     func manyLives(seed: Seed) throws {
         var story = LogStory(seed: seed.value)
         for life in 0..<60 {
             story.disk.operationsUntilCrash = 1 + story.random.below(30)
             do throws(StoreError) {
                 let recovery = try story.live(groups: 20)
-                #expect(recovery.damage.isEmpty, "life \(life)")
+                #expect(recovery.damage.isEmpty, "run \(life)")
                 #expect(story.possible.count > 0)
             } catch {
                 #expect(story.disk.hasCrashed, "\(error)")
             }
             story.disk.restart()
             let recovery = try EntryLog.inspect(story.disk, as: EntryLogTests.identity)
-            #expect(recovery.damage.isEmpty, "life \(life)")
+            #expect(recovery.damage.isEmpty, "run \(life)")
             let isKnown = story.possible.contains(LogModel(recovery))
-            #expect(isKnown, "life \(life)")
+            #expect(isKnown, "run \(life)")
             if !isKnown { return }
         }
     }
 
-    @Test("a flipped bit is never served: found, or of no consequence", arguments: Seed.series(10))
+    @Test(
+        "a bit flip is detected, and ranges that it does not affect are recovered intact",
+        arguments: Seed.series(10))
     func flippedBits(seed: Seed) throws {
         var story = LogStory(seed: seed.value)
         _ = try story.live(groups: 60)

@@ -5,7 +5,7 @@ import RangeSimulation
 import TestKit
 import Testing
 
-@Suite("A damaged entry log")
+@Suite("A corrupt entry log")
 struct LogDamageTests {
     static let identity = EntryLogTests.identity
 
@@ -25,7 +25,7 @@ struct LogDamageTests {
 
     /// After a sync that failed, the system may take for written what lies in memory alone. Here a
     /// hole shows what was written anew: it is filled.
-    @Test("the end of a log is written once more before a start relies on it")
+    @Test("the tail of a log is rewritten before a start relies on it")
     func writesAnew() throws {
         let directory = try TemporaryDirectory()
         let disk = FileDisk(folder: directory.path)
@@ -40,7 +40,7 @@ struct LogDamageTests {
         #expect(Int(metadata.st_size) == size && Int(metadata.st_blocks) * 512 >= size)
     }
 
-    @Test("real files hold what was written")
+    @Test("a log on real files returns what was written")
     func files() throws {
         let (directory, disk) = try Self.folder()
         let (_, recovery) = try EntryLog.open(disk, as: Self.identity)
@@ -49,7 +49,8 @@ struct LogDamageTests {
         withExtendedLifetime(directory) {}
     }
 
-    @Test("a removed segment is none at once; its file goes soon, or with the next start")
+    @Test(
+        "a removed segment is unlisted at once, and its file is deleted soon or at the next start")
     func removed() throws {
         let (directory, disk) = try Self.folder()
         func names() throws -> [String] { try Directory.names(in: directory.path) }
@@ -63,7 +64,7 @@ struct LogDamageTests {
         withExtendedLifetime(next) {}
     }
 
-    @Test("a segment that was cut short, or is missing, is named")
+    @Test("a truncated or missing segment is reported")
     func truncated() throws {
         let (directory, disk) = try Self.folder()
         let size = try disk.read(1).count
@@ -79,7 +80,7 @@ struct LogDamageTests {
         withExtendedLifetime(directory) {}
     }
 
-    @Test("damage is not forgotten by the next start, until the replica is removed")
+    @Test("corruption is reported at every start until the replica is removed")
     func staysDamaged() throws {
         let disk = SimulatedDisk(seed: 1)
         let log = try EntryLogTests.filled(disk)
@@ -104,7 +105,7 @@ struct LogDamageTests {
         #expect(recovery.damage.isEmpty && recovery.ranges.map(\.isDamaged) == [false])
     }
 
-    @Test("a log of another node, and one of a later release, are refused")
+    @Test("logs from another node or a later release are rejected")
     func refused() throws {
         let disk = SimulatedDisk(seed: 1)
         _ = try EntryLogTests.filled(disk)
@@ -117,7 +118,7 @@ struct LogDamageTests {
         #expect(newer?.kind == .newerFormat && newer?.problem.contains("version 3") == true)
     }
 
-    @Test("a full disk says so, and what was synced stays")
+    @Test("a full disk is reported as full, and synced entries are kept")
     func full() throws {
         let disk = SimulatedDisk(seed: 1)
         let log = try EntryLogTests.filled(disk)

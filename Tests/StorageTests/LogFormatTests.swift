@@ -10,7 +10,7 @@ struct LogFormatTests {
         bytes.map { byte in (byte < 16 ? "0" : "") + String(byte, radix: 16) }.joined()
     }
 
-    @Test("a segment has its golden bytes")
+    @Test("a segment matches its golden bytes")
     func golden() throws {
         let disk = SimulatedDisk(seed: 1)
         let (log, _) = try EntryLog.open(disk, as: EntryLogTests.identity)

@@ -37,9 +37,9 @@ final class CompletionCount: @unchecked Sendable {
     }
 }
 
-@Suite("The log's writer", .timeLimit(.minutes(1)))
+@Suite("The log writer", .timeLimit(.minutes(1)))
 struct LogWriterTests {
-    @Test("batches of many threads come back in the order of each, and are in the log")
+    @Test("batches from several threads are written and complete in per-thread order")
     func manyThreads() throws {
         let disk = SimulatedDisk(seed: 1)
         let (log, _) = try EntryLog.open(disk, as: EntryLogTests.identity)
@@ -74,7 +74,7 @@ struct LogWriterTests {
         #expect(recovery.ranges.map(\.entries.count) == [200, 200, 200])
     }
 
-    @Test("what is handed over before the end is written before the end")
+    @Test("batches submitted before a stop are written before the stop returns")
     func stop() throws {
         let disk = SimulatedDisk(seed: 1)
         let (log, _) = try EntryLog.open(disk, as: EntryLogTests.identity)
@@ -93,7 +93,7 @@ struct LogWriterTests {
         #expect(EntryLogTests.values(recovery).count == 50)
     }
 
-    @Test("syncs keep their distance")
+    @Test("syncs are at least the sync interval apart")
     func syncInterval() throws {
         let disk = SimulatedDisk(seed: 1)
         let (log, _) = try EntryLog.open(disk, as: EntryLogTests.identity)
@@ -113,7 +113,7 @@ struct LogWriterTests {
         writer.stop()
     }
 
-    @Test("a sync that fails is not tried again, and nothing is complete after it")
+    @Test("a failed sync is not retried, and no batch completes after it")
     func failedSync() throws {
         let disk = SimulatedDisk(seed: 1)
         let (log, _) = try EntryLog.open(disk, as: EntryLogTests.identity)
@@ -131,7 +131,7 @@ struct LogWriterTests {
         #expect(done.waitForTokens(0) == [])
     }
 
-    @Test("a process whose log cannot be written ends at once and says why")
+    @Test("a process that cannot write its log exits immediately and prints the reason")
     func endOfProcess() async {
         let result = await #expect(
             processExitsWith: .exitCode(74), observing: [\.standardErrorContent]

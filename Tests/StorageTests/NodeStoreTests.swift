@@ -97,7 +97,7 @@ private final class HandNode: LogPort {
 
 @Suite("A node's data on disk", .timeLimit(.minutes(1)))
 struct NodeStoreTests {
-    @Test("a log that has grown too long is cut, although little has changed in the ranges")
+    @Test("an oversized log is truncated even if the ranges have changed little")
     func limitsLog() throws {
         let directory = try TemporaryDirectory()
         let node = try HandNode(directory.file("data"), logBytesMax: 1 << 20)
@@ -118,7 +118,7 @@ struct NodeStoreTests {
         node.store.stop()
     }
 
-    @Test("a full disk gets checkpoints as long as one fits, and none without a change")
+    @Test("a nearly full disk triggers a checkpoint only if it fits and something has changed")
     func makesRoom() throws {
         let directory = try TemporaryDirectory()
         let node = try HandNode(directory.file("data"), logBytesMax: 1 << 20)
@@ -141,7 +141,7 @@ struct NodeStoreTests {
         node.store.stop()
     }
 
-    @Test("nodes may move as often as they like, and their list need not be written")
+    @Test("frequent node address changes and failed writes of the node list do not stall the store")
     func remembersNodes() throws {
         let directory = try TemporaryDirectory()
         let node = try HandNode(directory.file("data"), logBytesMax: 1 << 20)
@@ -160,7 +160,7 @@ struct NodeStoreTests {
         node.store.stop()
     }
 
-    @Test("a node whose log is gone does not start with the state alone")
+    @Test("a node whose log is missing refuses to start from its state alone")
     func lostLog() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")

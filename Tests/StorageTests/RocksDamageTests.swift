@@ -4,7 +4,7 @@ import KV
 import TestKit
 import Testing
 
-@Suite("Applied state on a bad disk")
+@Suite("Applied state on a faulty disk")
 struct RocksDamageTests {
     /// What the store held after each of its checkpoints, first nothing.
     private static func fill(_ path: String) throws -> [[[UInt8]]] {
@@ -22,7 +22,7 @@ struct RocksDamageTests {
         return states
     }
 
-    @Test("a flipped bit in any file is an error or of no consequence", arguments: Seed.series(2))
+    @Test("a bit flip in any file causes an error or is harmless", arguments: Seed.series(2))
     func flippedBits(seed: Seed) throws {
         let directory = try TemporaryDirectory()
         let original = directory.file("state")
@@ -59,7 +59,7 @@ struct RocksDamageTests {
         #expect(found > 50)
     }
 
-    @Test("a directory that may not be written is refused with its name")
+    @Test("an unwritable directory is rejected with its path in the error")
     func readOnly() throws {
         // The system's own files: nobody can write there, not even root.
         let error = #expect(throws: StoreError.self) { try RocksStateStore("/proc/self/state") }
@@ -70,7 +70,7 @@ struct RocksDamageTests {
         #expect(data?.path == "/proc/self/data")
     }
 
-    @Test("two stores never open one database")
+    @Test("a database cannot be opened by two stores at once")
     func inUse() throws {
         let directory = try TemporaryDirectory()
         let first = try RocksStateStore(directory.file("state"))
@@ -111,7 +111,7 @@ final class SmallDisk {
 
 @Suite("A real disk that is full or read-only")
 struct SmallDiskTests {
-    @Test("a full disk is told from other faults, and what was stored stays")
+    @Test("a full disk is distinguished from other errors, and stored data is kept")
     func full() throws {
         guard let disk = try SmallDisk(bytes: 4 << 20) else {
             return print("skipped: no small disk can be mounted here")
@@ -142,7 +142,7 @@ struct SmallDiskTests {
         #expect(state?.kind == .full)
     }
 
-    @Test("a checkpoint that does not fit changes nothing, and the next one may")
+    @Test("a checkpoint that does not fit changes nothing, and a smaller one succeeds afterwards")
     func fullState() throws {
         guard let disk = try SmallDisk(bytes: 4 << 20) else {
             return print("skipped: no small disk can be mounted here")
@@ -168,7 +168,7 @@ struct SmallDiskTests {
         #expect(try store.get([11])?.count == 50_000)
     }
 
-    @Test("a read-only disk is named as such")
+    @Test("a read-only disk is reported as read-only")
     func readOnly() throws {
         guard let disk = try SmallDisk(bytes: 4 << 20), disk.remountReadOnly() else {
             return print("skipped: no small disk can be mounted here")

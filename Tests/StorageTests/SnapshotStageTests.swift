@@ -73,7 +73,7 @@ struct SnapshotStageTests {
     }
 
     @Test(
-        "what arrives is what was there, in place of what the range had",
+        "an installed snapshot replaces the range's rows with the sender's",
         arguments: StoreChoice.allCases)
     func moves(choice: StoreChoice) throws {
         let rig = try Rig(choice)
@@ -101,7 +101,8 @@ struct SnapshotStageTests {
         #expect(try AppliedState.all(in: rig.to).map(\.logIndex) == [90])
     }
 
-    @Test("what is read later does not change what is being sent", arguments: StoreChoice.allCases)
+    @Test(
+        "later writes do not change a snapshot that is being sent", arguments: StoreChoice.allCases)
     func isOfOneMoment(choice: StoreChoice) throws {
         let rig = try Rig(choice)
         let first = try #require(try rig.source.read(Self.range, number: 5, at: 0))
@@ -118,7 +119,7 @@ struct SnapshotStageTests {
     }
 
     @Test(
-        "a piece that is changed, repeated or left out ends the intake", arguments: Seed.series(3))
+        "a corrupt, duplicate or missing part aborts the transfer", arguments: Seed.series(3))
     func refuses(seed: Seed) throws {
         let rig = try Rig(.memory)
         let parts = try rig.parts()
@@ -142,7 +143,7 @@ struct SnapshotStageTests {
         }
     }
 
-    @Test("a snapshot gives its room back when the disk has too little")
+    @Test("an incoming snapshot is discarded when the disk is low on space")
     func leavesRoom() throws {
         let rig = try Rig(.memory)
         let parts = try rig.parts()
@@ -154,7 +155,7 @@ struct SnapshotStageTests {
         #expect(next == .refused("no matching transfer is in progress"))
     }
 
-    @Test("a snapshot waits while another range has its keys")
+    @Test("a snapshot is not installed while another range covers its keys")
     func waitsForTheCut() throws {
         let rig = try Rig(.memory)
         let whole = RangeID(store: .inbox, number: 1)
@@ -173,7 +174,7 @@ struct SnapshotStageTests {
         #expect(try rig.to.all(KeyBounds(prefix: [StoreKind.inbox.rawValue])).isEmpty)
     }
 
-    @Test("a snapshot does not take the place of a replica that its home does not know")
+    @Test("a snapshot does not replace a replica that is unknown to its home worker")
     func cutOffMeanwhile() throws {
         let rig = try Rig(.memory)
         let bounds = KeyBounds(start: [0x20], end: [0x30])

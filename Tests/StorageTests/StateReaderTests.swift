@@ -4,9 +4,9 @@ import KV
 import RangeSimulation
 import Testing
 
-@Suite("Reads for loops", .timeLimit(.minutes(1)))
+@Suite("State store reads on behalf of loops", .timeLimit(.minutes(1)))
 struct StateReaderTests {
-    @Test("answers come through the closure, and a full queue refuses")
+    @Test("results are passed to the callback, and a full queue rejects reads")
     func responses() throws {
         let store = MemoryStateStore()
         store.ingest { writer in

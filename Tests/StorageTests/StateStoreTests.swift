@@ -39,7 +39,7 @@ func pages(of view: any StateView, _ bounds: KeyBounds, _ limits: ScanLimits) th
 @Suite("Stores of applied state")
 struct StateStoreTests {
     @Test(
-        "a store holds what a sorted dictionary holds, also after it was opened again",
+        "a store's contents match a sorted dictionary, also after reopening",
         arguments: StoreChoice.allCases, Seed.series(3))
     func againstModel(choice: StoreChoice, seed: Seed) throws {
         let directory = try TemporaryDirectory()
@@ -85,7 +85,7 @@ struct StateStoreTests {
         }
     }
 
-    @Test("a snapshot stays as it was", arguments: StoreChoice.allCases)
+    @Test("a snapshot is unaffected by later writes", arguments: StoreChoice.allCases)
     func snapshot(choice: StoreChoice) throws {
         let directory = try TemporaryDirectory()
         let store = try choice.make(directory)

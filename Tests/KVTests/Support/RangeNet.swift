@@ -103,7 +103,7 @@ final class RangeNet {
                         worker.host.receive(kind, body, from: from, now: now)
                     }
                 }
-                precondition(isWhole, "a damaged block")
+                precondition(isWhole, "malformed block of frames")
             }
         }
     }

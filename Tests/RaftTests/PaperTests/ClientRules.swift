@@ -4,7 +4,7 @@ import Testing
 /// Thesis, chapter 6: how clients find the leader, and how they read.
 @Suite("Rules of clients and reads")
 struct ClientRules {
-    @Test("a follower passes proposals to the leader, and drops them if it knows none")
+    @Test("a follower forwards proposals to the leader, and drops them if it knows no leader")
     func passesOn() {
         let group = PaperGroup.led()
         #expect(group[2].propose([7]) == .passedOn)
@@ -14,9 +14,7 @@ struct ClientRules {
         #expect(one.node.propose([7]) == .dropped)
     }
 
-    @Test(
-        "a read gets the commit index it came at, when a quorum has confirmed the leader"
-    )
+    @Test("a read gets the commit index at its arrival once a quorum has confirmed the leader")
     func readsWaitForQuorum() {
         let group = PaperGroup.led()
         group[1].read(77)
@@ -29,7 +27,7 @@ struct ClientRules {
         #expect(group[1].ready().readStates == [ReadState(index: 3, context: 77)])
     }
 
-    @Test("one round of heartbeats serves all reads that came before it")
+    @Test("one round of heartbeats serves all reads that arrived before it")
     func readsShareRounds() {
         let group = PaperGroup.led()
         for context in 1...3 { group[1].read(UInt64(context)) }
@@ -40,7 +38,7 @@ struct ClientRules {
         #expect(group[1].ready().readStates.map(\.context) == [1, 2, 3])
     }
 
-    @Test("an old answer to a heartbeat confirms no newer read")
+    @Test("an old heartbeat response does not confirm a newer read")
     func oldResponsesDoNotCount() {
         let group = PaperGroup.led()
         group[1].read(1)
@@ -52,7 +50,7 @@ struct ClientRules {
         #expect(group[1].ready().readStates.map(\.context) == [1])
     }
 
-    @Test("a new leader answers no read before it has committed an entry of its term")
+    @Test("a new leader serves no read until it has committed an entry of its term")
     func newLeaderWaits() {
         let group = PaperGroup.led()
         group.play("campaign 2", "process-ready 2", "stabilize 3", "deliver-msgs 2")
@@ -63,7 +61,7 @@ struct ClientRules {
         #expect(group[2].ready().messages.contains { $0.kind == .heartbeat && $0.hint > 0 })
     }
 
-    @Test("a follower asks the leader for the index, and may answer the read itself")
+    @Test("a follower gets the read index from the leader and may serve the read itself")
     func followersRead() {
         let group = PaperGroup.led()
         group[3].read(9)
@@ -71,7 +69,7 @@ struct ClientRules {
         #expect(group.play("stabilize").contains("ReadStates [{3 9}]"))
     }
 
-    @Test("with a lease the leader answers at once, but not after its group has stood still")
+    @Test("a leader with a lease serves reads immediately, except after its group was quiescent")
     func leases() {
         let options = "checkquorum=true read-only=lease-based quiescence=true"
         let group = PaperGroup.led(3, options)
@@ -84,7 +82,7 @@ struct ClientRules {
         #expect(ready.readStates.isEmpty && ready.messages.map(\.kind) == [.heartbeat, .heartbeat])
     }
 
-    @Test("a leader that no quorum answers steps down, so that its clients look for another")
+    @Test("a leader that does not hear from a quorum steps down, so that clients look for another")
     func leaderStepsDown() {
         let group = PaperGroup.led(3, "checkquorum=true")
         group.play("tick-election 1", "tick-election 1")

@@ -4,15 +4,13 @@ import Testing
 /// Raft paper, sections 5.1, 5.2 and 5.4; thesis, sections 3.3, 3.4 and 3.6.
 @Suite("Rules of elections")
 struct ElectionRules {
-    @Test("a server begins as a follower")
+    @Test("a server starts as a follower")
     func beginsAsFollower() {
         #expect(PaperReplica().node.role == .follower)
         #expect(PaperReplica().node.leader == .none)
     }
 
-    @Test(
-        "a follower that hears no leader for an election timeout raises its term and asks for votes"
-    )
+    @Test("a follower increments its term and requests votes after an election timeout")
     func startsElection() {
         let one = PaperReplica()
         for _ in 0..<one.node.electionTimeoutTicks - 1 { one.node.tick() }
@@ -25,7 +23,7 @@ struct ElectionRules {
         #expect(ready.messages.allSatisfy { $0.term == 2 && $0.index == 2 && $0.logTerm == 1 })
     }
 
-    @Test("a follower stays one as long as it hears the leader")
+    @Test("a follower remains a follower while it hears from the leader")
     func staysFollower() {
         let one = PaperReplica()
         for _ in 0..<20 {
@@ -36,7 +34,7 @@ struct ElectionRules {
         #expect(one.node.leader == ReplicaID(2))
     }
 
-    @Test("who sees a higher term takes it over, and is a follower then, whatever it was")
+    @Test("a server in any role that sees a higher term adopts it and becomes a follower")
     func takesOverHigherTerm() {
         for role in [RaftRole.follower, .candidate, .leader] {
             let group = PaperGroup()
@@ -48,7 +46,7 @@ struct ElectionRules {
         }
     }
 
-    @Test("a request of an old term changes nothing")
+    @Test("a request with a stale term changes nothing")
     func refusesOldTerm() {
         let one = PaperReplica(term: 5)
         one.handle()
@@ -59,7 +57,7 @@ struct ElectionRules {
         #expect(!one.node.ready().messages.contains { !$0.isRejected })
     }
 
-    @Test("a server votes once in a term, for whom asks first, and says so again if asked again")
+    @Test("a server votes for the first candidate in a term, and repeats that vote if asked again")
     func votesOnce() {
         let one = PaperReplica()
         for (candidate, isGranted) in [(2, true), (3, false), (2, true)] as [(UInt64, Bool)] {
@@ -71,7 +69,7 @@ struct ElectionRules {
         #expect(one.node.ready().hardState == nil)
     }
 
-    @Test("a vote is on disk before it is told, so that a crash does not make a second one of it")
+    @Test("a vote is persisted before it is sent, so that a crash cannot cause a second vote")
     func remembersVote() {
         let one = PaperReplica { $0.hasAsynchronousStorage = true }
         one.node.receive(message(.vote, 2, 1, term: 2, at: (1, 2)))
@@ -85,7 +83,7 @@ struct ElectionRules {
     }
 
     @Test(
-        "a candidate leads with the votes of a majority, and gives up when it cannot have them",
+        "a candidate wins with a majority of votes, and steps down when it can no longer win",
         arguments: [
             (1, [], RaftRole.leader), (3, [], .candidate), (3, [true], .leader),
             (3, [false], .candidate), (3, [false, false], .follower),
@@ -104,7 +102,7 @@ struct ElectionRules {
         #expect(one.node.role == role)
     }
 
-    @Test("the same vote twice counts once")
+    @Test("a duplicate vote is counted once")
     func countsVotersOnce() {
         let one = PaperReplica(of: 5)
         one.node.campaign()
@@ -113,7 +111,8 @@ struct ElectionRules {
         #expect(one.node.role == .candidate)
     }
 
-    @Test("a candidate does not lead before its own vote is on disk, or it could lead a term twice")
+    @Test(
+        "a candidate does not lead until its own vote is persisted, so it cannot lead a term twice")
     func ownVoteIsNeeded() {
         let one = PaperReplica { $0.hasAsynchronousStorage = true }
         one.node.campaign()
@@ -125,7 +124,7 @@ struct ElectionRules {
         #expect(one.node.role == .leader)
     }
 
-    @Test("a candidate that hears the leader of its term follows it")
+    @Test("a candidate becomes a follower when it hears from the leader of its term")
     func candidateFollows() {
         for kind in [MessageKind.append, .heartbeat] {
             let one = PaperReplica()
@@ -136,7 +135,7 @@ struct ElectionRules {
         }
     }
 
-    @Test("a candidate that nobody answers tries again in the next term")
+    @Test("a candidate that gets no responses retries in the next term")
     func triesAgain() {
         let one = PaperReplica()
         one.node.campaign()
@@ -144,7 +143,7 @@ struct ElectionRules {
         #expect(one.node.role == .candidate && one.node.term == 3)
     }
 
-    @Test("election timeouts are drawn anew, from one to two timeouts, so that votes rarely split")
+    @Test("election timeouts are randomized from one to two base timeouts to avoid split votes")
     func randomTimeouts() {
         var drawn: Set<Int> = []
         let one = PaperReplica()
@@ -155,7 +154,7 @@ struct ElectionRules {
         #expect(drawn == Set(10..<20))
     }
 
-    @Test("a new leader tells everybody at once")
+    @Test("a new leader sends an append to all followers immediately")
     func announcesItself() {
         let group = PaperGroup()
         group.play("campaign 1", "process-ready 1", "deliver-msgs 2", "process-ready 2")
@@ -165,7 +164,7 @@ struct ElectionRules {
     }
 
     @Test(
-        "a voter refuses a candidate whose log has an older last term, or is shorter",
+        "a voter rejects a candidate whose log has an older last term or is shorter",
         arguments: [
             ([2], (2, 3), true), ([2], (2, 4), true), ([2], (3, 3), true), ([2, 2], (3, 3), true),
             ([2, 2], (2, 3), false), ([3], (2, 9), false), ([2], (1, 9), false),
@@ -176,7 +175,7 @@ struct ElectionRules {
         #expect(one.node.ready().messages.last?.isRejected == !isGranted)
     }
 
-    @Test("who was cut off asks first whether it could win, and disturbs nobody")
+    @Test("with pre-vote, a partitioned server does not disrupt the leader")
     func preVote() {
         let group = PaperGroup.led(3, "prevote=true checkquorum=true")
         group.play("campaign 3", "stabilize")

@@ -4,8 +4,7 @@ import Testing
 /// Thesis, section 3.10 and chapter 4.
 @Suite("Rules of leadership transfer and of membership")
 struct MembershipRules {
-    @Test(
-        "a leader that hands over takes no proposals, and waits until the other has the whole log")
+    @Test("a leadership transfer blocks proposals and waits until the transferee has the whole log")
     func transferWaits() {
         let group = PaperGroup.led()
         group.play("propose 1 x", "process-ready 1", "deliver-msgs drop=3")
@@ -16,14 +15,14 @@ struct MembershipRules {
         #expect(group[1].ready().messages.last?.kind == .timeoutNow)
     }
 
-    @Test("who is asked to take over stands for election at once, although the leader lives")
+    @Test("a transferee campaigns immediately even though the leader is alive")
     func transferWins() {
         let group = PaperGroup.led(3, "checkquorum=true prevote=true")
         group.play("transfer-leadership from=1 to=3", "stabilize")
         #expect(group[3].role == .leader && group[3].term == 2 && group[1].role == .follower)
     }
 
-    @Test("a transfer that takes longer than an election timeout is given up")
+    @Test("a transfer that takes longer than an election timeout is aborted")
     func transferEnds() {
         let group = PaperGroup.led()
         group.play("transfer-leadership from=1 to=3", "process-ready 1", "deliver-msgs drop=3")
@@ -32,7 +31,7 @@ struct MembershipRules {
         #expect(group[1].propose([1]) != .dropped)
     }
 
-    @Test("the next change begins only when the one before is applied")
+    @Test("a configuration change starts only after the previous one is applied")
     func oneChangeAtATime() {
         let group = PaperGroup.led()
         let first = ConfigurationChange([ReplicaChange(.addLearner, ReplicaID(4))])
@@ -53,7 +52,7 @@ struct MembershipRules {
         #expect(joint?.voters.isJoint == true && joint?.leavesAutomatically == true)
     }
 
-    @Test("a learner receives the log and decides nothing")
+    @Test("a learner receives the log, but neither counts towards the quorum nor campaigns")
     func learnersOnlyListen() {
         let group = PaperGroup.led(2)
         group.play("add-nodes 1", "propose-conf-change 1|l3", "stabilize")
@@ -64,7 +63,7 @@ struct MembershipRules {
         #expect(group[1].committedIndex == 5 && group[3].role == .follower)
     }
 
-    @Test("a joint configuration decides by a majority of the old and a majority of the new voters")
+    @Test("a joint configuration needs majorities of both the old and the new voters")
     func jointMajorities() {
         let quorum = JointQuorum(
             incoming: ReplicaSet([1, 2, 3].map(ReplicaID.init)),
@@ -88,7 +87,7 @@ struct MembershipRules {
         #expect(group[4].configuration == group[1].configuration)
     }
 
-    @Test("a leader that is removed leads until that is committed, and steps down then")
+    @Test("a removed leader steps down only when its removal is committed")
     func removedLeaderStepsDown() {
         let group = PaperGroup.led(3, "step-down-on-removal=true")
         group.play("propose-conf-change 1|r1", "process-ready 1")
@@ -99,8 +98,10 @@ struct MembershipRules {
     }
 
     @Test(
-        "who has heard the leader lately ignores requests for votes: removed servers do no harm"
-    )
+        """
+        a server that recently heard from the leader ignores vote requests, so removed servers \
+        cannot disrupt it
+        """)
     func ignoresDisturbers() {
         let group = PaperGroup.led(3, "checkquorum=true")
         group.play("campaign 3", "stabilize 3", "deliver-msgs 1 2")
@@ -108,7 +109,7 @@ struct MembershipRules {
         #expect(group[1].role == .leader)
     }
 
-    @Test("a change that cannot be made changes nothing")
+    @Test("an invalid configuration change has no effect")
     func impossibleChange() {
         let one = PaperReplica()
         let before = one.node.configuration

@@ -5,8 +5,10 @@ import Testing
 @Suite("Rules of performance")
 struct PerformanceRules {
     @Test(
-        "the leader writes while the others do, and commits without its disk if they are enough"
-    )
+        """
+        the leader writes in parallel with followers, and commits before its own write if they \
+        form a quorum
+        """)
     func writesInParallel() {
         let group = PaperGroup.led(3, "async-storage-writes=true")
         group.play("propose 1 x", "process-ready 1")
@@ -17,7 +19,7 @@ struct PerformanceRules {
         #expect(group[1].ready().committedEntries.isEmpty)
     }
 
-    @Test("the next append follows without waiting for the answer to the last")
+    @Test("appends are pipelined without waiting for the previous response")
     func pipelines() {
         let group = PaperGroup.led()
         group.play("propose 1 x", "propose 1 y")
@@ -25,7 +27,7 @@ struct PerformanceRules {
         #expect(appends.map(\.index) == [3, 4])
     }
 
-    @Test("after a loss the leader goes back to one append at a time")
+    @Test("after a lost message the leader sends one append at a time")
     func probesAfterLoss() {
         let group = PaperGroup.led()
         group[1].reportUnreachable(ReplicaID(2))
@@ -34,7 +36,7 @@ struct PerformanceRules {
         #expect(appends.map(\.index) == [3])
     }
 
-    @Test("appends in flight are bounded by number and by bytes")
+    @Test("appends in flight are limited in count and in bytes")
     func inflightIsBounded() {
         let limits: [(inout RaftOptions) -> Void] = [
             { $0.inflightCountMax = 2 }, { $0.inflightByteCountMax = 20 },
@@ -54,7 +56,7 @@ struct PerformanceRules {
         }
     }
 
-    @Test("an append carries as many entries as fit, and one in any case")
+    @Test("an append carries as many entries as fit, and at least one")
     func messagesAreBounded() {
         let one = PaperReplica([2, 2, 2, 2], of: 2) { $0.messageWeightMax = 14 }
         one.node.campaign()
@@ -68,7 +70,7 @@ struct PerformanceRules {
         #expect(sent?.index == 2 && sent?.entries.map(\.index) == [3, 4])
     }
 
-    @Test("what waits for its commit is bounded; entries without payload are never refused")
+    @Test("uncommitted bytes are limited, but entries without a payload are never rejected")
     func uncommittedIsBounded() {
         let one = PaperReplica { $0.uncommittedByteCountMax = 10 }
         one.node.campaign()
@@ -79,7 +81,7 @@ struct PerformanceRules {
         #expect(one.node.propose([]) != .dropped)
     }
 
-    @Test("a large entry is taken although small ones wait for their commit")
+    @Test("a large entry is accepted while small ones are uncommitted")
     func largeEntryIsTaken() {
         let one = PaperReplica { $0.uncommittedByteCountMax = 10 }
         one.node.campaign()

@@ -4,7 +4,7 @@ import Testing
 /// Raft paper, sections 5.3 to 5.5 and 7; thesis, sections 3.5 to 3.8.
 @Suite("Rules of replication")
 struct ReplicationRules {
-    @Test("the leader appends a command and sends it to everybody in parallel")
+    @Test("the leader appends a command and sends it to all followers in parallel")
     func replicates() {
         let group = PaperGroup.led()
         group.play("propose 1 x")
@@ -31,7 +31,7 @@ struct ReplicationRules {
         #expect(group[1].committedIndex == 4)
     }
 
-    @Test("a committed entry commits all before it, also those of earlier leaders")
+    @Test("committing an entry commits all earlier ones, including those of earlier leaders")
     func commitsPredecessors() {
         let one = PaperReplica([2, 2], term: 2)
         one.node.campaign()
@@ -43,7 +43,7 @@ struct ReplicationRules {
         #expect(one.node.ready().committedEntries.map(\.index) == [3, 4, 5])
     }
 
-    @Test("a leader does not count copies of entries of earlier terms")
+    @Test("a leader does not commit entries of earlier terms by counting replicas")
     func ignoresOldTerms() {
         let one = PaperReplica([2, 2], term: 2)
         one.node.campaign()
@@ -54,7 +54,7 @@ struct ReplicationRules {
         #expect(one.node.role == .leader && one.node.committedIndex == 2)
     }
 
-    @Test("followers learn the commit index with appends, and apply entries in their order")
+    @Test("followers learn the commit index from appends and apply entries in order")
     func followersApply() {
         let one = PaperReplica()
         one.node.receive(
@@ -65,7 +65,7 @@ struct ReplicationRules {
     }
 
     @Test(
-        "a follower commits no further than the last entry that it knows to equal the leader's",
+        "a follower commits only up to the last entry known to match the leader's",
         arguments: [(5, [1], 3), (3, [1, 1], 3), (9, [], 2)] as [(UInt64, [UInt64], UInt64)])
     func commitIsBounded(commit: UInt64, sent: [UInt64], committed: UInt64) {
         let one = PaperReplica([1, 1, 1])
@@ -76,7 +76,7 @@ struct ReplicationRules {
         #expect(one.node.committedIndex == committed)
     }
 
-    @Test("a follower refuses entries if it does not have the one before them")
+    @Test("a follower rejects entries if it lacks the preceding entry")
     func checksPredecessor() {
         for previous in [(1, 6), (2, 4)] as [(UInt64, UInt64)] {
             let one = PaperReplica([1, 1])
@@ -93,7 +93,7 @@ struct ReplicationRules {
     }
 
     @Test(
-        "entries that contradict the leader's go, with all behind them; others stay",
+        "a conflicting entry and all later ones are deleted, and other entries are kept",
         arguments: [
             ([1, 1, 1], 2, [2], [2]), ([1, 1, 1], 3, [2, 2], [1, 2, 2]),
             ([1, 1, 1], 2, [1], [1, 1, 1]), ([1, 1, 1], 2, [1, 1, 1, 1], [1, 1, 1, 1]),
@@ -110,7 +110,7 @@ struct ReplicationRules {
         #expect(terms == result.map(Optional.some))
     }
 
-    @Test("the same append twice changes nothing")
+    @Test("a duplicate append changes nothing")
     func isIdempotent() {
         let one = PaperReplica()
         let append = message(
@@ -144,7 +144,7 @@ struct ReplicationRules {
         #expect(Array(group.log(1).prefix(before.count)) == before)
     }
 
-    @Test("a leader brings every log to equal its own, one question for each term in conflict")
+    @Test("a leader repairs every follower's log with one probe per conflicting term")
     func repairsLogs() {
         let group = PaperGroup()
         group.script.replicas[0].log.append(entries([2, 5, 5, 5, 5], from: 3))
@@ -158,7 +158,7 @@ struct ReplicationRules {
         #expect(group.terms(2) == group.terms(1) && group.terms(3) == group.terms(1))
     }
 
-    @Test("a follower that needs what is compacted gets a snapshot, and goes on behind it")
+    @Test("a follower that needs compacted entries gets a snapshot and continues after it")
     func sendsSnapshot() {
         let group = PaperGroup.led()
         group.play("propose 1 x", "stabilize 1 2", "deliver-msgs drop=3", "compact 1 4")
@@ -167,7 +167,7 @@ struct ReplicationRules {
         #expect(group.script.replicas[2].history.last?.last.index == 5)
     }
 
-    @Test("a snapshot of what a follower has keeps the entries behind it")
+    @Test("a snapshot of entries that a follower already has does not discard later entries")
     func keepsLogBehindSnapshot() {
         let one = PaperReplica([1, 1, 1])
         var snapshot = RaftMessage(.snapshot, to: ReplicaID(1), from: ReplicaID(2), term: 1)
