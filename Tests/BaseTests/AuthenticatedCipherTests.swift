@@ -33,7 +33,7 @@ struct AuthenticatedCipherTests {
     }
 
     @Test(
-        "what was sealed opens, and nothing that differs in a bit",
+        "ciphertext decrypts, and any change to it or to its parameters makes decryption fail",
         arguments: [0, 1, 15, 16, 1_000])
     func changes(count: Int) {
         let cipher = AuthenticatedCipher(key: [UInt8](0..<32))

@@ -13,7 +13,7 @@ struct ChecksumTests {
         return ~sum
     }
 
-    @Test("CRC32C is what everybody else computes, whole or in parts")
+    @Test("CRC32C matches a reference implementation, whole or computed incrementally")
     func crc32c() {
         #expect(Checksum.crc32c(Array("123456789".utf8)) == 0xE306_9283)
         #expect(Checksum.crc32c([]) == 0)

@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-@Suite("Crypto front")
+@Suite("Cryptographic primitives")
 struct CryptoTests {
     @Test(
         "digests give the published vectors",
@@ -49,7 +49,7 @@ struct CryptoTests {
     }
 
     @Test(
-        "parameters that would take a node down are refused",
+        "invalid or excessively expensive password hash parameters are refused",
         arguments: [(15, 8, 1), (1, 8, 1), (0, 8, 1), (1 << 20, 8, 1), (16, 0, 1), (16, 1, 0)])
     func hostileParameters(cost: Int, blockSize: Int, parallelism: Int) {
         let key = PasswordHash.scrypt(
@@ -60,7 +60,7 @@ struct CryptoTests {
             PasswordHash.pbkdf2SHA512(password: [1], salt: [2], iterations: 0, count: 32) == nil)
     }
 
-    @Test("constant-time comparison sees every byte and the length")
+    @Test("constant-time comparison detects a difference in any byte or in the length")
     func constantTime() {
         let secret: [UInt8] = Array(0..<32)
         #expect(ConstantTime.equals(secret, secret))
@@ -92,7 +92,7 @@ struct CryptoTests {
     }
 
     @Test(
-        "base64 that is not exactly one value's text is refused",
+        "malformed or non-canonical base64 is refused",
         arguments: [
             "Z", "Zg", "Zg=", "Zh==", "Zm9=", "Z===", "====", "Zm9v=", "Zm 9", "Zm9_", "=Zm9",
         ])
@@ -100,7 +100,7 @@ struct CryptoTests {
         #expect(Base64.decode(Array(text.utf8)) == nil)
     }
 
-    @Test("base64 carries random bytes of every length there and back")
+    @Test("base64 round-trips random bytes of every length")
     func base64RoundTrip() {
         for count in 0..<300 {
             let bytes = SecureRandom.bytes(count)

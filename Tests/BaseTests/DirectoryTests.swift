@@ -19,7 +19,7 @@ struct DirectoryTests {
         #expect(try Directory.names(in: directory.path).count == 2)
     }
 
-    @Test("the error for a missing relative path has the absolute one")
+    @Test("the error for a missing relative path includes the absolute path")
     func absolutePath() {
         let error = #expect(throws: FileError.self) { try FileBytes.read("./no/such/file") }
         let expected = FileManager.default.currentDirectoryPath + "/no/such/file"

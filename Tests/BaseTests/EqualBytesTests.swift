@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Comparing bytes")
 struct EqualBytesTests {
-    @Test("one byte that differs is found wherever it is, at every length")
+    @Test("a single differing byte is detected at every position and length")
     func everyByte() {
         for count in 0...40 {
             let bytes = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ 1) }
@@ -21,7 +21,7 @@ struct EqualBytesTests {
     }
 
     @Test(
-        "parts of one span are compared only where both lie in it",
+        "two parts of a span are equal only if both are within its bounds",
         arguments: [
             (0, 3, 3, true), (0, 4, 3, false), (1, 4, 2, true), (0, 3, 4, false),
             (-1, 3, 1, false), (3, 0, -1, false), (6, 0, 0, true), (7, 0, 0, false),

@@ -6,7 +6,11 @@ import Testing
 
 @Suite("Files")
 struct FileTests {
-    @Test("[attack 19] a replaced file holds the new bytes, is private, leaves nothing beside it")
+    @Test(
+        """
+        [attack 19] replacing a file writes the new bytes with mode 0600 and leaves no temporary \
+        file
+        """)
     func replace() throws {
         let directory = try TemporaryDirectory("files")
         let path = directory.file("secrets")
@@ -33,13 +37,13 @@ struct FileTests {
     }
 
     /// The system lets nobody change the permissions of this one.
-    @Test("a directory that belongs to somebody else is taken as it is")
+    @Test("makePrivate accepts a directory whose permissions it may not change")
     func foreignDirectory() throws {
         try Directory.makePrivate("/proc/self")
         #expect(throws: FileError.self) { try Directory.makePrivate("/nonexistent") }
     }
 
-    @Test("what cannot be read or written says which file and why")
+    @Test("a read or write error names the file and the cause")
     func errors() throws {
         let directory = try TemporaryDirectory("files")
         try directory.write("12345", to: "five")
@@ -55,7 +59,7 @@ struct FileTests {
 struct KeyedDigestTests {
     /// RFC 4231, test cases 1, 2 and 3.
     @Test(
-        "HMAC-SHA256 gives the values of its RFC",
+        "HMAC-SHA256 gives the vectors of RFC 4231",
         arguments: [
             (
                 [UInt8](repeating: 0x0B, count: 20), Array("Hi There".utf8),

@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Hybrid logical clock")
 struct HybridClockTests {
-    @Test("stamps rise, also while the wall clock stands still or goes back")
+    @Test("timestamps increase even if the wall clock stalls or goes backwards")
     func rises() {
         var clock = HybridClock()
         var last = HybridStamp.none
@@ -15,7 +15,7 @@ struct HybridClockTests {
         }
     }
 
-    @Test("what follows from a message has a later stamp than the message")
+    @Test("a timestamp taken after receiving a message is later than the message's")
     func follows() {
         var ahead = HybridClock()
         var behind = HybridClock()
@@ -25,7 +25,7 @@ struct HybridClockTests {
         #expect(isAdopted && next > sent)
     }
 
-    @Test("a stamp more than 500 ms ahead is not adopted")
+    @Test("a timestamp more than 500 ms ahead is not adopted")
     func tooFarAhead() {
         var clock = HybridClock()
         let now = WallTime(milliseconds: 10_000)

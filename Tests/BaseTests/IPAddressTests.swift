@@ -5,7 +5,7 @@ import Testing
 @Suite("IP addresses")
 struct IPAddressTests {
     @Test(
-        "addresses are read and written in their usual form",
+        "addresses are parsed, and formatted in canonical form",
         arguments: [
             ("127.0.0.1", "127.0.0.1"), ("0.0.0.0", "0.0.0.0"),
             ("255.255.255.255", "255.255.255.255"), ("::", "::"), ("::1", "::1"),
@@ -20,7 +20,7 @@ struct IPAddressTests {
     }
 
     @Test(
-        "anything unusual is no address",
+        "malformed or non-standard text is not parsed as an address",
         arguments: [
             "", " ", "1", "1.2.3", "1.2.3.4.5", "256.1.1.1", "01.2.3.4", "1.2.3.4 ", "1.2.3.-4",
             "1..2.3", "0x7f.0.0.1", ":", ":::", "1::2::3", "1:2:3:4:5:6:7", "1:2:3:4:5:6:7:8:9",
@@ -32,7 +32,7 @@ struct IPAddressTests {
     }
 
     @Test(
-        "a network holds what begins like it",
+        "a network contains the addresses that match its prefix",
         arguments: [
             ("10.0.0.0/8", "10.255.1.2", true), ("10.0.0.0/8", "11.0.0.0", false),
             ("10.0.0.0/8", "::ffff:10.1.1.1", true), ("192.0.2.7", "192.0.2.7", true),
@@ -49,7 +49,7 @@ struct IPAddressTests {
     }
 
     @Test(
-        "a network that contradicts itself is none",
+        "a malformed network, or one with host bits set, is rejected",
         arguments: [
             "10.0.0.1/8", "10.0.0.0/33", "10.0.0.0/", "10.0.0.0/+8", "10.0.0.0/8/8", "::/129",
             "fd00::1/8", "/8", "10.0.0.0/ 8", "", "10.0.0.0/٨",
@@ -58,7 +58,7 @@ struct IPAddressTests {
         #expect(IPNetwork(text) == nil)
     }
 
-    @Test("every random address survives being written and read", arguments: Seed.series(2))
+    @Test("random addresses round-trip through formatting and parsing", arguments: Seed.series(2))
     func roundTrip(seed: Seed) {
         var random = seed.random()
         for _ in 0..<500 {

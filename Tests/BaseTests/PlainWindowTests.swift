@@ -5,7 +5,7 @@ import Testing
 @Suite("Bytes decoded in place")
 struct PlainWindowTests {
     @Test(
-        "a stream decoded in place comes out whole, whatever is consumed when",
+        "a stream decoded in place is complete, however the reader consumes it",
         arguments: Seed.series(2))
     func stream(seed: Seed) {
         var random = seed.random()

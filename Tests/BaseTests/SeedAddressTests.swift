@@ -3,7 +3,7 @@ import Testing
 
 struct SeedAddressTests {
     @Test(
-        "seeds are addresses, or names with a port",
+        "a seed is parsed as an address or as a host name with a port",
         arguments: [
             ("10.0.0.1:7947", SeedAddress.address(.ip(IPAddress(v4: 0x0A00_0001), port: 7947))),
             ("localhost:7947", .address(.ip(.v4Loopback, port: 7947))),
@@ -17,7 +17,7 @@ struct SeedAddressTests {
     }
 
     @Test(
-        "what can be neither is refused",
+        "text that is neither an address nor a host name with a port is refused",
         arguments: [
             "", ":", "node", "node:", "node:0", "node:65536", "node:x", "no de:1", "a..b:1", ".a:1",
             "10.0.0.999:1", "1.2:3", "nöde:1", String(repeating: "a", count: 64) + ":1",

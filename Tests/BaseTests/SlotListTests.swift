@@ -4,7 +4,7 @@ import Testing
 
 @Suite("A list of slots")
 struct SlotListTests {
-    @Test("a list of one costs nothing beside its eight bytes")
+    @Test("a list of at most one element is stored inline in eight bytes")
     func inline() {
         #expect(MemoryLayout<SlotList>.size == 8, "a session has one of these; see SlotList")
         var list = SlotList()
@@ -27,7 +27,9 @@ struct SlotListTests {
         check([UInt32(Int32.max)], isInline: true, "the largest")
     }
 
-    @Test("it is a list like any other", arguments: [1, 2, 3] as [UInt64])
+    @Test(
+        "a slot list behaves like an array under random operations",
+        arguments: [1, 2, 3] as [UInt64])
     func likeAnArray(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var list = SlotList()

@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-@Suite("Wall time that is not set")
+@Suite("Steady clock")
 struct SteadyClockTests {
     private static let hour: UInt64 = 3_600_000
 
@@ -22,14 +22,15 @@ struct SteadyClockTests {
         return last - start
     }
 
-    @Test("a clock that is set changes a span by a hundredth at most", arguments: [0, 200])
+    @Test(
+        "a step of the wall clock changes a measured duration by at most 1%", arguments: [0, 200])
     func steps(hours: UInt64) {
         let shown = time(after: 3_000) { $0 + hours * Self.hour }
         let expected: UInt64 = hours == 0 ? 2_970_000 : 3_030_000
         #expect(shown.distance(to: expected).magnitude <= 30)
     }
 
-    @Test("drift is followed")
+    @Test("the clock follows gradual drift of the wall clock")
     func drift() {
         let shown = time(after: 3_000) { 100 * Self.hour + $0 + $0 / 1_000 }
         #expect(shown.distance(to: 3_003_000).magnitude <= 10)

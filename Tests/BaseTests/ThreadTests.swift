@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Threads")
 struct ThreadTests {
-    @Test("a pool runs every job that it took")
+    @Test("a pool runs every job that it accepted")
     func runsAll() {
         let done = AtomicCounter()
         let pool = BlockingPool(threadCount: 2, queueLimit: 1_000)
@@ -16,7 +16,7 @@ struct ThreadTests {
         #expect(done.cells.load(0) == 500)
     }
 
-    @Test("a full queue refuses, and a stopped pool does")
+    @Test("a pool rejects jobs when its queue is full or it is stopped")
     func refuses() {
         let gate = BlockingGate()
         let pool = BlockingPool(threadCount: 1, queueLimit: 2)
@@ -30,7 +30,7 @@ struct ThreadTests {
         #expect(!pool.submit {})
     }
 
-    @Test("a job that has run holds nothing any more while others wait")
+    @Test("a finished job releases its captures while other jobs are still queued")
     func letsGo() {
         let start = BlockingGate()
         let end = BlockingGate()
@@ -53,7 +53,7 @@ struct ThreadTests {
         pool.stop()
     }
 
-    @Test("a guarded value loses no change of two threads")
+    @Test("a guarded value loses no concurrent update")
     func guarded() {
         let value = Guarded(0)
         let done = AtomicCounter()
@@ -69,7 +69,7 @@ struct ThreadTests {
         #expect(value.withLock { $0 } == 40_000)
     }
 
-    @Test("an exchange stores only over the value it expected")
+    @Test("compare-and-exchange stores only if the value is the expected one")
     func exchange() {
         let cells = AtomicCells(count: 1)
         var expected: UInt64 = 1

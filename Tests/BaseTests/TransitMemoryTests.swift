@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Blocks and rings")
 struct TransitMemoryTests {
-    @Test("a block is at least as large as asked and its capacity alone tells its class")
+    @Test("a block has at least the requested size, and its capacity determines its size class")
     func capacities() {
         var pool = BlockPool()
         for count in [1, 512, 513, 4096, 4097, 70_000, 262_144, 262_145, 5_000_000] {
@@ -19,7 +19,7 @@ struct TransitMemoryTests {
         }
     }
 
-    @Test("a pool keeps up to its limit and reuses the last block given")
+    @Test("a pool caches blocks up to its limit and reuses the last one cached")
     func keepsUpToLimit() {
         var pool = BlockPool(keepMax: 8192)
         let blocks = (0..<4).map { _ in pool.take(atLeast: 4096) }
@@ -31,7 +31,7 @@ struct TransitMemoryTests {
         pool.give(blocks[1].baseAddress!, capacity: 4096)
     }
 
-    @Test("a ring gives back every word in order and refuses when full")
+    @Test("a ring returns every word in order and rejects a push when full")
     func ringInOrder() {
         let ring = SPSCRing.allocate(capacity: 4)
         defer { ring.free() }
@@ -52,7 +52,7 @@ struct TransitMemoryTests {
         #expect(ring.isEmpty && expected == next)
     }
 
-    @Test("two threads pass a million words through a small ring without loss or disorder")
+    @Test("two threads pass a million words through a small ring without loss or reordering")
     func ringAcrossThreads() async {
         let ring = SPSCRing.allocate(capacity: 64)
         let count: UInt64 = 1_000_000
@@ -74,7 +74,7 @@ struct TransitMemoryTests {
         ring.free()
     }
 
-    @Test("a shared block lives until its last holder lets go")
+    @Test("a shared block stays allocated until its last reference is released")
     func sharedBlock() {
         let block = [UInt8](1...100).withUnsafeBytes { SharedBlock.copy(of: $0) }
         #expect(block.count == 100 && block.bytes[99] == 100)

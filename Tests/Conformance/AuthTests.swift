@@ -29,7 +29,7 @@ struct AuthTests {
     private func auth(_ client: ScriptedClient, line: Int = #line) throws -> AuthPacket {
         let incoming = try client.next(line)
         guard case .auth(let packet) = incoming else {
-            throw Surprise("wanted AUTH, got \(incoming)", line)
+            throw Surprise("expected AUTH, got \(incoming)", line)
         }
         return packet
     }
@@ -48,8 +48,8 @@ struct AuthTests {
 
     @Test(
         """
-        [MQTT-4.12.0-2, MQTT-4.12.0-5, MQTT-3.2.0-1, MQTT-3.15.2-1] AUTH goes back and forth with \
-        0x18 and the method of CONNECT until CONNACK
+        [MQTT-4.12.0-2, MQTT-4.12.0-5, MQTT-3.2.0-1, MQTT-3.15.2-1] client and server exchange \
+        AUTH with 0x18 and the method from CONNECT until CONNACK
         """, arguments: Host.all)
     func exchangeEndsInConnack(host: Host) throws {
         let client = Scene(host).client()
@@ -93,9 +93,8 @@ struct AuthTests {
     }
 
     @Test(
-        """
-        [MQTT-4.12.0-3] the client's AUTH within CONNECT has reason code 0x18
-        """, arguments: Host.all)
+        "[MQTT-4.12.0-3] the client's AUTH before CONNACK must have reason code 0x18",
+        arguments: Host.all)
     func respondToContinues(host: Host) throws {
         let client = Scene(host).client()
         sendConnect(client)
@@ -113,9 +112,8 @@ struct AuthTests {
     }
 
     @Test(
-        """
-        [MQTT-4.12.0-5] AUTH within CONNECT with another method is a protocol error
-        """, arguments: Host.all)
+        "[MQTT-4.12.0-5] AUTH before CONNACK with a different method is a protocol error",
+        arguments: Host.all)
     func methodStays(host: Host) throws {
         let client = Scene(host).client()
         sendConnect(client)
@@ -127,8 +125,8 @@ struct AuthTests {
 
     @Test(
         """
-        [MQTT-3.1.2-30] before CONNACK of enhanced authentication anything but AUTH and \
-        DISCONNECT is a protocol error
+        [MQTT-3.1.2-30] during enhanced authentication, any packet other than AUTH or DISCONNECT \
+        before CONNACK is a protocol error
         """, arguments: Host.all, ["C0 00", "30 04 ('t') 00", "82 07 0001 00 ('a') 00"])
     func onlyAuthAndDisconnect(host: Host, other: String) throws {
         let client = Scene(host).client()
@@ -150,8 +148,8 @@ struct AuthTests {
 
     @Test(
         """
-        [MQTT-4.12.0-6, MQTT-4.12.0-7] without a method there is none in CONNACK, and AUTH of the \
-        client is a protocol error
+        [MQTT-4.12.0-6, MQTT-4.12.0-7] if CONNECT has no authentication method, CONNACK has none \
+        and AUTH from the client is a protocol error
         """, arguments: Host.all)
     func noMethodNoAuth(host: Host) throws {
         let client = Scene(host).client()
@@ -163,8 +161,8 @@ struct AuthTests {
 
     @Test(
         """
-        [MQTT-4.12.1-1, MQTT-4.12.0-5] re-authentication goes through the same exchange and ends \
-        with AUTH of success, while other packets flow
+        [MQTT-4.12.1-1, MQTT-4.12.0-5] re-authentication repeats the exchange and ends with a \
+        successful AUTH, while other packets are still served
         """, arguments: Host.all)
     func reauthentication(host: Host) throws {
         let client = try authenticated(host)
@@ -214,7 +212,7 @@ struct AuthTests {
         #expect(packet.userProperties.isEmpty)
     }
 
-    @Test("[MQTT-3.15.1-1] flags of AUTH close the connection", arguments: Host.all)
+    @Test("[MQTT-3.15.1-1] AUTH with reserved flags set closes the connection", arguments: Host.all)
     func flagsOfAuth(host: Host) throws {
         let client = try authenticated(host)
         client.send(packet(0xF1, "19 {15 ('story')}"))

@@ -18,7 +18,7 @@ struct ConnectFormatTests {
 
     static let rows5 = [
         Row("[MQTT-3.1.2-3] reserved flag", "03 0000 00 ('a')"),
-        Row("[MQTT-3.1.2-9] will flag, nothing behind", "06 0000 00 ('a')"),
+        Row("[MQTT-3.1.2-9] will flag, no will fields", "06 0000 00 ('a')"),
         Row("[MQTT-3.1.2-9] will flag, properties alone", "06 0000 00 ('a') 00"),
         Row("[MQTT-3.1.2-9] will flag, no payload", "06 0000 00 ('a') 00 ('w')"),
         Row("[MQTT-3.1.2-11] will QoS without will flag", "0A 0000 00 ('a')"),
@@ -37,7 +37,7 @@ struct ConnectFormatTests {
         Row("[MQTT-3.1.3-1] the user name before the client identifier", "C2 0000 00 ('u') (FF)"),
     ]
 
-    @Test("a wrong CONNECT of 5.0", arguments: Host.all, rows5)
+    @Test("an invalid MQTT 5.0 CONNECT closes the connection", arguments: Host.all, rows5)
     func wrongConnectOf5(host: Host, row: Row) throws {
         let client = Scene(host).client()
         client.send(packet(0x10, "('MQTT') 05 " + row.body))
@@ -54,7 +54,7 @@ struct ConnectFormatTests {
 
     static let rows3 = [
         Row("[v3 MQTT-3.1.2-3] reserved flag", "03 0000 ('a')"),
-        Row("[v3 MQTT-3.1.2-9] will flag, nothing behind", "06 0000 ('a')"),
+        Row("[v3 MQTT-3.1.2-9] will flag, no will fields", "06 0000 ('a')"),
         Row("[v3 MQTT-3.1.2-9] will flag, no message", "06 0000 ('a') ('w')"),
         Row("[v3 MQTT-3.1.2-11] will fields without flag", "02 0000 ('a') ('w') ('p')"),
         Row("[v3 MQTT-3.1.2-11, MQTT-3.1.2-13] will QoS without will flag", "0A 0000 ('a')"),
@@ -75,7 +75,10 @@ struct ConnectFormatTests {
     ]
 
     @Test(
-        "[v3 MQTT-3.1.4-1, MQTT-3.2.2-6] a wrong CONNECT of 3.1.1 is closed without CONNACK",
+        """
+        [v3 MQTT-3.1.4-1, MQTT-3.2.2-6] an invalid MQTT 3.1.1 CONNECT closes the connection \
+        without CONNACK
+        """,
         arguments: Host.all, rows3)
     func wrongConnectOf311(host: Host, row: Row) throws {
         let client = Scene(host).client("a", .v311)
@@ -84,7 +87,7 @@ struct ConnectFormatTests {
     }
 
     @Test(
-        "[MQTT-3.1.3-1] [v3 MQTT-3.1.3-1] the fields of CONNECT have their order",
+        "[MQTT-3.1.3-1] [v3 MQTT-3.1.3-1] CONNECT fields are parsed in the specified order",
         arguments: Host.all, [ProtocolVersion.v5, .v311])
     func fieldsHaveTheirOrder(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)

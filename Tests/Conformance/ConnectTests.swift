@@ -6,7 +6,10 @@ import Testing
 @Suite("Connecting", .waiting)
 struct ConnectTests {
     @Test(
-        "[MQTT-3.1.0-1] [v3 MQTT-3.1.0-1] the first packet is CONNECT or the connection ends",
+        """
+        [MQTT-3.1.0-1] [v3 MQTT-3.1.0-1] the connection is closed if the first packet is not \
+        CONNECT
+        """,
         arguments: Host.all, ["C0 00", "82 06 0001 ('a') 01", "30 03 ('t')", "E0 00", "F0 00"])
     func firstPacketIsConnect(host: Host, first: String) throws {
         let client = Scene(host).client()
@@ -27,7 +30,7 @@ struct ConnectTests {
     }
 
     @Test(
-        "[MQTT-3.1.2-1] [v3 MQTT-3.1.2-1] another protocol name ends the connection",
+        "[MQTT-3.1.2-1] [v3 MQTT-3.1.2-1] an unknown protocol name closes the connection",
         arguments: Host.all, ["('MQTX') 05 02 0000 00 ('a')", "('mqtt') 04 02 0000 ('a')"])
     func protocolNameIsChecked(host: Host, body: String) throws {
         let client = Scene(host).client()
@@ -49,8 +52,8 @@ struct ConnectTests {
 
     @Test(
         """
-        [MQTT-3.1.4-5, MQTT-3.2.0-1] [v3 MQTT-3.1.4-4, MQTT-3.2.0-1] CONNACK of success is the \
-        first packet, whatever the client sent behind CONNECT
+        [MQTT-3.1.4-5, MQTT-3.2.0-1] [v3 MQTT-3.1.4-4, MQTT-3.2.0-1] a successful CONNACK is the \
+        first packet, even if the client pipelined packets after CONNECT
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func connackComesFirst(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -75,8 +78,8 @@ struct ConnectTests {
     @Test(
         """
         [MQTT-3.1.4-2, MQTT-3.2.2-6, MQTT-3.2.2-7, MQTT-3.2.2-8, MQTT-4.13.2-1] \
-        [v3 MQTT-3.2.2-4, MQTT-3.2.2-5] a refused CONNECT is answered with a reason, without a \
-        session, and closed
+        [v3 MQTT-3.2.2-4, MQTT-3.2.2-5] a refused CONNECT gets a reason code and Session Present \
+        0, and the connection is closed
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func refusedConnectIsClosed(host: Host, version: ProtocolVersion) throws {
         let client = Scene(host).client("a", version)
@@ -87,9 +90,8 @@ struct ConnectTests {
     }
 
     @Test(
-        """
-        [MQTT-3.1.4-6] [v3 MQTT-3.1.4-5] what follows a refused CONNECT is not processed
-        """, arguments: Host.all, [ProtocolVersion.v5, .v311])
+        "[MQTT-3.1.4-6] [v3 MQTT-3.1.4-5] packets after a refused CONNECT are not processed",
+        arguments: Host.all, [ProtocolVersion.v5, .v311])
     func nothingIsProcessedAfterRefusal(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher")
@@ -114,8 +116,8 @@ struct ConnectTests {
 
     @Test(
         """
-        [MQTT-3.1.4-3] [v3 MQTT-3.1.4-2] a second connection with a client identifier ends the \
-        first
+        [MQTT-3.1.4-3] [v3 MQTT-3.1.4-2] a second connection with the same client identifier \
+        disconnects the first
         """, arguments: Host.all, [ProtocolVersion.v5, .v311])
     func takeoverEndsFirst(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -201,9 +203,8 @@ struct ConnectTests {
     }
 
     @Test(
-        """
-        [MQTT-3.1.3-2] [v3 MQTT-3.1.3-2] state belongs to the client identifier
-        """, arguments: Host.all, [ProtocolVersion.v5, .v311])
+        "[MQTT-3.1.3-2] [v3 MQTT-3.1.3-2] session state is keyed by the client identifier",
+        arguments: Host.all, [ProtocolVersion.v5, .v311])
     func stateBelongsToIdentifier(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let (first, _) = try scene.kept("a", version)
@@ -221,9 +222,8 @@ struct ConnectTests {
     // MARK: What CONNACK announces
 
     @Test(
-        """
-        [MQTT-3.1.2-28] response information is not sent unless it was asked for
-        """, arguments: Host.all)
+        "[MQTT-3.1.2-28] response information is not sent unless the client requested it",
+        arguments: Host.all)
     func responseInformationIsNotVolunteered(host: Host) throws {
         let connack = try Scene(host).client().connect()
         #expect(connack.properties.responseInformation == nil)
@@ -248,7 +248,8 @@ struct ConnectTests {
     }
 
     @Test(
-        "[MQTT-3.2.2-12] a will above the maximum QoS refuses the CONNECT", arguments: Host.all)
+        "[MQTT-3.2.2-12] a CONNECT with a will above the maximum QoS is refused",
+        arguments: Host.all)
     func willAboveMaximumQoS(host: Host) throws {
         let client = Scene(host).client()
         let connack = try client.connect { packet in
@@ -262,8 +263,8 @@ struct ConnectTests {
 
     @Test(
         """
-        [MQTT-3.2.2-13, MQTT-3.2.2-14] where retaining is off, CONNACK says so, a retained will \
-        refuses the CONNECT and a retained PUBLISH is refused with 0x9A
+        [MQTT-3.2.2-13, MQTT-3.2.2-14] if retained messages are disabled, CONNACK announces it, \
+        and a CONNECT with a retained will and a retained PUBLISH are refused with 0x9A
         """, arguments: Host.all)
     func retainingIsOff(host: Host) throws {
         let scene = Scene(host)
@@ -300,8 +301,8 @@ struct ConnectTests {
 
     @Test(
         """
-        [MQTT-3.2.2-19, MQTT-3.2.2-20] CONNACK is never larger than the client takes, also with \
-        a reason to tell
+        [MQTT-3.2.2-19, MQTT-3.2.2-20] CONNACK omits the reason string and user properties to fit \
+        the client's maximum packet size
         """, arguments: Host.all)
     func connackFits(host: Host) throws {
         let client = Scene(host).client()
@@ -319,8 +320,8 @@ struct ConnectTests {
 
     @Test(
         """
-        [MQTT-3.1.2-22, MQTT-3.2.2-22] [v3 MQTT-3.1.2-24] one and a half keep alives of silence \
-        end the connection as a network failure would
+        [MQTT-3.1.2-22, MQTT-3.2.2-22] [v3 MQTT-3.1.2-24] a client that is idle for 1.5 times its \
+        keep alive is disconnected as if the network had failed
         """, arguments: Host.punctual, [ProtocolVersion.v5, .v311])
     func silenceEndsConnection(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -340,7 +341,7 @@ struct ConnectTests {
     }
 
     @Test(
-        "[MQTT-3.1.2-22] a server keep alive takes the place of the client's",
+        "[MQTT-3.1.2-22] a server keep alive overrides the client's",
         arguments: Host.punctual)
     func serverKeepAliveHolds(host: Host) throws {
         let client = Scene(host).client()

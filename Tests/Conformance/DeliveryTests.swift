@@ -8,7 +8,7 @@ struct DeliveryTests {
     @Test(
         """
         [MQTT-3.3.2-4, MQTT-3.3.2-15, MQTT-3.3.2-16, MQTT-3.3.2-17, MQTT-3.3.2-18, MQTT-3.3.2-20] \
-        properties are passed on unaltered, user properties in order
+        properties are forwarded unaltered, with user properties in order
         """, arguments: Host.all, QoS.allCases)
     func propertiesArePassedOn(host: Host, qos: QoS) throws {
         let scene = Scene(host)
@@ -69,9 +69,8 @@ struct DeliveryTests {
     }
 
     @Test(
-        """
-        [MQTT-3.3.2-6] the forwarded expiry interval is what is left of it
-        """, arguments: Host.punctual)
+        "[MQTT-3.3.2-6] the forwarded expiry interval is the remaining lifetime of the message",
+        arguments: Host.punctual)
     func expiryIsReduced(host: Host) throws {
         let scene = Scene(host)
         let (first, _) = try scene.kept()
@@ -113,7 +112,8 @@ struct DeliveryTests {
     }
 
     @Test(
-        "[MQTT-3.1.2-27] no topic alias where the client's maximum is 0", arguments: Host.all)
+        "[MQTT-3.1.2-27] the server sends no topic alias if the client's maximum is 0",
+        arguments: Host.all)
     func noAliasUnasked(host: Host) throws {
         let scene = Scene(host)
         let client = try scene.connected()
@@ -128,7 +128,8 @@ struct DeliveryTests {
     }
 
     @Test(
-        "a message that is too large only with a new alias comes without one", arguments: Host.all)
+        "a message is sent without a new alias if the alias would make it too large",
+        arguments: Host.all)
     func aliasGivesWay(host: Host) throws {
         let scene = Scene(host)
         let client = try scene.connected {
@@ -205,7 +206,7 @@ struct DeliveryTests {
     @Test(
         """
         [MQTT-3.1.2-24, MQTT-3.1.2-25] a message too large for a client is dropped as if it had \
-        been sent, and what follows comes
+        been sent, and later messages are delivered
         """, arguments: Host.all, QoS.allCases)
     func oversizeIsDropped(host: Host, qos: QoS) throws {
         let scene = Scene(host)
@@ -238,7 +239,7 @@ struct DeliveryTests {
         """
         [MQTT-3.4.2-2, MQTT-3.4.2-3, MQTT-3.5.2-2, MQTT-3.5.2-3, MQTT-3.6.2-2, MQTT-3.6.2-3] \
         [MQTT-3.7.2-2, MQTT-3.7.2-3, MQTT-3.14.2-3, MQTT-3.14.2-4] acknowledgements and DISCONNECT \
-        are never larger than the client takes, also with a reason to tell
+        fit the client's maximum packet size, even when they report an error
         """, arguments: Host.all)
     func acknowledgementsFit(host: Host) throws {
         let scene = Scene(host)
@@ -255,7 +256,7 @@ struct DeliveryTests {
         #expect(found.allSatisfy { $0.code.isFailure && $0.size <= 20 })
         client.sendPublish("forbidden/t")
         guard case .disconnect(let packet, let size) = try client.next() else {
-            throw Surprise("wanted DISCONNECT", #line)
+            throw Surprise("expected DISCONNECT", #line)
         }
         #expect(packet.reasonCode == .notAuthorized)
         #expect(size <= 20)
@@ -264,8 +265,8 @@ struct DeliveryTests {
 
     @Test(
         """
-        [MQTT-3.9.2-1, MQTT-3.9.2-2, MQTT-3.11.2-1, MQTT-3.11.2-2] SUBACK and UNSUBACK are never \
-        larger than the client takes, also with a reason to tell
+        [MQTT-3.9.2-1, MQTT-3.9.2-2, MQTT-3.11.2-1, MQTT-3.11.2-2] SUBACK and UNSUBACK fit the \
+        client's maximum packet size, even when they report an error
         """, arguments: Host.all)
     func subacksFit(host: Host) throws {
         let client = try Scene(host).connected { packet in
@@ -283,8 +284,8 @@ struct DeliveryTests {
 
     @Test(
         """
-        [MQTT-3.1.2-29] with request problem information 0 nothing but PUBLISH, CONNACK and \
-        DISCONNECT has a reason string or user properties
+        [MQTT-3.1.2-29] with Request Problem Information 0, only PUBLISH, CONNACK and DISCONNECT \
+        may have a reason string or user properties
         """, arguments: Host.all)
     func noProblemInformation(host: Host) throws {
         let scene = Scene(host)

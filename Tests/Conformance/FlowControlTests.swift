@@ -6,7 +6,8 @@ import Testing
 struct FlowControlTests {
     @Test(
         """
-        [MQTT-3.3.4-7] more open publishes than the server's receive maximum are refused with 0x93
+        [MQTT-3.3.4-7] a client that exceeds the server's receive maximum is disconnected with \
+        0x93
         """, arguments: Host.all)
     func serverWindowIsKept(host: Host) throws {
         let scene = Scene(host)
@@ -34,7 +35,10 @@ struct FlowControlTests {
     }
 
     @Test(
-        "what an earlier connection left open takes no room in the server's window",
+        """
+        unfinished exchanges of an earlier connection do not count against the server's receive \
+        maximum
+        """,
         arguments: Host.all)
     func serverWindowBeginsAnew(host: Host) throws {
         let scene = Scene(host)
@@ -56,7 +60,7 @@ struct FlowControlTests {
     @Test(
         """
         [MQTT-3.3.4-9, MQTT-3.3.4-10, MQTT-4.9.0-1, MQTT-4.9.0-2, MQTT-4.9.0-3] the client's \
-        receive maximum bounds what is open, and delays nothing else
+        receive maximum limits in-flight messages and delays no other packets
         """, arguments: Host.all, [QoS.atLeastOnce, .exactlyOnce])
     func clientWindowIsKept(host: Host, qos: QoS) throws {
         let scene = Scene(host)
@@ -92,8 +96,8 @@ struct FlowControlTests {
 
     @Test(
         """
-        [MQTT-4.9.0-2] a QoS 2 exchange holds its place in the window until PUBCOMP; a refusing \
-        PUBREC frees it
+        [MQTT-4.9.0-2] a QoS 2 exchange occupies a window slot until PUBCOMP or a PUBREC with an \
+        error code
         """, arguments: Host.all)
     func windowCountsUntilPubcomp(host: Host) throws {
         let scene = Scene(host)

@@ -82,8 +82,8 @@ struct ProtocolErrorTests {
 
     @Test(
         """
-        [MQTT-4.13.1-1, MQTT-4.13.2-1, MQTT-3.14.4-1, MQTT-3.14.4-2] a wrong packet of 5.0 is \
-        answered with DISCONNECT, and nothing follows
+        [MQTT-4.13.1-1, MQTT-4.13.2-1, MQTT-3.14.4-1, MQTT-3.14.4-2] an invalid MQTT 5.0 packet is \
+        answered with DISCONNECT, and no packet follows it
         """, arguments: Host.all, rows5)
     func wrongPacketOf5(host: Host, row: Row) throws {
         let scene = Scene(host)
@@ -91,7 +91,7 @@ struct ProtocolErrorTests {
         client.send(row.packet + [0xC0, 0])
         let incoming = try client.next()
         guard case .disconnect(let packet, _) = incoming else {
-            throw Surprise("wanted DISCONNECT, got \(incoming)", #line)
+            throw Surprise("expected DISCONNECT, got \(incoming)", #line)
         }
         #expect(row.codes.contains(packet.reasonCode), "\(packet.reasonCode)")
         // The decoder refuses a session expiry interval from a server [MQTT-3.14.2-2].
@@ -126,7 +126,7 @@ struct ProtocolErrorTests {
     ]
 
     @Test(
-        "[v3 MQTT-4.8.0-1] a wrong packet of 3.1.1 closes the connection",
+        "[v3 MQTT-4.8.0-1] an invalid MQTT 3.1.1 packet closes the connection",
         arguments: Host.all, rows3)
     func wrongPacketOf311(host: Host, row: Row) throws {
         let client = try Scene(host).connected("a", .v311)
@@ -135,7 +135,7 @@ struct ProtocolErrorTests {
     }
 
     @Test(
-        "[MQTT-3.14.0-1] nothing is disconnected with DISCONNECT before CONNACK",
+        "[MQTT-3.14.0-1] the server never sends DISCONNECT before CONNACK",
         arguments: Host.all)
     func noDisconnectBeforeConnack(host: Host) throws {
         for first in ["10 05 ('MQT')", "10 0C ('MQTT') 05 02 0000 00 (FF)", "E0 00", "FF 00"] {
@@ -154,9 +154,8 @@ struct ProtocolErrorTests {
     }
 
     @Test(
-        """
-        [MQTT-3.14.4-1] [v3 MQTT-3.14.4-3] what follows DISCONNECT is not processed
-        """, arguments: Host.all, [ProtocolVersion.v5, .v311])
+        "[MQTT-3.14.4-1] [v3 MQTT-3.14.4-3] packets after DISCONNECT are not processed",
+        arguments: Host.all, [ProtocolVersion.v5, .v311])
     func nothingAfterDisconnect(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher")
@@ -179,8 +178,8 @@ struct ProtocolErrorTests {
 
     @Test(
         """
-        [v3 MQTT-3.3.5-2] a PUBLISH of 3.1.1 that is not permitted closes the connection and \
-        reaches nobody
+        [v3 MQTT-3.3.5-2] an unauthorized MQTT 3.1.1 PUBLISH closes the connection and is not \
+        delivered
         """, arguments: Host.all, QoS.allCases)
     func forbiddenPublishOf311(host: Host, qos: QoS) throws {
         let scene = Scene(host)
@@ -196,7 +195,7 @@ struct ProtocolErrorTests {
 
     @Test(
         """
-        [v3 MQTT-4.8.0-2] a PUBLISH of 3.1.1 that cannot be taken just now closes the connection \
+        [v3 MQTT-4.8.0-2] an MQTT 3.1.1 PUBLISH that meets a transient error closes the connection \
         instead of being acknowledged
         """, arguments: Host.all)
     func transientErrorOf311(host: Host) throws {

@@ -9,8 +9,8 @@ struct PublishTests {
     @Test(
         """
         [MQTT-3.3.4-1, MQTT-2.2.1-5, MQTT-4.3.2-4, MQTT-4.3.3-8, MQTT-4.3.3-11] \
-        [v3 MQTT-3.3.4-1, MQTT-2.3.1-6, MQTT-4.3.2-2] each QoS has its answers, with the \
-        identifier of the PUBLISH
+        [v3 MQTT-3.3.4-1, MQTT-2.3.1-6, MQTT-4.3.2-2] a PUBLISH gets the acknowledgements of its \
+        QoS, with its packet identifier
         """, arguments: Host.all, versions)
     func publishIsAnswered(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -31,8 +31,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-3.4.2-1, MQTT-3.5.2-1, MQTT-3.6.2-1, MQTT-3.7.2-1] unknown identifiers are answered \
-        with 0x92, and other acknowledgements are ignored
+        [MQTT-3.4.2-1, MQTT-3.5.2-1, MQTT-3.6.2-1, MQTT-3.7.2-1] PUBREL and PUBREC with an unknown \
+        identifier are answered with 0x92, and PUBACK and PUBCOMP are ignored
         """, arguments: Host.all)
     func unknownIdentifiers(host: Host) throws {
         let client = try Scene(host).connected()
@@ -53,8 +53,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.3.2-5] [v3 MQTT-4.3.2-2] after PUBACK the identifier is a new message, whatever \
-        DUP says
+        [MQTT-4.3.2-5] [v3 MQTT-4.3.2-2] after PUBACK, a PUBLISH with the same identifier is a new \
+        message, regardless of DUP
         """, arguments: Host.all, versions)
     func identifierIsUsedAgain(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -71,8 +71,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.3.3-10, MQTT-4.3.3-12] [v3 MQTT-4.3.3-2] QoS 2: until PUBREL a repeat is answered \
-        and delivered to nobody; after PUBCOMP the identifier is a new message
+        [MQTT-4.3.3-10, MQTT-4.3.3-12] [v3 MQTT-4.3.3-2] QoS 2: a duplicate before PUBREL is \
+        acknowledged but not delivered; after PUBCOMP the identifier starts a new message
         """, arguments: Host.all, versions)
     func repeatIsNotDelivered(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -98,8 +98,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.3.3-10] [v3 MQTT-4.3.3-2] QoS 2: a repeat on the next connection is not delivered \
-        again either
+        [MQTT-4.3.3-10] [v3 MQTT-4.3.3-2] QoS 2: a duplicate on the next connection is not \
+        delivered again
         """, arguments: Host.all, versions)
     func repeatAfterResume(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -119,8 +119,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.3.3-11, MQTT-4.3.3-12] [v3 MQTT-4.3.3-2] QoS 2: PUBREL on the next connection ends \
-        the exchange
+        [MQTT-4.3.3-11, MQTT-4.3.3-12] [v3 MQTT-4.3.3-2] QoS 2: PUBREL on the next connection \
+        completes the exchange
         """, arguments: Host.all, versions)
     func releaseAfterResume(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -138,7 +138,7 @@ struct PublishTests {
     }
 
     @Test(
-        "a client that has lost its state may use an identifier that its session still knows",
+        "a client that lost its state may reuse a packet identifier that its session still holds",
         arguments: Host.all, versions)
     func identifierAfterLostState(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -168,8 +168,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.3.3-9, MQTT-3.5.2-1] QoS 2: after PUBREC of 0x80 or above the identifier is a new \
-        message
+        [MQTT-4.3.3-9, MQTT-3.5.2-1] QoS 2: after a PUBREC with 0x80 or above, the identifier \
+        starts a new message
         """, arguments: Host.all)
     func refusedIdentifierIsFree(host: Host) throws {
         let scene = Scene(host)
@@ -185,7 +185,7 @@ struct PublishTests {
     }
 
     @Test(
-        "[MQTT-4.3.3-13] QoS 2: expiry does not break off the acknowledgements",
+        "[MQTT-4.3.3-13] QoS 2: message expiry does not interrupt the acknowledgement flow",
         arguments: Host.punctual)
     func expiryKeepsExchange(host: Host) throws {
         let scene = Scene(host)
@@ -224,7 +224,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-2.2.1-3] an identifier in use is refused with 0x91 in whatever is acknowledged
+        [MQTT-2.2.1-3] PUBLISH and SUBSCRIBE with a packet identifier that is in use are refused \
+        with 0x91
         """, arguments: Host.all)
     func identifierInUse(host: Host) throws {
         let scene = Scene(host)
@@ -246,9 +247,8 @@ struct PublishTests {
     }
 
     @Test(
-        """
-        [MQTT-2.2.1-3] [v3 MQTT-2.3.1-1] an identifier of 0 ends the connection
-        """, arguments: Host.all, versions)
+        "[MQTT-2.2.1-3] [v3 MQTT-2.3.1-1] a packet identifier of 0 closes the connection",
+        arguments: Host.all, versions)
     func identifierIsNotZero(host: Host, version: ProtocolVersion) throws {
         for qos in [QoS.atLeastOnce, .exactlyOnce] {
             try expectZeroRefused(Scene(host).connected("a", version), qos)
@@ -270,8 +270,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-2.2.1-2, MQTT-3.3.1-2, MQTT-4.3.1-1] [v3 MQTT-2.3.1-5, MQTT-3.3.1-2, MQTT-4.3.1-1] \
-        QoS 0 comes with DUP 0 and without an identifier
+        [MQTT-2.2.1-2, MQTT-3.3.1-2, MQTT-4.3.1-1] [v3 MQTT-2.3.1-5, MQTT-3.3.1-2, MQTT-4.3.1-1] a \
+        QoS 0 message is delivered with DUP 0 and without a packet identifier
         """, arguments: Host.all, versions)
     func qos0IsBare(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -290,8 +290,8 @@ struct PublishTests {
     @Test(
         """
         [MQTT-2.2.1-4, MQTT-4.3.2-1, MQTT-4.3.2-2, MQTT-4.3.3-1, MQTT-4.3.3-2] \
-        [v3 MQTT-2.3.1-4, MQTT-4.3.2-1, MQTT-4.3.3-1] new messages above QoS 0 come with DUP 0 \
-        and identifiers that are neither 0 nor in use
+        [v3 MQTT-2.3.1-4, MQTT-4.3.2-1, MQTT-4.3.3-1] new QoS 1 and 2 messages are delivered with \
+        DUP 0 and an unused, non-zero packet identifier
         """, arguments: Host.all, versions)
     func identifiersAreUnused(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -312,8 +312,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.3.3-4, MQTT-2.2.1-5] [v3 MQTT-4.3.3-1, MQTT-2.3.1-6] PUBREC is answered with \
-        PUBREL of the same identifier, which stays open until PUBCOMP
+        [MQTT-4.3.3-4, MQTT-2.2.1-5] [v3 MQTT-4.3.3-1, MQTT-2.3.1-6] PUBREC is answered with a \
+        PUBREL with the same identifier, which stays in flight until PUBCOMP
         """, arguments: Host.all, versions)
     func pubrecIsAnswered(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -334,9 +334,8 @@ struct PublishTests {
     }
 
     @Test(
-        """
-        [MQTT-3.3.1-3] [v3 MQTT-3.3.1-3] DUP of what was received is not passed on
-        """, arguments: Host.all, versions)
+        "[MQTT-3.3.1-3] [v3 MQTT-3.3.1-3] the DUP flag of a received PUBLISH is not forwarded",
+        arguments: Host.all, versions)
     func dupIsNotPassedOn(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let client = try scene.connected("a", version)
@@ -377,8 +376,8 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-4.6.0-5, MQTT-4.6.0-6] [v3 MQTT-4.6.0-5, MQTT-4.6.0-6] each publisher's messages \
-        of a topic and QoS come in order
+        [MQTT-4.6.0-5, MQTT-4.6.0-6] [v3 MQTT-4.6.0-5, MQTT-4.6.0-6] messages from one publisher \
+        with the same topic and QoS are delivered in order
         """, arguments: Host.all, versions)
     func orderIsKept(host: Host, version: ProtocolVersion) throws {
         for qos in QoS.allCases { try checkOrder(Scene(host), version, qos) }

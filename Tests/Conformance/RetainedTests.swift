@@ -54,7 +54,7 @@ struct RetainedTests {
     @Test(
         """
         [MQTT-3.3.1-6, MQTT-3.3.1-7] [v3 MQTT-3.3.1-10, MQTT-3.3.1-11] an empty payload removes \
-        the retained message, is delivered, and is not kept itself
+        the retained message, is delivered, and is not retained itself
         """, arguments: Host.all, versions)
     func emptyRemoves(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -93,8 +93,8 @@ struct RetainedTests {
 
     @Test(
         """
-        [MQTT-4.6.0-5] [v3 MQTT-4.6.0-6] plain and retained messages of one topic keep the order \
-        of sending
+        [MQTT-4.6.0-5] [v3 MQTT-4.6.0-6] retained and non-retained messages on one topic are \
+        delivered in publish order
         """, arguments: Host.all, versions)
     func plainDoesNotOvertake(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -112,7 +112,8 @@ struct RetainedTests {
 
     @Test(
         """
-        [MQTT-3.3.1-9] more retained messages than are read at once come all
+        [MQTT-3.3.1-9] all retained messages are delivered when they take several reads from the \
+        store
         """, arguments: Host.all)
     func manyAreSent(host: Host) throws {
         let scene = Scene(host)
@@ -191,8 +192,7 @@ struct RetainedTests {
         try publisher.publish(scene.topic(), retain: true)
     }
 
-    @Test(
-        "[MQTT-3.3.1-9] a shared subscription is sent no retained messages", arguments: Host.all)
+    @Test("[MQTT-3.3.1-9] a shared subscription receives no retained messages", arguments: Host.all)
     func sharedGetsNone(host: Host) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
@@ -204,7 +204,7 @@ struct RetainedTests {
     @Test(
         """
         [MQTT-3.3.2-17, MQTT-3.3.2-18, MQTT-3.3.2-6] a retained message keeps its properties, and \
-        its expiry runs
+        its expiry interval counts down
         """, arguments: Host.punctual)
     func retainedKeepsProperties(host: Host) throws {
         let scene = Scene(host)

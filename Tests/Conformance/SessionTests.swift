@@ -9,8 +9,8 @@ struct SessionTests {
     @Test(
         """
         [MQTT-3.1.2-5, MQTT-3.1.2-6, MQTT-3.1.2-23, MQTT-3.2.2-1, MQTT-3.2.2-3] \
-        [v3 MQTT-3.1.2-4, MQTT-3.2.2-2, MQTT-3.2.2-3, MQTT-4.1.0-1] without clean start a session \
-        is made once and then resumed
+        [v3 MQTT-3.1.2-4, MQTT-3.2.2-2, MQTT-3.2.2-3, MQTT-4.1.0-1] without clean start, a session \
+        is created once and then resumed
         """, arguments: Host.all, versions)
     func sessionIsResumed(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -114,7 +114,7 @@ struct SessionTests {
     }
 
     @Test(
-        "[MQTT-4.13.1-1] an expiry interval that rises from 0 in DISCONNECT is a protocol error",
+        "[MQTT-4.13.1-1] a DISCONNECT that raises the expiry interval from 0 is a protocol error",
         arguments: Host.all)
     func expiryDoesNotRise(host: Host) throws {
         let scene = Scene(host)
@@ -136,7 +136,8 @@ struct SessionTests {
 
     @Test(
         """
-        [v3 MQTT-3.1.2-5] QoS 1 and 2 messages are stored for an offline session and come in order
+        [v3 MQTT-3.1.2-5] QoS 1 and 2 messages are stored for an offline session and delivered in \
+        order
         """, arguments: Host.all, versions)
     func messagesAreStored(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -161,8 +162,8 @@ struct SessionTests {
 
     @Test(
         """
-        [MQTT-3.1.2-5, MQTT-4.1.0-2] a connection without an expiry interval resumes the session \
-        with its queue and its subscriptions, and ends it
+        [MQTT-3.1.2-5, MQTT-4.1.0-2] a connection without an expiry interval resumes the session's \
+        queue and subscriptions, and the session ends when it closes
         """, arguments: Host.all)
     func resumedWithoutExpiry(host: Host) throws {
         let scene = Scene(host)
@@ -192,8 +193,8 @@ struct SessionTests {
     @Test(
         """
         [MQTT-4.4.0-1, MQTT-3.3.1-1, MQTT-4.3.2-3, MQTT-4.3.3-3] \
-        [v3 MQTT-4.4.0-1, MQTT-3.3.1-1, MQTT-4.6.0-1] on resume unacknowledged messages come \
-        again, in order, with DUP, under their identifiers
+        [v3 MQTT-4.4.0-1, MQTT-3.3.1-1, MQTT-4.6.0-1] on resume, unacknowledged messages are \
+        resent in order, with DUP and their original identifiers
         """, arguments: Host.all, versions)
     func unacknowledgedComeAgain(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -220,8 +221,8 @@ struct SessionTests {
 
     @Test(
         """
-        [MQTT-4.4.0-1, MQTT-4.3.3-5, MQTT-4.3.3-6] [v3 MQTT-4.4.0-1, MQTT-4.3.3-1] on resume an \
-        owed PUBREL comes again, and its PUBLISH does not
+        [MQTT-4.4.0-1, MQTT-4.3.3-5, MQTT-4.3.3-6] [v3 MQTT-4.4.0-1, MQTT-4.3.3-1] on resume, an \
+        unacknowledged PUBREL is resent and its PUBLISH is not
         """, arguments: Host.all, versions)
     func pubrelComesAgain(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -242,7 +243,8 @@ struct SessionTests {
 
     @Test(
         """
-        [MQTT-4.4.0-2] what was acknowledged, or refused with 0x80 or above, does not come again
+        [MQTT-4.4.0-2] a message that was acknowledged, or refused with 0x80 or above, is not \
+        resent
         """, arguments: Host.all)
     func acknowledgedDoNotComeAgain(host: Host) throws {
         let scene = Scene(host)
@@ -285,7 +287,8 @@ struct SessionTests {
     }
 
     @Test(
-        "[MQTT-3.3.2-7] topic aliases end with their connection", arguments: Host.all)
+        "[MQTT-3.3.2-7] topic aliases do not carry over to the next connection", arguments: Host.all
+    )
     func aliasesEnd(host: Host) throws {
         let scene = Scene(host)
         let (first, _) = try scene.kept()

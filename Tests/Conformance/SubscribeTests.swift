@@ -47,8 +47,8 @@ struct SubscribeTests {
 
     @Test(
         """
-        [MQTT-3.8.4-8] [v3 MQTT-3.8.4-6] a message comes at the lower of its QoS and the granted \
-        QoS
+        [MQTT-3.8.4-8] [v3 MQTT-3.8.4-6] a message is delivered at the lower of its own QoS and \
+        the granted QoS
         """, arguments: Host.all, versions)
     func lowerQoSWins(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -115,8 +115,8 @@ struct SubscribeTests {
 
     @Test(
         """
-        [MQTT-3.3.1-12, MQTT-3.3.1-13] RETAIN of a forwarded message is 0, or as published where \
-        that is asked for
+        [MQTT-3.3.1-12, MQTT-3.3.1-13] RETAIN is 0 on a forwarded message unless the subscription \
+        sets Retain As Published
         """, arguments: Host.all)
     func retainAsPublished(host: Host) throws {
         let scene = Scene(host)
@@ -164,8 +164,8 @@ struct SubscribeTests {
 
     @Test(
         """
-        [MQTT-3.3.4-3, MQTT-3.3.4-4] the one copy of overlapping subscriptions carries the \
-        identifiers of all that have one
+        [MQTT-3.3.4-3, MQTT-3.3.4-4] the single copy sent for overlapping subscriptions carries \
+        all their subscription identifiers
         """, arguments: Host.all)
     func identifiersOfOverlap(host: Host) throws {
         let scene = Scene(host)
@@ -183,8 +183,8 @@ struct SubscribeTests {
 
     @Test(
         """
-        [MQTT-3.8.3-3] where filters overlap, those without no local return the client's own \
-        message
+        [MQTT-3.8.3-3] with overlapping filters, a client gets its own message only through those \
+        without No Local
         """, arguments: Host.all)
     func noLocalOfOverlap(host: Host) throws {
         let scene = Scene(host)
@@ -206,7 +206,8 @@ struct SubscribeTests {
 
     @Test(
         """
-        [MQTT-3.3.1-13] where filters overlap, RETAIN is as published if one of them asks for that
+        [MQTT-3.3.1-13] with overlapping filters, RETAIN is preserved if any of them sets Retain \
+        As Published
         """, arguments: Host.all)
     func retainAsPublishedOfOverlap(host: Host) throws {
         let scene = Scene(host)
@@ -229,9 +230,8 @@ struct SubscribeTests {
     }
 
     @Test(
-        """
-        [MQTT-3.3.4-5] the copy of a shared subscription carries its own identifier
-        """, arguments: Host.all)
+        "[MQTT-3.3.4-5] the copy for a shared subscription carries that subscription's identifier",
+        arguments: Host.all)
     func identifierOfSharedCopy(host: Host) throws {
         let scene = Scene(host)
         let client = try scene.connected()
@@ -248,8 +248,8 @@ struct SubscribeTests {
     @Test(
         """
         [MQTT-3.10.4-1, MQTT-3.10.4-2, MQTT-3.10.4-4] \
-        [v3 MQTT-3.10.4-1, MQTT-3.10.4-2, MQTT-3.10.4-4] the subscription with exactly that filter \
-        ends, and others stay
+        [v3 MQTT-3.10.4-1, MQTT-3.10.4-2, MQTT-3.10.4-4] UNSUBSCRIBE removes only the subscription \
+        with exactly that filter
         """, arguments: Host.all, versions)
     func exactFilterIsDeleted(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -274,8 +274,8 @@ struct SubscribeTests {
     @Test(
         """
         [MQTT-3.10.4-5, MQTT-3.10.4-6, MQTT-3.11.3-1, MQTT-3.11.3-2, MQTT-2.2.1-6] \
-        [v3 MQTT-3.10.4-5, MQTT-3.10.4-6, MQTT-2.3.1-7] several filters are answered by one \
-        UNSUBACK, also those that were not subscribed
+        [v3 MQTT-3.10.4-5, MQTT-3.10.4-6, MQTT-2.3.1-7] one UNSUBACK covers all filters of an \
+        UNSUBSCRIBE, including those that were not subscribed
         """, arguments: Host.all, versions)
     func unsubackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -300,8 +300,8 @@ struct SubscribeTests {
 
     @Test(
         """
-        [MQTT-3.10.4-3] [v3 MQTT-3.10.4-3] QoS 1 and 2 deliveries that have begun are completed \
-        after UNSUBSCRIBE
+        [MQTT-3.10.4-3] [v3 MQTT-3.10.4-3] in-flight QoS 1 and 2 deliveries are completed after \
+        UNSUBSCRIBE
         """, arguments: Host.all, versions)
     func begunDeliveriesAreCompleted(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -337,9 +337,8 @@ struct SubscribeTests {
     }
 
     @Test(
-        """
-        [v3 MQTT-3.8.3-2] where wildcards are not supported, a filter with one is rejected
-        """, arguments: Host.all)
+        "[v3 MQTT-3.8.3-2] a wildcard filter is rejected if wildcards are disabled",
+        arguments: Host.all)
     func wildcardsAreRejected(host: Host) throws {
         let scene = Scene(host)
         let client = try scene.connected("a", .v311) { $0.username = Array("plain/u".utf8) }

@@ -8,8 +8,8 @@ struct TopicTests {
 
     @Test(
         """
-        [MQTT-3.3.2-3] [v3 MQTT-3.3.2-3] what is delivered matches the filter, and comes under its \
-        own name
+        [MQTT-3.3.2-3] [v3 MQTT-3.3.2-3] a delivered message matches the filter and keeps its \
+        topic name
         """, arguments: Host.all, versions)
     func deliveriesMatch(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -65,9 +65,8 @@ struct TopicTests {
     }
 
     @Test(
-        """
-        [MQTT-4.7.3-3] [v3 MQTT-4.7.3-3] names and filters may have 65,535 bytes, and have no more
-        """, arguments: Host.all, versions)
+        "[MQTT-4.7.3-3] [v3 MQTT-4.7.3-3] topic names and filters may be up to 65,535 bytes long",
+        arguments: Host.all, versions)
     func longestName(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let client = try scene.connected("a", version)
@@ -128,7 +127,7 @@ struct TopicTests {
         #expect(try client.subscribe("$share/g/a/#", "/", "+/+").reasonCodes.count == 3)
     }
 
-    @Test("[MQTT-4.7.3-1] a filter without a character is a protocol error", arguments: Host.all)
+    @Test("[MQTT-4.7.3-1] an empty filter is a protocol error", arguments: Host.all)
     func emptyFilter(host: Host) throws {
         let client = try Scene(host).connected()
         let request = SubscribeRequest(
@@ -140,7 +139,7 @@ struct TopicTests {
     @Test(
         """
         [MQTT-4.7.2-1] [v3 MQTT-4.7.2-1] a filter that begins with a wildcard does not match a \
-        topic that begins with $, and what clients publish to a reserved one goes nowhere
+        topic that begins with $, and client messages to a reserved topic are not delivered
         """, arguments: Host.all, versions)
     func dollarTopics(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -161,8 +160,8 @@ struct TopicTests {
 
     @Test(
         """
-        [MQTT-4.8.2-3] each member of a shared subscription gets its part at its granted QoS, and \
-        every message goes to one member
+        [MQTT-4.8.2-3] each message of a shared subscription goes to one member, at that member's \
+        granted QoS
         """, arguments: Host.all, versions)
     func membersShare(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -192,7 +191,8 @@ struct TopicTests {
 
     @Test(
         """
-        [MQTT-4.8.2-6] a message that a member refused with 0x80 or above goes to nobody else
+        [MQTT-4.8.2-6] a message that a member refused with 0x80 or above is not sent to another \
+        member
         """, arguments: Host.all, [QoS.atLeastOnce, .exactlyOnce])
     func refusedGoesToNobody(host: Host, qos: QoS) throws {
         let scene = Scene(host)
@@ -230,7 +230,8 @@ struct TopicTests {
 
     @Test(
         """
-        [MQTT-4.8.2-4] a QoS 2 delivery to a member that broke off is completed to that member
+        [MQTT-4.8.2-4] an interrupted QoS 2 delivery is completed to the same member when it \
+        reconnects
         """, arguments: Host.all)
     func begunDeliveryStaysWithMember(host: Host) throws {
         let scene = Scene(host)
@@ -252,7 +253,8 @@ struct TopicTests {
 
     @Test(
         """
-        [MQTT-4.8.2-5] if the member's session ends before, nobody else gets the QoS 2 message
+        [MQTT-4.8.2-5] if a member's session ends during a QoS 2 delivery, no other member gets \
+        the message
         """, arguments: Host.all)
     func endedMemberTakesMessageAlong(host: Host) throws {
         let scene = Scene(host)

@@ -11,8 +11,8 @@ struct TransportTests {
 
     @Test(
         """
-        [MQTT-4.2-1] [v3 MQTT-7.1.1-1, MQTT-7.0.0-2] packets come over TCP in any pieces, from any \
-        conformant client
+        [MQTT-4.2-1] [v3 MQTT-7.1.1-1, MQTT-7.0.0-2] packets from any conformant client are \
+        accepted over TCP, however the stream is split
         """, arguments: Host.all, versions)
     func tcpInPieces(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -95,7 +95,8 @@ struct TransportTests {
     @Test(
         """
         [MQTT-6.0.0-1, MQTT-6.0.0-2, MQTT-6.0.0-4] [v3 MQTT-6.0.0-1, MQTT-6.0.0-2, MQTT-6.0.0-4] \
-        packets travel in binary frames, aligned or not, under the subprotocol mqtt
+        packets are carried in binary frames with the subprotocol mqtt, and need not align with \
+        frames
         """, arguments: Host.all, versions)
     func packetsInFrames(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)

@@ -66,8 +66,8 @@ struct WillTests {
 
     @Test(
         """
-        [MQTT-3.1.2-10] [v3 MQTT-3.1.2-10] DISCONNECT discards the will, also of a client that is \
-        gone before it has read what is on its way to it, or comes back at once
+        [MQTT-3.1.2-10] [v3 MQTT-3.1.2-10] DISCONNECT discards the will, even if the client closes \
+        with unread messages or reconnects immediately
         """, arguments: Host.punctual, versions)
     func lastWordIsHeard(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
@@ -108,7 +108,8 @@ struct WillTests {
 
     @Test(
         """
-        DISCONNECT with an expiry interval discards the will, also where the server keeps no session
+        DISCONNECT with an expiry interval discards the will, even if persistent sessions are \
+        disabled
         """, arguments: Host.all)
     func expiryWithoutSession(host: Host) throws {
         let scene = Scene(host)
@@ -129,7 +130,7 @@ struct WillTests {
     }
 
     @Test(
-        "[MQTT-3.1.2-8, MQTT-3.14.2-1] DISCONNECT with 0x04 has the will published",
+        "[MQTT-3.1.2-8, MQTT-3.14.2-1] DISCONNECT with 0x04 publishes the will",
         arguments: Host.all)
     func disconnectWithWill(host: Host) throws {
         let scene = Scene(host)
@@ -170,8 +171,7 @@ struct WillTests {
 
     // MARK: Delay
 
-    @Test(
-        "[MQTT-3.1.2-8] a will waits for its delay", arguments: Host.punctual)
+    @Test("[MQTT-3.1.2-8] a will is published after its delay interval", arguments: Host.punctual)
     func willWaits(host: Host) throws {
         let scene = Scene(host)
         let watcher = try watcher(scene)
@@ -182,7 +182,7 @@ struct WillTests {
     }
 
     @Test(
-        "[MQTT-3.1.2-8] a will does not wait longer than its session lasts",
+        "[MQTT-3.1.2-8] a delayed will is published early if its session ends",
         arguments: Host.all)
     func willComesWithEndOfSession(host: Host) throws {
         let scene = Scene(host)
@@ -200,7 +200,7 @@ struct WillTests {
     }
 
     @Test(
-        "[MQTT-3.1.3-9] a connection to the session within the delay cancels the will",
+        "[MQTT-3.1.3-9] resuming the session within the will delay cancels the will",
         arguments: Host.punctual)
     func resumeCancelsWill(host: Host) throws {
         let scene = Scene(host)

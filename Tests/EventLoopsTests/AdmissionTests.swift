@@ -4,10 +4,11 @@ import EventLoops
 import TestKit
 import Testing
 
-@Suite("Who is let in")
+@Suite("Connection admission")
 struct AdmissionTests {
     @Test(
-        "a connection that is not let in is closed and owes nothing", arguments: PollerKind.backends
+        "a rejected connection is closed, and the handler gets no callback to release it",
+        arguments: PollerKind.backends
     )
     func refused(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -30,7 +31,7 @@ struct AdmissionTests {
     }
 
     @Test(
-        "a handler pauses a listener, and who waits there is taken afterwards",
+        "connections that arrive while a listener is paused are accepted when it resumes",
         arguments: PollerKind.backends)
     func paused(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -49,7 +50,7 @@ struct AdmissionTests {
         #expect(rig.handler.open.contains(late.id))
     }
 
-    @Test("a listener that the kernel cannot watch now is tried again")
+    @Test("registering a listener with the poller is retried after a failure")
     func unwatched() throws {
         let rig = try LoopRig(.epoll, listeners: []) { $0.acceptPause = .milliseconds(1) }
         var listener = try BoundListener(.loopback, copies: 1)

@@ -94,7 +94,7 @@ struct ClientChainTests {
         }
     }
 
-    @Test("a revoked CA takes the CAs below it along, although they are in the file")
+    @Test("revoking a CA also rejects the CAs below it, even if they are in the trust file")
     func revokedAbove() throws {
         let lower = try issuer.subordinate("Lower")
         let all = try root.bundle(lower.certificate, issuer.certificate, root.certificate)
@@ -105,7 +105,7 @@ struct ClientChainTests {
         #expect(try verdict(server(trusting: all, [own, revoking]), sensor) == Self.revoked)
     }
 
-    @Test("the issuing CA's CRL is enough, and is required")
+    @Test("the issuing CA's CRL is both required and sufficient")
     func issuerListAlone() throws {
         #expect(try verdict(server([issuer.revocationList("a", revoked: [])])) == .established)
         #expect(
@@ -223,7 +223,7 @@ struct ClientChainTests {
         withExtendedLifetime((clients, late)) {}
     }
 
-    @Test("an expired CRL is a warning, and disconnects nobody")
+    @Test("an expired CRL causes a warning and disconnects no client")
     func expiredList() throws {
         try issuer.run([
             "ca", "-config", "openssl.cnf", "-cert", "ca.pem", "-keyfile", "ca.key", "-gencrl",

@@ -47,7 +47,7 @@ extension LoopRig {
     }
 }
 
-@Suite("Connections that a loop opens")
+@Suite("Outgoing connections")
 struct ConnectingTests {
     /// A listening socket that nobody accepts from, with its port.
     private func deafListener(backlog: Int32) -> (descriptor: Int32, port: UInt16) {
@@ -66,7 +66,9 @@ struct ConnectingTests {
         return (descriptor, UInt16(bigEndian: address.sin_port))
     }
 
-    @Test("bytes pass both ways, and the end is told to both", arguments: PollerKind.backends)
+    @Test(
+        "data flows in both directions, and both ends are notified of the close",
+        arguments: PollerKind.backends)
     func echo(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         var received: [ConnectionID: [UInt8]] = [:]
@@ -90,7 +92,7 @@ struct ConnectingTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
-    @Test("a refusal is told with its reason", arguments: PollerKind.backends)
+    @Test("a refused connection is reported with its reason", arguments: PollerKind.backends)
     func refused(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let listener = deafListener(backlog: 1)
@@ -103,7 +105,9 @@ struct ConnectingTests {
         #expect(rig.handler.connected == [])
     }
 
-    @Test("a peer that does not answer is given up at the deadline", arguments: PollerKind.backends)
+    @Test(
+        "connecting to an unresponsive peer times out at the deadline",
+        arguments: PollerKind.backends)
     func timeout(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let listener = deafListener(backlog: 0)
@@ -118,7 +122,7 @@ struct ConnectingTests {
         #expect(rig.loop.connectionCount == 0)
     }
 
-    @Test("a connection that is given up is told once", arguments: PollerKind.backends)
+    @Test("a cancelled connection attempt is reported once", arguments: PollerKind.backends)
     func givenUp(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let listener = deafListener(backlog: 0)
@@ -130,7 +134,7 @@ struct ConnectingTests {
                     return nil
                 }
                 [UInt8](repeating: 1, count: 10).withUnsafeBytes { rig.loop.append(id, $0) }
-                #expect(rig.loop.outputCount(id) == 0, "output before connected goes nowhere")
+                #expect(rig.loop.outputCount(id) == 0, "output before connecting is dropped")
                 rig.turn(2)
                 rig.loop.close(id, afterFlush: afterFlush)
                 rig.loop.close(id, afterFlush: false)
@@ -150,7 +154,7 @@ struct ConnectingTests {
         #expect(rig.handler.connectFailures.last?.failure == .closedByUs)
     }
 
-    @Test("the source address is the one that was asked for", arguments: PollerKind.backends)
+    @Test("a connection uses the requested source address", arguments: PollerKind.backends)
     func source(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let source = try #require(IPAddress("127.0.0.9"))
@@ -161,7 +165,8 @@ struct ConnectingTests {
         #expect(failure == .exhausted(errno: EADDRNOTAVAIL))
     }
 
-    @Test("a full table is told at once, and a place that is free again is used")
+    @Test(
+        "connecting fails immediately if the connection table is full, and a freed slot is reused")
     func tableFull() throws {
         let rig = try LoopRig(.epoll) { $0.connectionsMax = 2 }
         let (ours, _) = try rig.openPair()
@@ -171,7 +176,7 @@ struct ConnectingTests {
         _ = try rig.openPair()
     }
 
-    @Test("a Unix socket is connected to by its path", arguments: PollerKind.backends)
+    @Test("a loop connects to a Unix socket by its path", arguments: PollerKind.backends)
     func unix(poller: PollerKind) throws {
         let directory = try TemporaryDirectory("connect")
         let path = directory.file("loop.sock")
@@ -194,7 +199,7 @@ struct ConnectingTests {
     }
 
     @Test(
-        "many connections come and go, and nothing stays", arguments: PollerKind.backends,
+        "opening and closing many connections leaks nothing", arguments: PollerKind.backends,
         Seed.series(3))
     func churn(poller: PollerKind, seed: Seed) throws {
         let rig = try LoopRig(poller)
@@ -223,7 +228,7 @@ struct ConnectingTests {
     }
 }
 
-@Suite("Sealed connections that a loop opens")
+@Suite("Outgoing TLS connections")
 struct SealedConnectingTests {
     let authority: TLSAuthority
     let store: TLSContextStore
@@ -242,7 +247,9 @@ struct SealedConnectingTests {
         return try LoopRig(poller, listeners: [listener])
     }
 
-    @Test("bytes pass sealed, by name and by address", arguments: PollerKind.backends)
+    @Test(
+        "data flows over TLS to a server verified by host name or by IP address",
+        arguments: PollerKind.backends)
     func echo(poller: PollerKind) throws {
         let rig = try rig(poller)
         let context = try TLSContext.client(TLSClientOptions(authorities: authority.certificate))
@@ -269,7 +276,8 @@ struct SealedConnectingTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
-    @Test("a server that cannot prove its name is refused", arguments: PollerKind.backends)
+    @Test(
+        "a server whose certificate fails verification is refused", arguments: PollerKind.backends)
     func refused(poller: PollerKind) throws {
         let rig = try rig(poller)
         let stranger = try TLSAuthority("Somebody else")
@@ -295,7 +303,9 @@ struct SealedConnectingTests {
         }
     }
 
-    @Test("a server that closes or is silent in the handshake", arguments: PollerKind.backends)
+    @Test(
+        "connecting fails if the server closes or stays silent during the handshake",
+        arguments: PollerKind.backends)
     func notTLS(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let context = try TLSContext.client(TLSClientOptions(authorities: authority.certificate))

@@ -11,7 +11,7 @@ struct ConnectionTests {
             + (0..<count).map { UInt8(truncatingIfNeeded: $0) &+ seed }
     }
 
-    @Test("frames come back whole, wherever the stream is cut", arguments: PollerKind.backends)
+    @Test("frames are echoed intact wherever the stream is split", arguments: PollerKind.backends)
     func everySplit(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         rig.handler.echoFrames()
@@ -68,7 +68,7 @@ struct ConnectionTests {
         #expect(rig.handler.ended.map(\.reason) == [.inputLimit])
     }
 
-    @Test("many connections are served side by side", arguments: PollerKind.backends)
+    @Test("many connections are served concurrently", arguments: PollerKind.backends)
     func manyConnections(poller: PollerKind) throws {
         let rig = try LoopRig(poller) { $0.eventsPerTurn = 32 }
         rig.handler.echoFrames()
@@ -90,7 +90,7 @@ struct ConnectionTests {
         #expect(rig.loop.counters.accepted == 300 && rig.loop.counters.closed == 300)
     }
 
-    @Test("the peer and local addresses are told", arguments: PollerKind.backends)
+    @Test("the handler receives the peer and local addresses", arguments: PollerKind.backends)
     func addresses(poller: PollerKind) throws {
         let six = PeerAddress(IPAddress(high: 0, low: 0), port: 0)
         let path = "/tmp/apus-loop-\(poller.rawValue)-\(apus_boot_clock()).sock"
@@ -140,7 +140,7 @@ struct ConnectionTests {
         #expect(rig.run { rig.handler.ended.map(\.reason) == [.peerClosed] })
     }
 
-    @Test("who resumes before the turn ends costs no other turn", arguments: PollerKind.backends)
+    @Test("resuming reads before the turn ends needs no extra turn", arguments: PollerKind.backends)
     func briefPause(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let (client, id) = rig.connect()
@@ -159,7 +159,7 @@ struct ConnectionTests {
     }
 
     @Test(
-        "what is left by a handler that resumes meanwhile comes again",
+        "unconsumed input is presented again if the handler pauses and resumes within the callback",
         arguments: PollerKind.backends)
     func resumingWithin(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -176,7 +176,7 @@ struct ConnectionTests {
     }
 
     @Test(
-        "who pauses again within one callback is read on when it resumes",
+        "a connection that is paused twice within one callback is read again when it resumes",
         arguments: PollerKind.backends, [false, true])
     func pausingTwice(poller: PollerKind, resumesAtOnce: Bool) throws {
         let rig = try LoopRig(poller)
@@ -229,7 +229,7 @@ struct ConnectionTests {
         }
     }
 
-    @Test("what was kept does not grow while bytes come faster than they are taken")
+    @Test("buffered input stays bounded when bytes arrive faster than the handler consumes them")
     func boundedKeeping() throws {
         let readSize = 64 << 10
         let rig = try LoopRig(.epoll) { $0.readSize = readSize }
@@ -253,7 +253,9 @@ struct ConnectionTests {
         #expect(largest <= 2 * readSize)
     }
 
-    @Test("bytes sent before the peer's end are answered", arguments: PollerKind.backends)
+    @Test(
+        "bytes sent before the peer's half-close still get a response",
+        arguments: PollerKind.backends)
     func halfClose(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         rig.handler.echoBytes()
@@ -265,7 +267,7 @@ struct ConnectionTests {
         #expect(rig.handler.ended.map(\.reason) == [.peerClosed])
     }
 
-    @Test("a reset is told with its errno", arguments: PollerKind.backends)
+    @Test("a reset is reported with its errno", arguments: PollerKind.backends)
     func reset(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let (client, _) = rig.connect()
@@ -278,7 +280,7 @@ struct ConnectionTests {
     }
 
     @Test(
-        "what a peer said before it went is heard, though we were sending to it",
+        "bytes that a peer sent before a reset are delivered, even if a send to it fails first",
         arguments: PollerKind.backends, [false, true])
     func lastWords(poller: PollerKind, isPaused: Bool) throws {
         let rig = try LoopRig(poller)

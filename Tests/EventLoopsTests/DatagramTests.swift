@@ -7,7 +7,7 @@ struct DatagramTests {
     private static let any = PeerAddress(.v4Loopback, port: 0)
 
     @Test(
-        "each arrives whole with the address it came from, empty ones too",
+        "each datagram arrives intact with its source address",
         arguments: PollerKind.backends)
     func echo(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: [])
@@ -29,7 +29,7 @@ struct DatagramTests {
     }
 
     @Test(
-        "a burst is read in parts, and none waits for another event",
+        "a burst is read in batches, without waiting for another poller event",
         arguments: PollerKind.backends)
     func batch(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: []) { $0.datagramsPerTurn = 4 }
@@ -51,7 +51,7 @@ struct DatagramTests {
         #expect(rig.handler.datagrams.suffix(50).map(\.bytes) == (UInt8(0)..<50).map { [$0] })
     }
 
-    @Test("what is too large is dropped and counted", arguments: PollerKind.backends)
+    @Test("an oversized datagram is dropped and counted", arguments: PollerKind.backends)
     func oversize(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: []) { $0.datagramBytesMax = 100 }
         let (socket, address) = try rig.loop.openDatagrams(Self.any)
@@ -66,7 +66,7 @@ struct DatagramTests {
     }
 
     @Test(
-        "addresses that lead nowhere cost a datagram, not the loop",
+        "sending to an unreachable address loses only that datagram",
         arguments: PollerKind.backends)
     func nowhere(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: [])
@@ -88,7 +88,9 @@ struct DatagramTests {
         #expect(rig.handler.datagrams.map(\.bytes).last?.first == 2)
     }
 
-    @Test("a loop has few sockets, and a taken port is told", arguments: PollerKind.backends)
+    @Test(
+        "opening a datagram socket fails on a port in use or beyond the socket limit",
+        arguments: PollerKind.backends)
     func bounds(poller: PollerKind) throws {
         let rig = try LoopRig(poller, listeners: []) { $0.datagramSocketsMax = 2 }
         let address = try rig.loop.openDatagrams(Self.any).address
@@ -113,13 +115,13 @@ struct DatagramTests {
         #expect(rig.handler.peers.first?.listener == number)
     }
 
-    @Test("a name has addresses, or a reason why not")
+    @Test("a host lookup returns addresses or a failure with a description")
     func lookup() throws {
         let found = try HostLookup.addresses(of: "localhost").get()
         #expect(found.contains { $0.isLoopback })
         #expect(try HostLookup.addresses(of: "192.0.2.7").get() == [IPAddress(v4: 0xC000_0207)])
         guard case .failure(let failure) = HostLookup.addresses(of: "no such host.invalid") else {
-            Issue.record("found a host that cannot be")
+            Issue.record("an invalid host name was resolved")
             return
         }
         #expect(!failure.description.isEmpty)

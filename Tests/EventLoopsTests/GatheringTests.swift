@@ -15,13 +15,16 @@ struct GatheringTests {
         return gathering.pause(now: now, connections: Int(connections))
     }
 
-    @Test("two events are expected in a pause")
+    @Test("a pause lasts long enough for two expected events")
     func length() {
         #expect(pause(connections: 100, reads: 100) == 200_000)
         #expect(pause(connections: 100, reads: 500) == 40_000)
     }
 
-    @Test("a fleet's pauses are three times as long, and come at the same rates")
+    @Test(
+        """
+        with 1,000 connections or more, pauses are three times as long and start at the same rates
+        """)
     func fleet() {
         #expect(pause(connections: 999, reads: 100) == 200_000)
         #expect(pause(connections: 1_000, reads: 100) == 600_000)
@@ -29,7 +32,7 @@ struct GatheringTests {
         #expect(pause(connections: 1_000, reads: 100, max: .zero) == 0)
     }
 
-    @Test("few events are not waited for, and for many it is not worth it")
+    @Test("a loop does not pause at very low or very high event rates")
     func bounds() {
         #expect(pause(connections: 100, reads: 70) == 0)
         #expect(pause(connections: 100, reads: 2_000) == 0)
@@ -37,13 +40,14 @@ struct GatheringTests {
         #expect(pause(connections: 100, reads: 100, max: .zero) == 0)
     }
 
-    @Test("a few connections never wait: they may be waiting for an answer")
+    @Test(
+        "a loop with few active connections never pauses, because they may be awaiting a response")
     func fewConnections() {
         #expect(pause(connections: 4, reads: 100) == 0)
         #expect(pause(connections: 5, reads: 100) == 200_000)
     }
 
-    @Test("a pause ends with the traffic")
+    @Test("pausing stops when the traffic stops")
     func end() {
         var now = Instant(nanoseconds: 1_000_000_000)
         var gathering = Gathering(now: now, pauseMax: .microseconds(250))

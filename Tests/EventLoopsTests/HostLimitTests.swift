@@ -4,7 +4,7 @@ import Foundation
 import TestKit
 import Testing
 
-@Suite("Limits and files of the host")
+@Suite("Host limits and files")
 struct HostLimitTests {
     @Test("the CPU quota of a systemd unit is found under cgroup version 1")
     func unitQuota() {
@@ -18,7 +18,11 @@ struct HostLimitTests {
         #expect(ProcessorQuota.groupQuota { files[$0] } == 3)
     }
 
-    @Test("memory.high is a limit, and socket buffers count in the group that has the limit")
+    @Test(
+        """
+        memory.high counts as a limit, and socket buffers are read from the cgroup that has the \
+        limit
+        """)
     func groupMemory() {
         var files = [
             "/proc/self/cgroup": "0::/pod/apus\n", "/sys/fs/cgroup/pod/apus/memory.max": "max\n",
@@ -44,7 +48,7 @@ struct HostLimitTests {
         #expect(try String(contentsOfFile: path, encoding: .utf8) == "data")
     }
 
-    @Test("rings that cannot be opened fail io_uring, and make auto report epoll")
+    @Test("if rings cannot be opened, the io_uring poller fails and auto falls back to epoll")
     func ringsRefused() throws {
         var options = LoopOptions(poller: .uring, workers: 2)
         options.pinsThreads = false

@@ -30,7 +30,7 @@ struct LoopTests {
     }
 
     @Test(
-        "a loop that was asked for a turn does not sleep, and is idle after it",
+        "a loop does not sleep while a turn is requested, and is idle afterwards",
         arguments: PollerKind.backends)
     func requestedTurn(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -46,7 +46,7 @@ struct LoopTests {
         #expect(left == 0 && rig.loop.isIdle)
     }
 
-    @Test("mail to the own loop arrives in the next turn", arguments: PollerKind.backends)
+    @Test("mail from a loop to itself arrives in the next turn", arguments: PollerKind.backends)
     func ownMail(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         ([1, 2, 3] as [UInt8]).withUnsafeBytes { rig.loop.appendMail($0, to: WorkerIndex(0)) }
@@ -60,7 +60,7 @@ struct LoopTests {
     }
 
     @Test(
-        "a full ring keeps mail at the sender, which can see it, and loses none",
+        "when the ring is full, mail queues at the sender as a visible backlog and none is lost",
         arguments: PollerKind.backends)
     func fullRing(poller: PollerKind) throws {
         var options = LoopOptions(poller: poller, workers: 2)
@@ -162,7 +162,9 @@ struct LoopTests {
     }
 
     @Test(
-        "two loops exchange mail under load: in order, complete, each woken when it sleeps",
+        """
+        mail between two loops under load arrives complete and in order, and wakes a sleeping loop
+        """,
         arguments: PollerKind.backends)
     func mailUnderLoad(poller: PollerKind) throws {
         var options = LoopOptions(poller: poller, workers: 2)
@@ -207,7 +209,7 @@ struct LoopTests {
     }
 
     @Test(
-        "a listener that is always open takes connections while its loop drains",
+        "an always-open listener accepts connections while its loop drains",
         arguments: PollerKind.backends)
     func openToTheEnd(poller: PollerKind) throws {
         var listener = ListenerOptions.loopback
@@ -221,7 +223,7 @@ struct LoopTests {
     }
 
     @Test(
-        "a drained group takes no connection, says goodbye to the open ones and ends",
+        "a draining group stops accepting, flushes and closes its connections, and stops",
         arguments: PollerKind.backends)
     func drain(poller: PollerKind) throws {
         let options = LoopOptions(poller: poller, workers: 2)
@@ -245,7 +247,7 @@ struct LoopTests {
         #expect(late.failure != nil)
     }
 
-    @Test("a group that ends removes its Unix socket, and leaves that of its successor")
+    @Test("a stopping group removes its Unix socket file, but not that of a successor")
     func unixSocketFile() throws {
         let directory = try TemporaryDirectory("group")
         let path = directory.file("socket")
@@ -266,7 +268,7 @@ struct LoopTests {
         }
     }
 
-    @Test("the kernel's table of descriptors is large before connections come")
+    @Test("the kernel's descriptor table is expanded before connections arrive")
     func descriptorTable() async {
         await #expect(processExitsWith: .success) {
             let limit = DescriptorLimit.raise()
@@ -278,7 +280,10 @@ struct LoopTests {
     }
 
     @Test(
-        "[refusal W01] running out of descriptors pauses accepting and hurts no open connection"
+        """
+        [refusal W01] running out of descriptors pauses accepting and does not affect open \
+        connections
+        """
     )
     func descriptorExhaustion() async {
         await #expect(processExitsWith: .success) {
@@ -307,7 +312,7 @@ struct LoopTests {
         }
     }
 
-    @Test("signals are taken one after the other by the thread that waits for them")
+    @Test("the waiting thread receives signals one at a time")
     func signals() async {
         await #expect(processExitsWith: .success) {
             ProcessSignal.block()
@@ -323,7 +328,7 @@ struct LoopTests {
     }
 
     @Test(
-        "a busy connection does not keep the loop from the others",
+        "a busy connection does not starve the others",
         arguments: PollerKind.backends)
     func fairness(poller: PollerKind) throws {
         let rig = try LoopRig(poller) { $0.readSize = 64 * 1024 }
@@ -346,7 +351,7 @@ struct LoopTests {
         #expect(sent > 1_000_000 && busyBytes < sent / 2)
     }
 
-    @Test("connections beyond the limit of a loop are turned away", arguments: PollerKind.backends)
+    @Test("connections beyond a loop's limit are rejected", arguments: PollerKind.backends)
     func connectionLimit(poller: PollerKind) throws {
         let rig = try LoopRig(poller) { $0.connectionsMax = 2 }
         let clients = (0..<3).map { _ in LoopbackClient(port: rig.port) }
@@ -355,7 +360,7 @@ struct LoopTests {
         for client in clients { client.close() }
     }
 
-    @Test("a listener on an address that is taken, or not this machine's, fails")
+    @Test("binding a listener fails on an address that is in use or not local")
     func takenAddress() throws {
         var held = try BoundListener(.loopback, copies: 2)
         try held.open()
@@ -372,7 +377,7 @@ struct LoopTests {
         #expect(EventLoop.recordSize <= 96)
     }
 
-    @Test("quotas of control groups are read in both forms")
+    @Test("CPU quotas are parsed for cgroup versions 1 and 2")
     func quotas() {
         #expect(ProcessorQuota.version2("max 100000\n") == nil)
         #expect(ProcessorQuota.version2("150000 100000\n") == 2)
@@ -387,7 +392,7 @@ struct LoopTests {
         #expect(LoopGroup.defaultWorkerCount >= 1)
     }
 
-    @Test("the smallest memory limit between the process's control group and the root counts")
+    @Test("the smallest memory limit between the process's cgroup and the root applies")
     func memoryLimits() {
         func limit(_ files: [String: String]) -> Int? {
             ProcessMemory.groupLimit { files[$0] }
@@ -409,7 +414,7 @@ struct LoopTests {
         #expect(limit([:]) == nil)
     }
 
-    @Test("addresses are written as people do")
+    @Test("addresses are formatted in standard notation")
     func addressText() {
         let six = PeerAddress(.v6Loopback, port: 1883)
         #expect(six.description == "[::1]:1883" && six.isLoopback)

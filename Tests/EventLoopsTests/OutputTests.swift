@@ -3,7 +3,7 @@ import EventLoops
 import TestKit
 import Testing
 
-@Suite("Output and endings of a loop")
+@Suite("Output and connection close")
 struct OutputTests {
     static func bytes(_ count: Int, seed: Int = 0) -> [UInt8] {
         [UInt8](unsafeUninitializedCapacity: count) { buffer, filled in
@@ -20,7 +20,9 @@ struct OutputTests {
     static let plenty = bytes(9_000_000)
 
     @Test(
-        "a slow reader gets every byte in order and the owner hears when it has caught up",
+        """
+        a slow reader gets every byte in order, and the handler is notified when the output drains
+        """,
         arguments: PollerKind.backends)
     func slowReader(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -43,7 +45,7 @@ struct OutputTests {
     }
 
     @Test(
-        "the owner hears that output has fallen to the low mark before all of it is gone",
+        "the handler is notified at the low watermark, before all output is sent",
         arguments: PollerKind.backends)
     func lowWatermark(poller: PollerKind) throws {
         let rig = try LoopRig(poller) {
@@ -124,7 +126,7 @@ struct OutputTests {
     }
 
     @Test(
-        "a peer that neither reads nor ends is let go when its time is over",
+        "a peer that neither reads nor closes is dropped after the linger or flush timeout",
         arguments: PollerKind.backends)
     func lingerEnds(poller: PollerKind) throws {
         let rig = try LoopRig(poller) {
@@ -142,7 +144,7 @@ struct OutputTests {
         stuck.close()
     }
 
-    @Test("closing without flush drops what is queued", arguments: PollerKind.backends)
+    @Test("closing without a flush drops queued output", arguments: PollerKind.backends)
     func closeNow(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let (client, id) = rig.connect(receiveBuffer: 4096)
@@ -159,7 +161,7 @@ struct OutputTests {
     }
 
     @Test(
-        "every call with the id of an ended connection does nothing", arguments: PollerKind.backends
+        "calls with the ID of a closed connection have no effect", arguments: PollerKind.backends
     )
     func staleIDs(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
@@ -195,7 +197,7 @@ struct OutputTests {
     }
 
     @Test(
-        "random connecting, sending, closing and resetting reports each end exactly once",
+        "under random connects, sends, closes and resets, each close is reported exactly once",
         arguments: PollerKind.backends)
     func closeRaces(poller: PollerKind) throws {
         for seed in UInt64(1)...6 {

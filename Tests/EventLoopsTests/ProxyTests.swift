@@ -20,7 +20,7 @@ struct ProxyTests {
     }
 
     @Test(
-        "version 1 names the client",
+        "a version 1 header yields the client's address",
         arguments: [
             ("TCP4 192.0.2.1 198.51.100.7 56324 1883", "192.0.2.1", 56_324),
             ("TCP6 2001:db8::1 ::1 1 65535", "2001:db8::1", 1),
@@ -37,7 +37,7 @@ struct ProxyTests {
     }
 
     @Test(
-        "version 1 with an unknown origin leaves the socket's address",
+        "a version 1 header with UNKNOWN keeps the socket's address",
         arguments: ["UNKNOWN", "UNKNOWN ffff::1 whatever follows 1 2"])
     func unknownLine(text: String) {
         let bytes = Array("PROXY \(text)\r\n".utf8)
@@ -67,7 +67,7 @@ struct ProxyTests {
     }
 
     @Test(
-        "version 2 names the client",
+        "a version 2 header yields the client's address",
         arguments: [
             (binary(v4Addresses), v4Source),
             (binary(v4Addresses + [0x04, 0, 2, 9, 9, 0xEE, 0, 0]), v4Source),
@@ -93,7 +93,7 @@ struct ProxyTests {
     }
 
     @Test(
-        "wrong headers of version 2 are refused",
+        "invalid version 2 headers are refused",
         arguments: [
             (binary(command: 0x11, v4Addresses), .unknownVersion),
             (binary(command: 0x22, v4Addresses), .unknownCommand),
@@ -113,14 +113,14 @@ struct ProxyTests {
         #expect(decode(bytes) == .refused(fault))
     }
 
-    @Test("a checksum that fits is accepted")
+    @Test("a correct checksum is accepted")
     func checksum() {
         // The sum of these very bytes with the value zeroed.
         let body = Self.v4Addresses + [3, 0, 4] + [0xC4, 0x05, 0x31, 0x24]
         #expect(decode(Self.binary(body)) == .complete(consumed: 35, Self.v4Source))
     }
 
-    @Test("[refusal W06] an oversized header is refused from its fixed part on")
+    @Test("[refusal W06] an oversized header is refused as soon as its fixed part arrives")
     func oversized() {
         let start = Self.signature + [0x21, 0x11, 0xFF, 0xFF]
         #expect(decode(start) == .refused(.headerTooLong))
@@ -134,7 +134,7 @@ struct ProxyTests {
         #expect(decode(bytes) == .refused(.notProxy))
     }
 
-    @Test("only peers of trusted networks are believed")
+    @Test("only peers in trusted networks may send a PROXY header")
     func trust() throws {
         let networks = try ["10.0.0.0/8", "fd00::/8"].map { try #require(IPNetwork($0)) }
         let options = ProxyOptions(trusted: networks, trustsUnixSockets: false)
@@ -148,7 +148,7 @@ struct ProxyTests {
     }
 
     @Test(
-        "random changes of good headers never crash and never consume too much",
+        "random mutations of valid headers never crash the decoder or make it consume too much",
         arguments: Seed.series(2))
     func mutations(seed: Seed) {
         var random = seed.random()

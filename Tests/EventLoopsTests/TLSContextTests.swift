@@ -31,7 +31,7 @@ struct TLSContextTests {
         }
     }
 
-    @Test("every mistake in the files is an error that names the file and a remedy")
+    @Test("every mistake in the TLS files causes an error that names the file and a remedy")
     func mistakes() throws {
         let empty = try authority.directory.write("", to: "empty.pem")
         let other = try authority.issue("other")
@@ -80,7 +80,7 @@ struct TLSContextTests {
         #expect(opened.warnings.isEmpty)
     }
 
-    @Test("what is unwise but works is a warning")
+    @Test("a key file that other users can read loads with a warning")
     func warnings() throws {
         try authority.run(["x509", "-in", files.chain, "-out", "copy.pem"])
         let readable = try authority.directory.write("", to: "readable.key")
@@ -120,7 +120,7 @@ struct TLSContextTests {
         #expect(try !resumes(load { _ in }))
     }
 
-    @Test("a ticket does not outlive a change of who is trusted")
+    @Test("a session ticket is invalid after the trust settings change")
     func ticketScope() throws {
         let keys = TLSTicketKeys()
         let client = try authority.issue("client")

@@ -46,7 +46,9 @@ struct TLSEngineTests {
         #expect(!agreement.isResumed)
     }
 
-    @Test("any split and any reading gives the same bytes", arguments: Seed.series(6))
+    @Test(
+        "the plaintext is the same however the input is split and consumed",
+        arguments: Seed.series(6))
     func splits(seed: Seed) throws {
         var random = seed.random()
         let pair = try TLSPair(server(), client())
@@ -77,7 +79,7 @@ struct TLSEngineTests {
         }
     }
 
-    @Test("a handshake goes through byte by byte")
+    @Test("a handshake completes when it is delivered byte by byte")
     func byteByByte() throws {
         let pair = try TLSPair(server(), client())
         pair.client.connect()
@@ -91,7 +93,7 @@ struct TLSEngineTests {
         #expect(pair.server.plain == [7])
     }
 
-    @Test("the end is told, and bytes before it arrive")
+    @Test("close_notify is reported, and the data before it is delivered")
     func closeNotify() throws {
         let pair = try TLSPair(server(), client())
         pair.exchange()
@@ -103,7 +105,7 @@ struct TLSEngineTests {
         #expect(pair.server.engine.hasEnded(pair.server.slot))
     }
 
-    @Test("a required client certificate is asked for, checked and readable")
+    @Test("a required client certificate is requested, verified and readable")
     func requiredCertificate() throws {
         let files = try authority.issue(
             "sensor 7", alternatives: "DNS:s7.example,email:a@b.c,URI:urn:x,IP:10.1.2.3,IP:::1")
@@ -137,7 +139,7 @@ struct TLSEngineTests {
         #expect(refused.server.engine.counters.handshaking == 0)
     }
 
-    @Test("[refusal W04] an optional client certificate may be missing but not wrong")
+    @Test("[refusal W04] an optional client certificate may be missing but not invalid")
     func optionalCertificate() throws {
         let serverContext = try server {
             $0.clientCertificates = .optional
@@ -178,7 +180,7 @@ struct TLSEngineTests {
         #expect(refused.server.events == [.failed("certificate refused: certificate revoked")])
     }
 
-    @Test("a revocation list that has run out lets nobody in")
+    @Test("with an expired CRL every client is refused")
     func staleRevocationList() throws {
         let files = try authority.issue("good")
         try authority.run([
@@ -197,7 +199,7 @@ struct TLSEngineTests {
     }
 
     @Test(
-        "the server's name chooses the certificate",
+        "SNI selects the server certificate",
         arguments: [
             ("localhost", "localhost"), ("a.example.org", "*.example.org"),
             ("A.EXAMPLE.ORG", "*.example.org"), ("b.example.org", "b.example.org"),
@@ -217,7 +219,7 @@ struct TLSEngineTests {
         #expect(peer?.commonName == shown)
     }
 
-    @Test("an unknown server name is refused where the listener says so")
+    @Test("an unknown server name is refused if the listener is configured to refuse it")
     func strictNames() throws {
         let pair = try TLSPair(
             server { $0.refusesUnknownNames = true }, client { $0.verifiesServer = false },
@@ -230,7 +232,7 @@ struct TLSEngineTests {
     }
 
     @Test(
-        "[refusal W05] the application protocol is agreed by our preference",
+        "[refusal W05] ALPN selects the protocol by the server's preference",
         arguments: [
             (["mqtt"], "mqtt"), (["h2", "mqtt"], "mqtt"), ([], nil), (["http/1.1"], "refused"),
         ] as [([String], String?)])
@@ -287,7 +289,9 @@ struct TLSEngineTests {
         #expect(side.events.count == 1)
     }
 
-    @Test("random changes in a session never crash and end it", arguments: Seed.series(10))
+    @Test(
+        "random corruption of a session never crashes and yields no plaintext",
+        arguments: Seed.series(10))
     func mutations(seed: Seed) throws {
         var random = seed.random()
         let serverContext = try server()
@@ -310,7 +314,7 @@ struct TLSEngineTests {
         }
     }
 
-    @Test("[refusal W03] handshakes at once are bounded, and silent connections do not count")
+    @Test("[refusal W03] concurrent handshakes are limited, and silent connections do not count")
     func handshakeFlood() throws {
         var limits = TLSLimits()
         limits.handshakesMax = 3
@@ -335,7 +339,7 @@ struct TLSEngineTests {
         withExtendedLifetime((pairs, silent)) {}
     }
 
-    @Test("a crowd of handshakes with certificates leaves room for those by a shared key")
+    @Test("pre-shared key handshakes have a limit separate from certificate handshakes")
     func sharedKeyInACrowd() throws {
         var limits = TLSLimits()
         limits.handshakesMax = 2
@@ -358,7 +362,7 @@ struct TLSEngineTests {
         withExtendedLifetime((crowd, nodes)) {}
     }
 
-    @Test("an endless handshake is cut off")
+    @Test("a handshake that exceeds the byte limit fails")
     func endlessHandshake() throws {
         var limits = TLSLimits()
         limits.handshakeBytesMax = 50_000
@@ -376,7 +380,7 @@ struct TLSEngineTests {
         #expect(side.engine.counters.handshaking == 0)
     }
 
-    @Test("[attack 25] renegotiation is not to be had")
+    @Test("[attack 25] renegotiation is refused")
     func renegotiation() throws {
         let pair = try TLSPair(server(), client { $0.maximumVersion = .v1_2 })
         pair.exchange()
@@ -388,7 +392,7 @@ struct TLSEngineTests {
         }
     }
 
-    @Test("a session keeps little while it waits in the middle of a record")
+    @Test("a session buffers at most one record while it waits for the rest of that record")
     func partialRecord() throws {
         let pair = try TLSPair(server(), client())
         pair.exchange()

@@ -64,7 +64,8 @@ struct TLSLoopTests {
         return try LoopRig(poller, listeners: [listener], change: change)
     }
 
-    @Test("frames come back whole through TLS, in any pieces", arguments: PollerKind.backends)
+    @Test(
+        "frames are echoed intact over TLS, however they are split", arguments: PollerKind.backends)
     func echo(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
         rig.handler.echoFrames()
@@ -92,7 +93,7 @@ struct TLSLoopTests {
         #expect(rig.loop.tlsCounters.handshakes == 1)
     }
 
-    @Test("much output keeps its order behind a slow reader", arguments: PollerKind.backends)
+    @Test("large output to a slow reader stays in order", arguments: PollerKind.backends)
     func muchOutput(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
         let client = try TLSSocket(rig.port, clientContext)
@@ -121,7 +122,7 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "a payload larger than what the engine may hold is sealed in parts",
+        "a payload larger than the engine's output limit is encrypted in parts",
         arguments: PollerKind.backends)
     func largePayload(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store()) { $0.tls.outputBytesMax = 1 << 20 }
@@ -140,7 +141,10 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "the owner hears that output has drained which only TLS had lifted above the high mark",
+        """
+        the handler is notified of the drain when only TLS overhead put output above the high \
+        watermark
+        """,
         arguments: PollerKind.backends)
     func sealedAboveHigh(poller: PollerKind) throws {
         let high = 100_000
@@ -164,7 +168,7 @@ struct TLSLoopTests {
     private static let line = [UInt8](repeating: 7, count: 100)
 
     @Test(
-        "[attack 25] what TLS answers by itself leaves claimed output alone",
+        "[attack 25] an automatic TLS response does not affect claimed output space",
         arguments: PollerKind.backends)
     func respondInsideClaim(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
@@ -188,7 +192,7 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "[attack 25] output that waits is sealed although TLS has answered something meanwhile",
+        "[attack 25] queued output is still encrypted after TLS has sent an automatic response",
         arguments: PollerKind.backends)
     func respondToBesideWaitingOutput(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store()) { $0.flushTime = .seconds(60) }
@@ -213,7 +217,10 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "[attack 25] a session that breaks while output is written ends alone",
+        """
+        [attack 25] a TLS session that fails while output is being written closes only its own \
+        connection
+        """,
         arguments: PollerKind.backends)
     func brokenInsideClaim(poller: PollerKind) throws {
         let damaged: [UInt8] = [23, 3, 3, 0, 32] + [UInt8](repeating: 0, count: 32)
@@ -248,7 +255,7 @@ struct TLSLoopTests {
         }
     }
 
-    @Test("a closed connection says farewell", arguments: PollerKind.backends)
+    @Test("closing a connection sends close_notify", arguments: PollerKind.backends)
     func farewell(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
         let client = try TLSSocket(rig.port, clientContext)
@@ -267,7 +274,7 @@ struct TLSLoopTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
-    @Test("the client's farewell ends the connection", arguments: PollerKind.backends)
+    @Test("the client's close_notify closes the connection", arguments: PollerKind.backends)
     func clientFarewell(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
         rig.handler.echoBytes()
@@ -291,7 +298,7 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "a farewell behind what makes the handler pause counts once it resumes",
+        "a close_notify that follows data on which the handler pauses takes effect on resume",
         arguments: PollerKind.backends)
     func farewellInPause(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
@@ -326,7 +333,7 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "garbage is turned away with an alert, and others are served",
+        "garbage is rejected with an alert, and other clients are still served",
         arguments: PollerKind.backends)
     func garbage(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())
@@ -348,7 +355,9 @@ struct TLSLoopTests {
         #expect(rig.run { rig.loop.connectionCount == 1 })
     }
 
-    @Test("[attack 25] half-open handshakes end at their deadline", arguments: PollerKind.backends)
+    @Test(
+        "[attack 25] half-open handshakes time out at their deadline",
+        arguments: PollerKind.backends)
     func halfOpen(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store()) { $0.handshakeTime = .milliseconds(60) }
         let clients = (0..<200).map { _ in LoopbackClient(port: rig.port) }
@@ -363,7 +372,9 @@ struct TLSLoopTests {
         #expect(rig.handler.open.isEmpty)
     }
 
-    @Test("a reload serves new connections and leaves the old", arguments: PollerKind.backends)
+    @Test(
+        "a reloaded certificate applies to new connections and leaves existing ones open",
+        arguments: PollerKind.backends)
     func reload(poller: PollerKind) throws {
         let contexts = try store()
         let rig = try rig(poller, tls: contexts)
@@ -391,7 +402,7 @@ struct TLSLoopTests {
             })
     }
 
-    @Test("the handler reads the client's certificate by connection")
+    @Test("the handler can look up a connection's client certificate")
     func certificate() throws {
         let sensor = try authority.issue("sensor")
         let rig = try rig(
@@ -416,7 +427,9 @@ struct TLSLoopTests {
 
     private static let header = Array("PROXY TCP4 192.0.2.1 198.51.100.7 56324 1883\r\n".utf8)
 
-    @Test("a PROXY header names the client, plain and sealed", arguments: PollerKind.backends)
+    @Test(
+        "a PROXY header sets the client's address, with and without TLS",
+        arguments: PollerKind.backends)
     func proxied(poller: PollerKind) throws {
         let network = try #require(IPNetwork("127.0.0.0/8"))
         let proxy = ProxyOptions(trusted: [network])
@@ -445,7 +458,10 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "[attack 26] [refusal W06, W07] a PROXY header from elsewhere, or none, is turned away",
+        """
+        [attack 26] [refusal W06, W07] a connection is rejected if its PROXY header is missing or \
+        from an untrusted peer
+        """,
         arguments: PollerKind.backends)
     func untrusted(poller: PollerKind) throws {
         let elsewhere = try #require(IPNetwork("10.0.0.0/8"))
@@ -473,7 +489,10 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "[attack 25] oversized chains, long names and foreign protocols meet their bounds",
+        """
+        [attack 25] oversized chains and unknown ALPN protocols are refused, and a 255-byte server \
+        name is accepted
+        """,
         arguments: PollerKind.backends)
     func oversized(poller: PollerKind) throws {
         var sensor = try authority.issue("sensor")

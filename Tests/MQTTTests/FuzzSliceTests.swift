@@ -3,10 +3,10 @@ import Testing
 import fuzz
 
 /// A slice of each fuzz target in every test run; `swift run -c release fuzz` does the rest.
-@Suite("Fuzz slice")
+@Suite("Short fuzz runs")
 struct FuzzSliceTests {
     @Test(
-        "a slice of mutated input breaks nothing", arguments: ["mqtt-decoder", "topic-filter"],
+        "a short fuzz run finds no failure", arguments: ["mqtt-decoder", "topic-filter"],
         Seed.series(3))
     func slice(target: String, seed: Seed) throws {
         let target = try #require(FuzzTable.all.first { $0.name == target })

@@ -359,7 +359,7 @@ struct MalformedPacketTests {
     ]
 
     @Test(
-        "a packet that breaks a rule gives the fault of that rule, however it arrives",
+        "a packet that breaks a rule gives that rule's fault, however the input is split",
         arguments: framing + connects + connectProperties + publishes + acknowledgements
             + subscriptions + endings)
     func refuses(vector: Vector) {
@@ -367,7 +367,7 @@ struct MalformedPacketTests {
         #expect(outcome == vector.fault.map(Outcome.fault))
     }
 
-    @Test("a non-minimal remaining length is accepted below MQTT 5, which alone forbids it")
+    @Test("a non-minimal remaining length is accepted before MQTT 5, the only version to forbid it")
     func nonMinimalLength() {
         #expect(
             decodeOne(bytes("C0 80 00"), Self.server4).outcome == .packet(bytes("C0 00")))
@@ -393,7 +393,7 @@ struct MalformedPacketTests {
         #expect(!isTooLarge(203))
     }
 
-    @Test("need-more names the size of the packet as soon as the header is whole")
+    @Test("needMore reports the packet size as soon as the fixed header is complete")
     func needMoreNamesSize() {
         func frame(_ text: String) -> FrameResult {
             bytes(text).withRawSpan {
@@ -406,7 +406,7 @@ struct MalformedPacketTests {
         #expect(frame("30 80 01") == .needMore(totalSize: 131))
     }
 
-    @Test("user properties are counted against the limit, exactly")
+    @Test("the user property limit is enforced exactly")
     func userPropertyLimit() {
         var options = Self.server5
         options.userPropertiesMax = 3
@@ -421,7 +421,7 @@ struct MalformedPacketTests {
         #expect(decodeOne(publish(4).packet, options).outcome == .fault(.userPropertiesTooMany))
     }
 
-    @Test("control characters are refused where the option says so, and only there")
+    @Test("control characters are refused only if the option is set")
     func controlCharacters() {
         var strict = Self.server4
         strict.rejectsControlCharacters = true
@@ -432,7 +432,7 @@ struct MalformedPacketTests {
         }
     }
 
-    @Test("every fault has its row: reason code, scope and phrase")
+    @Test("every fault has a reason code, a scope and a description")
     func table() {
         for fault in DecodeFault.allCases {
             #expect(fault.what.utf8CodeUnitCount > 0)

@@ -3,7 +3,7 @@ import MQTT
 import TestKit
 import Testing
 
-@Suite("PUBLISH in place")
+@Suite("PUBLISH decoded in place")
 struct PublishTests {
     func publish(_ text: String) -> (packet: PublishPacket?, buffer: [UInt8]) {
         let buffer = Vector("", .server(.v5), first: 0x32, text).packet
@@ -17,7 +17,10 @@ struct PublishTests {
         return (packet, buffer)
     }
 
-    @Test("ranges point at the parts, the topic's length directly before it")
+    @Test(
+        """
+        byte ranges point at the packet's fields, and the topic's length prefix precedes the topic
+        """)
     func ranges() throws {
         let (found, buffer) = publish("('a/b') 0102 {03 ('c') 08 ('r') 09 ('d')} 'payload'")
         let packet = try #require(found)
@@ -31,7 +34,7 @@ struct PublishTests {
     }
 
     @Test(
-        "what is passed on is one range unless something else stands between",
+        "forwarded properties form one contiguous range unless another property separates them",
         arguments: [
             ("01 01 26 ('k') ('v')", "01 01 26 ('k') ('v')", true),
             ("02 0000003C 01 01 26 ('k') ('v')", "01 01 26 ('k') ('v')", true),
@@ -55,7 +58,7 @@ struct PublishTests {
         #expect(writer.array == bytes(expected))
     }
 
-    @Test("a payload that claims to be UTF-8 can be checked")
+    @Test("a payload is validated against its payload format indicator")
     func payloadFormat() throws {
         for (text, expected) in [
             ("('t') 0001 {01 01} 'text'", true), ("('t') 0001 {01 01} FF", false),
@@ -93,7 +96,7 @@ struct PublishTests {
     }
 }
 
-@Suite("Answers")
+@Suite("Response packets")
 struct ResponseTests {
     static let reason = Array("because".utf8)
     static var user: UserProperties {
@@ -123,7 +126,7 @@ struct ResponseTests {
         }
     }
 
-    @Test("an answer too large loses its reason string, then its user properties [MQTT-3.2.2-19]")
+    @Test("an oversized response drops its reason string, then its user properties [MQTT-3.2.2-19]")
     func trims() throws {
         let (bare, withUser, full) = (5, 5 + 13, 5 + 13 + 10)
         #expect(try #require(connack(full)).properties.reasonString == Self.reason)
@@ -151,7 +154,10 @@ struct ResponseTests {
         #expect(writer.array == (expected.map { [0x20, 2, 0, $0] } ?? []))
     }
 
-    @Test("session present never goes with a refusal, nor to 3.1 [MQTT-3.2.2-6] [v3 MQTT-3.2.2-4]")
+    @Test(
+        """
+        Session Present is never set on a refusal or for MQTT 3.1 [MQTT-3.2.2-6] [v3 MQTT-3.2.2-4]
+        """)
     func sessionPresent() {
         for version in ProtocolVersion.allCases {
             for code in [ReasonCode.success, .notAuthorized] {

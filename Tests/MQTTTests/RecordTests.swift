@@ -24,7 +24,7 @@ struct RecordTests {
         return writer.array
     }
 
-    @Test("version 1 has these bytes")
+    @Test("a version 1 record matches the golden bytes")
     func goldenBytes() {
         let expected = bytes(
             """
@@ -47,7 +47,7 @@ struct RecordTests {
         }
     }
 
-    @Test("both readers give back what was written")
+    @Test("the validating and the trusted reader both return what was written")
     func readsBack() throws {
         let record = Self.record(Self.fields)
         let view = try #require(record.withRawSpan { try? MessageRecordView.decode($0) })
@@ -61,7 +61,7 @@ struct RecordTests {
         #expect(record[view.payload.range].elementsEqual("hello".utf8))
     }
 
-    @Test("a longer header of a later release is skipped, its unknown flags ignored")
+    @Test("a longer header from a later release is skipped, and its unknown flags are ignored")
     func laterFields() throws {
         var record = Self.record(Self.fields)
         record[1] = 52
@@ -72,7 +72,7 @@ struct RecordTests {
         #expect(record[view.payload.range].elementsEqual("hello".utf8))
     }
 
-    @Test("damaged records are refused by name")
+    @Test("corrupt records are refused with a specific fault")
     func damaged() {
         let good = Self.record(Self.fields)
         for count in 0..<good.count {
@@ -92,7 +92,7 @@ struct RecordTests {
         #expect(fault(changed(52, 9)) == .topicLengthMismatch)
     }
 
-    @Test("the version of a retained topic is noted in records that are to be retained, only there")
+    @Test("only records with RETAIN store a retain version")
     func retainVersion() {
         for isRetained in [true, false] {
             var fields = Self.fields
@@ -109,7 +109,9 @@ struct RecordTests {
         }
     }
 
-    @Test("random damage is read without harm", arguments: Seed.series(20))
+    @Test(
+        "a randomly corrupted record is rejected or decoded within its bounds",
+        arguments: Seed.series(20))
     func randomDamage(seed: Seed) {
         var random = seed.random()
         for _ in 0..<500 {

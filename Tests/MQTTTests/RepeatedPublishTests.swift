@@ -3,7 +3,7 @@ import MQTT
 import TestKit
 import Testing
 
-@Suite("A PUBLISH like the one before it")
+@Suite("Fast path for repeated PUBLISH packets")
 struct RepeatedPublishTests {
     /// What a decoding of two packets in one buffer gave.
     struct Outcome {
@@ -42,7 +42,7 @@ struct RepeatedPublishTests {
     }
 
     @Test(
-        "is read as it would be in full, or left to that",
+        "the fast path gives the same result as the full decoder, or declines the packet",
         arguments: [ProtocolVersion.v31, .v311, .v5], [QoS.atMostOnce, .atLeastOnce, .exactlyOnce])
     func likeInFull(version: ProtocolVersion, qos: QoS) throws {
         let none: [UInt8]? = version == .v5 ? [0] : nil
@@ -87,12 +87,12 @@ struct RepeatedPublishTests {
                 #expect(short.topic == full.topic && short.payload == full.payload)
                 #expect(full.properties.isEmpty)
             } else {
-                #expect(outcome.short == nil, "\(other.what) is faulty and was read")
+                #expect(outcome.short == nil, "\(other.what) is invalid but was decoded")
             }
         }
     }
 
-    @Test("a pattern has no DUP, no RETAIN, no property and no alias")
+    @Test("a PUBLISH with DUP, RETAIN or properties cannot serve as a pattern")
     func patterns() throws {
         let next = packet(0x30, "t", id: nil, properties: [0], "")
         for (first, properties) in [(UInt8(0x31), [UInt8(0)]), (0x30, [2, 1, 0])] {

@@ -29,7 +29,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test("CONNECT and CONNACK", arguments: Seed.series(10))
+    @Test("CONNECT and CONNACK round-trip", arguments: Seed.series(10))
     func connections(seed: Seed) {
         var packets = RandomPackets(random: seed.random())
         for version in ProtocolVersion.allCases {
@@ -48,7 +48,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test("SUBSCRIBE, SUBACK, UNSUBSCRIBE and UNSUBACK", arguments: Seed.series(10))
+    @Test("SUBSCRIBE, SUBACK, UNSUBSCRIBE and UNSUBACK round-trip", arguments: Seed.series(10))
     func subscriptions(seed: Seed) {
         var packets = RandomPackets(random: seed.random())
         for version in ProtocolVersion.allCases {
@@ -78,7 +78,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test("DISCONNECT and AUTH, both ways", arguments: Seed.series(10))
+    @Test("DISCONNECT and AUTH round-trip in both directions", arguments: Seed.series(10))
     func endings(seed: Seed) {
         var packets = RandomPackets(random: seed.random())
         for receiver in [PacketReceiver.server, .client] {
@@ -100,7 +100,9 @@ struct RoundTripTests {
         }
     }
 
-    @Test("acknowledgements, short and with properties", arguments: Seed.series(10))
+    @Test(
+        "acknowledgements round-trip in the short form and with properties",
+        arguments: Seed.series(10))
     func acknowledgements(seed: Seed) {
         var packets = RandomPackets(random: seed.random())
         for type in [PacketType.puback, .pubrec, .pubrel, .pubcomp] {
@@ -127,7 +129,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test("PUBLISH with every mixture of parts", arguments: Seed.series(20))
+    @Test("PUBLISH round-trips with random combinations of fields", arguments: Seed.series(20))
     func publishes(seed: Seed) {
         var packets = RandomPackets(random: seed.random())
         for version in ProtocolVersion.allCases {

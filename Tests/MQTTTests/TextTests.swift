@@ -21,7 +21,7 @@ struct TextTests {
     }
 
     @Test(
-        "ill-formed UTF-8 is refused wherever it stands [MQTT-1.5.4-1]",
+        "ill-formed UTF-8 is refused at every offset [MQTT-1.5.4-1]",
         arguments: [
             "80", "BF", "C0 80", "C1 BF", "C2", "C2 41", "E0 80 80", "E0 9F BF", "E2 82",
             "ED A0 80", "ED BF BF", "F0 80 80 80", "F0 8F BF BF", "F0 90 80", "F4 90 80 80",
@@ -35,7 +35,7 @@ struct TextTests {
         }
     }
 
-    @Test("U+0000 and wildcards are found at every place of texts of every length")
+    @Test("U+0000 and wildcards are found at every position in strings of every length")
     func everyPlace() {
         for count in 1..<40 {
             for position in 0..<count {
@@ -51,7 +51,7 @@ struct TextTests {
         }
     }
 
-    @Test("bytes just beside zero and the wildcards are no alarm")
+    @Test("ASCII bytes other than U+0000 and the wildcards cause no false positive")
     func peers() {
         for byte in 1...0x7F as ClosedRange<UInt8> where byte != 0x2B && byte != 0x23 {
             for count in 1...17 {
@@ -61,7 +61,9 @@ struct TextTests {
         }
     }
 
-    @Test("the verdict equals the standard library's on random bytes", arguments: Seed.series(40))
+    @Test(
+        "UTF-8 validation agrees with the standard library on random bytes",
+        arguments: Seed.series(40))
     func equalsStandardLibrary(seed: Seed) {
         var random = seed.random()
         let alphabet: [UInt8] = [0x41, 0x7F, 0x80, 0xBF, 0xC2, 0xE0, 0xA0, 0xED, 0x9F, 0xF0, 0x90]

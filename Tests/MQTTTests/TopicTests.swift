@@ -94,7 +94,7 @@ struct TopicTests {
         #expect(fault(Array(filter.utf8)) == expected)
     }
 
-    @Test("a shared filter is taken apart into group and filter")
+    @Test("a shared filter is parsed into group and filter")
     func sharedParts() throws {
         for (text, share) in [
             ("$share/group/a/+/#", ShareKind.unordered), ("$oshare/group/a/+/#", .ordered),
@@ -111,7 +111,11 @@ struct TopicTests {
         }
     }
 
-    @Test("names and filters are text without U+0000, names without wildcards [MQTT-4.7.3-2]")
+    @Test(
+        """
+        names and filters must be UTF-8 without U+0000, and names must have no wildcards \
+        [MQTT-4.7.3-2]
+        """)
     func text() {
         #expect(fault([0x61, 0]) == .notText)
         #expect(fault([0xFF]) == .notText)
@@ -123,7 +127,7 @@ struct TopicTests {
         #expect(nameFault(Array("a/日本/$".utf8)) == nil)
     }
 
-    @Test("lengths and levels are limited exactly, and 65,535 slashes are no trouble")
+    @Test("length and level limits are enforced exactly, and a topic of 65,535 slashes is handled")
     func limits() {
         let limits = TopicLimits(lengthMax: 10, levelLengthMax: 4, levelsMax: 3)
         #expect(fault(Array("aaaa/bbbb".utf8), limits) == nil)
@@ -146,7 +150,7 @@ struct TopicTests {
         )
     }
 
-    @Test("a filter with a wildcard or a share name leaves room for what is written beside it")
+    @Test("a filter with a wildcard or a share name is limited to patternLengthMax bytes")
     func patternLimit() {
         for start in ["$share/g/", "$oshare/g/", "+/"] {
             let rest = TopicLimits.patternLengthMax - start.utf8.count
@@ -157,7 +161,7 @@ struct TopicTests {
     }
 
     @Test(
-        "a filter within another is found, also across # and the $ rule",
+        "the filter subset check handles # and the $ rule",
         arguments: [
             ("a", "a/#", true), ("a/b", "a/#", true), ("a/#", "a/+", false),
             ("a/+", "a/#", true), ("#", "+/#", true), ("+/#", "#", true),
@@ -206,7 +210,7 @@ struct TopicTests {
         }
     }
 
-    @Test("one filter is within another if and only if no topic tells them apart")
+    @Test("a filter is a subset of another if and only if the other matches all its topics")
     func subsetEqualsModel() {
         // One level deeper than the filters, with a level that no filter names.
         let topics = Self.texts(["a", "$s", "", "z"], depth: 4)
@@ -225,7 +229,7 @@ struct TopicTests {
     }
 
     @Test(
-        "levels counted eight bytes at a time are those that a walk finds",
+        "counting levels eight bytes at a time agrees with splitting at slashes",
         arguments: Seed.series(4))
     func countsLevels(seed: Seed) {
         var random = SeededRandom(seed: seed.value)
@@ -250,7 +254,7 @@ struct TopicTests {
         }
     }
 
-    @Test("levels are walked by bytes, empty ones included")
+    @Test("iterating over levels includes the empty ones")
     func levels() {
         let topic = Array("/a//bc/".utf8)
         var found: [String] = []

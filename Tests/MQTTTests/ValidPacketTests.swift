@@ -125,7 +125,7 @@ struct ValidPacketTests {
     }
 
     @Test(
-        "packets in canonical form are encoded byte for byte as they came",
+        "packets in canonical form are re-encoded byte for byte",
         arguments: publishes + subscriptions + others.filter { $0.name != "PINGREQ" })
     func canonicalStays(vector: Vector) {
         guard !vector.name.contains("3.1 "), !vector.name.contains("5 CONNACK"),

@@ -7,7 +7,7 @@ import Testing
 struct AccessControlTests {
     private static let hash = "$7$1$c2FsdA==$AAAAAAAAAAAAAAAAAAAAAA=="
 
-    @Test("a reload replaces rules, users and tenants together, and the epoch rises")
+    @Test("a reload replaces rules, users and tenants together and increments the epoch")
     func reload() throws {
         let directory = try TemporaryDirectory("access")
         var configuration = Configuration()
@@ -72,7 +72,10 @@ struct AccessControlTests {
     }
 
     @Test(
-        "an anonymous client has the name it gives only where nobody's name is checked",
+        """
+        an anonymous client's user name is used only if no other authentication method is \
+        configured
+        """,
         arguments: [
             ([.anonymous], "acme", "device"), ([.certificate, .anonymous], "default", ""),
         ] as [([Configuration.AuthenticationMethod], String, String)])
@@ -96,7 +99,7 @@ struct AccessControlTests {
         #expect(principal.user == user)
     }
 
-    @Test("the standard configuration serves local clients without a name, and no others")
+    @Test("the default configuration accepts local anonymous clients and refuses remote ones")
     func standard() throws {
         let access = try AccessControl(Configuration(), wallTime: { .zero }) {
             [UInt8](repeating: 1, count: $0)

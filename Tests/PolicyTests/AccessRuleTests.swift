@@ -86,7 +86,7 @@ struct AccessRuleTests {
             peerAddress: peer)
     }
 
-    @Test("the rules decide", arguments: verdicts)
+    @Test("an action is allowed or denied as the rules specify", arguments: verdicts)
     func decides(client: ClientIdentity, action: AccessAction, isAllowed: Bool) throws {
         let authoriser = FileAuthoriser(
             try AccessFileDecoder.decode(Array(Self.rules.utf8), path: "acl"))
@@ -98,7 +98,7 @@ struct AccessRuleTests {
         }
     }
 
-    @Test("a subscription that a denial cuts into is checked at each delivery")
+    @Test("a subscription that overlaps a deny rule is checked at each delivery")
     func deliveryCheck() throws {
         let authoriser = FileAuthoriser(
             try AccessFileDecoder.decode(Array(Self.rules.utf8), path: "acl"))
@@ -118,7 +118,7 @@ struct AccessRuleTests {
                 == .allowed(needsDeliveryCheck: false))
     }
 
-    @Test("a denial that names a client which cannot be put in denies the whole level")
+    @Test("a deny rule with %c covers the whole level if the client ID cannot be substituted")
     func denialFailsClosed() throws {
         let text = "default allow\ndeny publish,subscribe private/%c/x\n"
         let authoriser = FileAuthoriser(
@@ -134,7 +134,10 @@ struct AccessRuleTests {
         #expect(judge(.subscribe(filter: "private/+/x", qos: 0), "#") != free)
     }
 
-    @Test("a superuser passes, and clients under the same rules share them")
+    @Test(
+        """
+        a superuser bypasses the rules, and clients with the same rules share compiled permissions
+        """)
     func sharing() throws {
         let authoriser = FileAuthoriser(
             try AccessFileDecoder.decode(Array(Self.rules.utf8), path: "acl"))
@@ -153,7 +156,7 @@ struct AccessRuleTests {
         #expect(permissions(root) == nil)
     }
 
-    @Test("rules for one user or one client are found by their name, in the order of the file")
+    @Test("rules for one user or client are looked up by name and returned in file order")
     func numbers() throws {
         let text = """
             default deny
@@ -172,7 +175,7 @@ struct AccessRuleTests {
         #expect(table.numbers(for: Self.client("three")) == [2])
     }
 
-    @Test("new rules raise the epoch and hold at once")
+    @Test("new rules increment the epoch and apply immediately")
     func reload() throws {
         let open = try AccessFileDecoder.decode(Array("default allow\n".utf8), path: "acl")
         let closed = try AccessFileDecoder.decode(Array("default deny\n".utf8), path: "acl")
@@ -212,7 +215,8 @@ struct AccessRuleTests {
         ("deny connect client=x #no", 1, "comment after the rule"),
     ]
 
-    @Test("a broken file names its line, the fault and the remedy", arguments: faults)
+    @Test(
+        "the error for an invalid file names the line, the fault and the remedy", arguments: faults)
     func broken(text: String, line: Int?, words: String) {
         let error = #expect(throws: PolicyFileError.self) {
             try AccessFileDecoder.decode(Array(text.utf8), path: "etc/acl")
@@ -221,7 +225,7 @@ struct AccessRuleTests {
         #expect(error?.description.contains(words) == true, "\(error?.description ?? "")")
     }
 
-    @Test("files of mosquitto are read")
+    @Test("mosquitto ACL files are parsed")
     func mosquitto() throws {
         let text = """
             # anonymous
@@ -284,7 +288,7 @@ struct AccessRuleTests {
         }
     }
 
-    @Test("filters overlap exactly if some topic lies in both", arguments: Seed.series(4))
+    @Test("two filters overlap if and only if some topic matches both", arguments: Seed.series(4))
     func overlap(seed: Seed) {
         var random = seed.random()
         let topics = Self.allTopics(levels: ["a", "b", "", "$x"], depth: 4)
@@ -307,7 +311,7 @@ struct AccessRuleTests {
         }
     }
 
-    @Test("random files never stop the decoders", arguments: Seed.series(10))
+    @Test("random files never crash the decoders", arguments: Seed.series(10))
     func randomFiles(seed: Seed) {
         var random = seed.random()
         let words = [

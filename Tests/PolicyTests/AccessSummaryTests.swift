@@ -27,7 +27,7 @@ struct AccessSummaryTests {
         ("listeners.http.trustedNetworks=127.0.0.1", "need admin.apiKeyFile"),
     ]
 
-    @Test("a listener that cannot work as written is a warning", arguments: Self.cases)
+    @Test("a listener that cannot work as configured causes a warning", arguments: Self.cases)
     func warnings(arguments: String, words: String) {
         let warnings = AccessSummary.warnings(configuration(arguments))
         #expect(warnings.map { $0.contains(words) } == (words.isEmpty ? [] : [true]), "\(warnings)")

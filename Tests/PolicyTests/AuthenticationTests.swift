@@ -6,7 +6,11 @@ import Testing
 
 @Suite("Authentication")
 struct AuthenticationTests {
-    @Test("without a rule of its own a client is of the default tenant")
+    @Test(
+        """
+        the tenant comes from the certificate, the user name, the listener or the default, in that \
+        order
+        """)
     func tenantOrder() throws {
         let listener = try #require(TenantName("listener"))
         var request = AuthenticationRequest()
@@ -39,7 +43,7 @@ struct AuthenticationTests {
         #expect(Response(authenticator.authenticate(request) { _ in }).isAccepted == isAccepted)
     }
 
-    @Test("a certificate's field is the user")
+    @Test("the configured certificate field becomes the user name")
     func certificate() {
         var request = AuthenticationRequest()
         let byName = CertificateAuthenticator(field: .commonName, rule: TenantRule())
@@ -51,7 +55,7 @@ struct AuthenticationTests {
         #expect(Response(byAlternative.authenticate(request) { _ in }) == .refused(0x87))
     }
 
-    @Test("passwords are checked on the pool, and the right one is remembered")
+    @Test("passwords are verified on the thread pool, and a correct one is cached")
     func passwords() throws {
         let pool = BlockingPool(threadCount: 1, queueLimit: 10)
         defer { pool.stop() }
@@ -69,7 +73,7 @@ struct AuthenticationTests {
         #expect(ask(authenticator, "alice", "secret") == .refused(0x89))
     }
 
-    @Test("a reload of the configuration forgets only passwords whose entries have changed")
+    @Test("a reload evicts only the cached passwords whose entries changed")
     func reload() throws {
         let directory = try TemporaryDirectory("passwords")
         func line(_ user: String, _ password: String) throws -> String {
@@ -98,7 +102,7 @@ struct AuthenticationTests {
         #expect(ask(access, "bob", "secret") == .refused(0x89))
     }
 
-    @Test("a pool with a full queue answers that the server is busy")
+    @Test("authentication fails with Server busy if the pool rejects the job")
     func busy() throws {
         let pool = BlockingPool(threadCount: 1, queueLimit: 1)
         pool.stop()
@@ -106,7 +110,7 @@ struct AuthenticationTests {
         #expect(ask(authenticator, "alice", "secret") == .refused(0x89))
     }
 
-    @Test("a chain asks in order, and the first that answers decides")
+    @Test("a chain tries its authenticators in order, and the first result decides")
     func chain() throws {
         let pool = BlockingPool(threadCount: 1, queueLimit: 10)
         defer { pool.stop() }
@@ -123,7 +127,7 @@ struct AuthenticationTests {
         #expect(ask(chain, request) == .refused(0x8C))
     }
 
-    @Test("the example conversation of RFC 7677")
+    @Test("SCRAM reproduces the example exchange of RFC 7677")
     func scram() throws {
         let salt = try #require(Base64.decode(Array("W22ZaJ0SNY7soEsUEjb6gQ==".utf8)))
         let entry = PasswordEntry.make(.scram, password: Array("pencil".utf8), salt: salt)
@@ -148,7 +152,7 @@ struct AuthenticationTests {
     }
 
     @Test(
-        "a first message of SCRAM that is malformed is refused",
+        "a malformed first SCRAM message is refused",
         arguments: [
             "", "n", "n,,", "n,,n=user", "p=tls-unique,,n=user,r=x", "n,,n=,r=x", "n,,r=x,n=user",
             "n,a=other,n=user,r=x", "n,,n=us=2Aer,r=x", "n,,n=user,r=", "x,,n=user,r=x",
@@ -159,7 +163,7 @@ struct AuthenticationTests {
         #expect(throws: AuthenticationRefusal.self) { try result.get() }
     }
 
-    @Test("random messages never stop the SCRAM machine", arguments: Seed.series(10))
+    @Test("random messages never crash the SCRAM state machine", arguments: Seed.series(10))
     func scramRandom(seed: Seed) {
         var random = seed.random()
         let alphabet = Array("n,=rcp2CD\u{0}aé".utf8)

@@ -5,7 +5,7 @@ import Testing
 @Suite("Bans")
 struct BanTests {
     @Test(
-        "days and times in UTC are read, what is none is not",
+        "UTC dates and times are parsed, and invalid ones are rejected",
         arguments: [
             ("1970-01-01", 0), ("2000-02-29", 951_782_400), ("2026-12-31T23:59:59Z", 1_798_761_599),
             ("2026-02-29", nil), ("2026-04-31", nil), ("2026-13-01", nil), ("2026-00-01", nil),
@@ -17,7 +17,7 @@ struct BanTests {
     }
 
     @Test(
-        "a wrong line is an error that names it",
+        "an invalid line causes an error with its line number",
         arguments: [
             "client", "sensor a", "address 10.0.0.0/8", "network 10.0.0.1/8", "user a forever",
             "client a tenant=", "client \"a",
@@ -29,7 +29,7 @@ struct BanTests {
         #expect(error?.line == 3)
     }
 
-    @Test("a ban holds in its tenant and until its end")
+    @Test("a ban applies only in its tenant and until it expires")
     func holds() throws {
         let text = "client c tenant=acme until=2026-01-01\nuser u\nnetwork 2001:db8::/32"
         let table = try BanFileDecoder.decode(Array(text.utf8), path: "bans")

@@ -7,7 +7,7 @@ struct EventTests {
     /// One event of every kind, with the payload that it carries.
     static let samples: [(name: String, event: Event)] = eventSamples
 
-    @Test("every kind has a row of its number, and the reference has 84")
+    @Test("every event kind has a row at its number, and the first 84 are BifroMQ's")
     func rows() {
         #expect(EventTable.rows.map(\.kind) == EventKind.allCases)
         #expect(Set(EventTable.rows.map(\.name)).count == EventTable.rows.count)
@@ -16,7 +16,7 @@ struct EventTests {
         #expect(first.first?.name == "AUTH_ERROR")
     }
 
-    @Test("every kind can be built and says its name", arguments: samples)
+    @Test("every event kind can be built and is logged under its name", arguments: samples)
     func built(name: String, event: Event) {
         #expect(event.kind.name == name)
         #expect(EventTable.row(named: name)?.kind == event.kind)
@@ -28,7 +28,7 @@ struct EventTests {
         for field in event.fields { #expect(record.json.contains("\"\(field.name)\":")) }
     }
 
-    @Test("the samples name every kind once")
+    @Test("the samples cover every event kind once")
     func complete() {
         #expect(Self.samples.map(\.event.kind) == EventKind.allCases)
     }
@@ -48,7 +48,7 @@ struct EventTests {
         #expect(record.json.contains("\\u000d\\u000a'\\\""))
     }
 
-    @Test("an event is always counted and built only if someone wants it")
+    @Test("an event is always counted, but built only if a sink wants it")
     func lazily() throws {
         var tenants = TenantCache()
         let made = tenants.slot(of: .standard, settings: .standard, account: TenantAccount())
@@ -100,7 +100,7 @@ struct EventTests {
         #expect(flushed.count == EventQueue.limit)
     }
 
-    @Test("counters of two loops add up, also with many tenants")
+    @Test("counters of two loops add up, even with many tenants")
     func merge() throws {
         var totals = EventTotals()
         for _ in 0..<2 {
@@ -120,7 +120,7 @@ struct EventTests {
         #expect(totals.value(.expired, of: last) == 2)
     }
 
-    @Test("the log gets the first repeats in full and then the number left out")
+    @Test("the log writes the first repeats in full and then the number suppressed")
     func logLimit() {
         let lines = Guarded<[String]>([])
         let now = Guarded(Instant(nanoseconds: 5_000_000_000))
@@ -136,7 +136,7 @@ struct EventTests {
         #expect(lines.withLock { $0.last ?? "" }.hasSuffix("(and 96 more like it before)"))
     }
 
-    @Test("the latest events of a tenant are kept, oldest first, of one client if asked")
+    @Test("a tenant's latest events are kept oldest first and can be filtered by client")
     func recent() {
         let table = RecentEventsTable(wanted: .all)
         let count = RecentEventsTable.eventsPerTenant + 10

@@ -3,7 +3,7 @@ import Testing
 import fuzz
 
 /// A slice of each file reader's fuzz target; `make fuzz-files` runs them for longer.
-@Suite("Fuzz slice of file readers")
+@Suite("Short fuzz runs of the file parsers")
 struct FuzzSliceTests {
     @Test(
         "mutated files load or give a clear error",

@@ -20,7 +20,8 @@ struct LogFoldingTests {
     }
 
     @Test(
-        "every event and every drop of a flood is in exactly one line", arguments: [1, 30, 20_000])
+        "every event and every drop of a flood is counted in exactly one line",
+        arguments: [1, 30, 20_000])
     func countsAddUp(clients: Int) {
         var random = SeededRandom(seed: UInt64(clients))
         var drops = LogFolder()
@@ -50,7 +51,7 @@ struct LogFoldingTests {
         #expect(dropLines.count <= 45 * LogFolder.linesPerSecond)
     }
 
-    @Test("the sum of a flood is written after the flood has stopped")
+    @Test("the summary of a flood is written after the flood has stopped")
     func sumFollows() {
         var folder = LogFolder()
         let now = Instant(nanoseconds: 5_000_000_000)

@@ -38,7 +38,11 @@ struct MosquittoFileTests {
             OperatorFileTests.publishes(try table(text), topic, as: client(id, login)) == isAllowed)
     }
 
-    @Test("a wide subscription is granted and filtered, unless it is shared and gets nothing")
+    @Test(
+        """
+        a wide subscription is granted and filtered, unless it is shared and no rule allows any of \
+        it
+        """)
     func subscriptions() throws {
         let permissions = try table("topic read weather/#").compile([0])
         func verdict(_ filter: String, isShared: Bool = false) -> AccessVerdict {

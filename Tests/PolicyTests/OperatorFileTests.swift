@@ -54,7 +54,9 @@ struct OperatorFileTests {
             == .allowed(needsDeliveryCheck: false)
     }
 
-    @Test("a file means the same however it was saved", arguments: Kind.allCases)
+    @Test(
+        "line endings, whitespace and a byte order mark do not change a file's meaning",
+        arguments: Kind.allCases)
     func savedForms(kind: Kind) throws {
         let text = kind.sample
         var forms = ["\u{FEFF}" + text, String(text.dropLast()), "  " + text]

@@ -43,7 +43,7 @@ struct OptionTests {
         ConfigurationDecoder.decode([Self.file(pairs)])
     }
 
-    @Test("without a source everything is a default, and TCP, WebSocket and HTTP are local")
+    @Test("without any source all options have their defaults, and the listeners are local")
     func defaults() {
         let outcome = ConfigurationDecoder.decode([])
         #expect(outcome.errors.isEmpty)
@@ -59,7 +59,7 @@ struct OptionTests {
         #expect(outcome.configuration.authentication.anonymous == .loopback)
     }
 
-    @Test("every option reads what it prints", arguments: OptionTable.rows.map(\.name))
+    @Test("every option parses the value that it prints", arguments: OptionTable.rows.map(\.name))
     func roundTrip(name: String) throws {
         let row = try #require(OptionTable.rows.first { $0.name == name })
         var configuration = Configuration()
@@ -70,7 +70,7 @@ struct OptionTests {
         #expect(!row.reason.isEmpty && row.reason.hasSuffix("."))
     }
 
-    @Test("every option of a listener reads what it prints", arguments: Self.listenerNames)
+    @Test("every listener option parses the value that it prints", arguments: Self.listenerNames)
     func listenerRoundTrip(name: String) throws {
         let row = try #require(OptionTable.listenerRows.first { $0.name == name })
         let fresh = ListenerConfiguration(name: "x", kind: .wss)
@@ -97,7 +97,7 @@ struct OptionTests {
         ("cluster.voters", "5", true), ("cluster.voters", "2", false),
     ]
 
-    @Test("values are checked", arguments: Self.values)
+    @Test("an invalid value is refused with its file and line", arguments: Self.values)
     func checked(name: String, text: String, isValid: Bool) {
         let outcome = decode([(name, text)])
         #expect(outcome.errors.isEmpty == isValid, "\(outcome.errors)")
@@ -115,7 +115,7 @@ struct OptionTests {
     ]
 
     @Test(
-        "an unknown name is refused, with a suggestion where one is near",
+        "an unknown name is refused, with a suggestion if a similar name exists",
         arguments: Self.wrongNames)
     func unknown(name: String, suggestion: String?) {
         let errors = decode([(name, "1")]).errors
@@ -135,7 +135,8 @@ struct OptionTests {
         ("", nil), (":", nil),
     ]
 
-    @Test("addresses to listen on", arguments: Self.addressTexts)
+    @Test(
+        "listen addresses are parsed, and invalid ones are rejected", arguments: Self.addressTexts)
     func addresses(text: String, expected: String?) {
         #expect(ListenAddress(text)?.description == expected)
     }
@@ -154,7 +155,7 @@ struct OptionTests {
     ]
 
     @Test(
-        "the standard listeners stay until one for clients is named",
+        "the default listeners remain until a client listener is configured",
         arguments: Self.listenersLeft)
     func standardListeners(pairs: [(String, String)], names: [String]) {
         let outcome = decode(pairs)
@@ -162,7 +163,7 @@ struct OptionTests {
         #expect(outcome.configuration.listeners.map(\.name) == names)
     }
 
-    @Test("naming a listener for clients leaves only what is named")
+    @Test("configuring a client listener removes the default listeners")
     func namedListeners() throws {
         let outcome = decode([
             ("listeners.tcp", "0.0.0.0:1883"), ("listeners.plant.kind", "ws"),
@@ -202,7 +203,7 @@ struct OptionTests {
         #expect(outcome.origins["dataDirectory"] == .environment(name: "APUS_DATA_DIRECTORY"))
     }
 
-    @Test("the arguments of a script that starts a node on a port of the kernel's choice")
+    @Test("command-line arguments can select an ephemeral port, and malformed ones are errors")
     func script() {
         let arguments = OptionSources.commandLine([
             "listeners.tcp=127.0.0.1:0", "poller=epoll", "loops=1",
@@ -213,7 +214,7 @@ struct OptionTests {
         #expect(OptionSources.commandLine(["loops", "=3"]).errors.count == 2)
     }
 
-    @Test("an address and other options of a listener may come in arguments of their own")
+    @Test("a listener's address and its other options may be separate arguments")
     func addressAndMore() {
         let arguments = OptionSources.commandLine([
             "listeners.tls=127.0.0.1:0", "listeners.tls.certificates=a.pem",
@@ -268,14 +269,14 @@ struct OptionTests {
         #expect(!ConfigurationDecoder.decode([.list(["loops"], mark)]).errors.isEmpty)
     }
 
-    @Test("settings without effect are warned about at their line")
+    @Test("a setting without effect causes a warning with its line")
     func warnings() {
         let outcome = decode([("tenants.acme.MaxResendTimes", "5")])
         #expect(outcome.errors.isEmpty)
         #expect(outcome.warnings.first?.description.hasPrefix("apus.yml:1: tenants.acme") == true)
     }
 
-    @Test("the printed configuration says every value with its origin")
+    @Test("the printed configuration shows every value with its origin")
     func rendering() {
         let outcome = decode([
             ("loops", "2"), ("listeners.tcp", ":1883"), ("tenants.acme.MaximumQoS", "1"),
@@ -290,7 +291,7 @@ struct OptionTests {
         #expect(line("    MaximumQoS: 1")?.hasSuffix("# apus.yml:3") == true)
     }
 
-    @Test("what changed between two configurations, and when it takes hold")
+    @Test("a configuration diff lists each change and whether it needs a reload or a restart")
     func changes() {
         let old = decode([("listeners.tcp", ":1"), ("log.level", "info")]).configuration
         let new = decode([
@@ -302,14 +303,14 @@ struct OptionTests {
         #expect(ConfigurationPages.changes(from: new, to: new).isEmpty)
     }
 
-    @Test("the files of rules and bans that the reference page shows can be read")
+    @Test("the example rule and ban files of the reference page can be parsed")
     func examples() throws {
         let rules = Array(ConfigurationExamples.rules.utf8)
         _ = try AccessFileDecoder.decode(rules, path: "rules")
         _ = try BanFileDecoder.decode(Array(ConfigurationExamples.bans.utf8), path: "bans")
     }
 
-    @Test("the reference page in Docs is the one that the tables give")
+    @Test("Docs/CONFIGURATION.md matches the page generated from the option tables")
     func reference() throws {
         let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
             .appendingPathComponent("../../Docs/CONFIGURATION.md").standardizedFileURL

@@ -36,7 +36,8 @@ struct OptionValueTests {
         }
     }
 
-    @Test("two quotes unset an option, with a warning if that lifts access control")
+    @Test(
+        "a pair of double quotes unsets an option, with a warning if that disables access control")
     func cleared() {
         let outcome = decode("authorisation.file=acl", "authorisation.file=\"\"")
         #expect(outcome.errors.isEmpty)
@@ -47,7 +48,7 @@ struct OptionValueTests {
     }
 
     @Test(
-        "a list may stand in brackets",
+        "a list may be enclosed in brackets",
         arguments: [
             "certificate,anonymous", "[certificate,anonymous]", "[ certificate , anonymous ]",
             "[\"certificate\", 'anonymous']",
@@ -59,7 +60,7 @@ struct OptionValueTests {
     }
 
     @Test(
-        "the brackets of IPv6 addresses are not those of a list",
+        "the brackets of IPv6 addresses are not parsed as list brackets",
         arguments: ["[::1]:1,[::1]:2", "[[::1]:1, [::1]:2]"])
     func addressBrackets(text: String) {
         let outcome = decode("listeners.links=[::1]:3", "cluster.join=" + text)

@@ -8,7 +8,7 @@ struct PasswordTests {
     static let salt = Array("0123456789abcdef".utf8)
 
     @Test(
-        "an entry of every form comes back from its text",
+        "an entry of every algorithm round-trips through its text form",
         arguments: PasswordEntry.Algorithm.allCases)
     func roundTrip(algorithm: PasswordEntry.Algorithm) throws {
         let entry = try #require(
@@ -31,7 +31,7 @@ struct PasswordTests {
     }
 
     @Test(
-        "a file of the installed mosquitto_passwd is read",
+        "a file written by the installed mosquitto_passwd is read",
         .enabled(if: FileBytes.exists("/usr/bin/mosquitto_passwd"), "needs mosquitto_passwd"))
     func mosquittoFile() throws {
         let directory = try TemporaryDirectory("passwords")
@@ -44,7 +44,7 @@ struct PasswordTests {
     }
 
     @Test(
-        "what is not an entry is refused",
+        "malformed entries are refused",
         arguments: [
             "", "secret", "$", "$$$$", "$1$a$b$c", "$scrypt$ln=14,r=8$c2FsdA$AAAA",
             "$scrypt$ln=40,r=8,p=1$c2FsdA$AAAAAAAAAAAAAAAAAAAAAA",
@@ -68,7 +68,9 @@ struct PasswordTests {
     ]
     static let valid = "$7$1$c2FsdA==$AAAAAAAAAAAAAAAAAAAAAA=="
 
-    @Test("a broken file names its line, the fault and the remedy", arguments: Self.broken)
+    @Test(
+        "the error for an invalid file names the line, the fault and the remedy",
+        arguments: Self.broken)
     func brokenFile(text: String, line: Int?, words: String) throws {
         let error = #expect(throws: PolicyFileError.self) {
             try PasswordTable(Array(text.utf8), path: "etc/passwd")
@@ -80,14 +82,14 @@ struct PasswordTests {
         #expect(message.contains("; "))
     }
 
-    @Test("lines that are no text, or end in carriage returns")
+    @Test("invalid UTF-8 is refused, and CRLF line endings are accepted")
     func lines() throws {
         #expect(throws: PolicyFileError.self) { try PasswordTable([0xFF, 0x3A], path: "p") }
         let table = try PasswordTable(Array("a:\(Self.valid)\r\nt/b:\(Self.valid)".utf8), path: "p")
         #expect(Set(table.entries.keys) == ["a", "t/b"])
     }
 
-    @Test("a file that is not there is an error with the system's words")
+    @Test("the error for a missing file includes the system's error message")
     func missing() {
         let error = #expect(throws: PolicyFileError.self) {
             try PolicyFiles.passwords("/nonexistent/passwd")
@@ -127,7 +129,7 @@ struct PasswordTests {
         #expect(try !Self.edit(removed.text, user: "bob", entry: nil).existed)
     }
 
-    @Test("editing keeps the others and the line ends of a file with carriage returns")
+    @Test("editing a CRLF file keeps its other entries and its line endings")
     func editCarriageReturns() throws {
         let entry = try #require(PasswordEntry(text: Self.valid))
         let start = "# users\r\nalice:old\r\ncarol:old\r\n"
@@ -141,7 +143,7 @@ struct PasswordTests {
     }
 
     @Test(
-        "names that cannot stand in a file are refused",
+        "user names that cannot be stored in a password file are refused",
         arguments: ["", "#x", "a:b", "a\nb", "a\u{7F}", String(repeating: "x", count: 1_025)])
     func names(user: String) {
         #expect(PasswordTable.problem(withUser: user) != nil)

@@ -45,7 +45,9 @@ struct RuleTypoTests {
         try Self.check(pieces) { try? AccessFileDecoder.decode($0, path: "rules") }
     }
 
-    @Test("nor does one in a mosquitto file", arguments: Seed.series(4))
+    @Test(
+        "no single-character edit of a keyword in a mosquitto file widens access",
+        arguments: Seed.series(4))
     func mosquittoFormat(seed: Seed) throws {
         var random = seed.random()
         var pieces: [Piece] = [("user", true), (" alice\n", false)]

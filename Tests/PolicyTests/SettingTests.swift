@@ -30,15 +30,14 @@ struct SettingTests {
         ("QoS0DropOldest", "false", "x"), ("RetainMessageMatchLimit", "unlimited", "-1"),
     ]
 
-    @Test(
-        "every setting of the reference has its row, default and range", arguments: Self.reference)
+    @Test("every BifroMQ setting has a row with its default and range", arguments: Self.reference)
     func rowOfReference(name: String, standard: String, refused: String) throws {
         let row = try SettingTable.row(named: name)
         #expect(row.text(row.defaultValue) == standard)
         #expect(throws: SettingError.self) { try row.parse(refused) }
     }
 
-    @Test("the reference has 38 settings and each is in the test")
+    @Test("the test table covers all 38 BifroMQ settings")
     func count() {
         let names = SettingTable.rows.filter { $0.number <= 100 }.map(\.name)
         #expect(names.count == 38)
@@ -64,7 +63,7 @@ struct SettingTests {
         #expect(Set(SettingTable.rows.map(\.number)).count == SettingTable.rows.count)
     }
 
-    @Test("the defaults contradict nothing and allow themselves")
+    @Test("the defaults are consistent and within their allowed ranges")
     func defaultsAreSound() {
         #expect(TenantSettings.standard.contradictions.isEmpty)
         for row in SettingTable.rows {
@@ -94,7 +93,7 @@ struct SettingTests {
         #expect(!error.description.contains("\u{1B}"))
     }
 
-    @Test("a session expiry below its minimum is a contradiction")
+    @Test("a maximum session expiry below the minimum is an error")
     func contradiction() throws {
         var overrides = TenantOverrides()
         try overrides.set("MinSessionExpirySeconds", to: "60")
@@ -112,7 +111,7 @@ struct SettingTests {
         #expect(overrides.check().warnings.count == 1)
     }
 
-    @Test("stored overrides come back, and unknown rows survive")
+    @Test("stored overrides round-trip, and unknown rows are preserved")
     func encoding() throws {
         var overrides = TenantOverrides()
         try overrides.set("MaximumQoS", to: "1")
@@ -133,7 +132,7 @@ struct SettingTests {
         #expect(later.applied(to: .standard).slowConsumerPolicy == .dropOldest)
     }
 
-    @Test("names of groups are checked, and stored as a text")
+    @Test("group names are validated and stored as text")
     func groupNames() throws {
         var overrides = TenantOverrides()
         let tooLong = [String(repeating: "a,", count: 129), String(repeating: "a", count: 256)]
@@ -153,7 +152,7 @@ struct SettingTests {
         #expect(try decode(golden) == overrides)
     }
 
-    @Test("damaged stored overrides are an error, never a trap", arguments: Seed.series(20))
+    @Test("corrupt stored overrides cause an error, never a trap", arguments: Seed.series(20))
     func damaged(seed: Seed) throws {
         var overrides = TenantOverrides()
         for row in SettingTable.rows { try overrides.set(row, to: row.defaultValue) }

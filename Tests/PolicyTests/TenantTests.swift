@@ -16,7 +16,7 @@ struct TenantTests {
         #expect((TenantName(text) != nil) == isValid)
     }
 
-    @Test("later layers win: defaults, configuration, what was stored")
+    @Test("stored overrides take precedence over the configuration, and that over the defaults")
     func layers() throws {
         let acme = try #require(TenantName("acme"))
         var table = TenantTable()
@@ -51,7 +51,7 @@ struct TenantTests {
         #expect(table.admits(.standard))
     }
 
-    @Test("a stored contradiction is refused and changes nothing")
+    @Test("storing contradictory overrides fails and changes nothing")
     func refusesContradiction() throws {
         let acme = try #require(TenantName("acme"))
         var table = TenantTable()
@@ -64,7 +64,7 @@ struct TenantTests {
         #expect(table.storedOverrides(of: acme) == nil)
     }
 
-    @Test("tenants that nobody configured leave half of a loop's slots to the others")
+    @Test("unconfigured tenants leave half of a loop's tenant slots for configured ones")
     func room() throws {
         var cache = TenantCache()
         let account = TenantAccount()
@@ -80,7 +80,7 @@ struct TenantTests {
         #expect(TenantCache.unknownLimit < TenantCache.limit)
     }
 
-    @Test("a loop sees a change by the epoch and keeps the tenant's address")
+    @Test("a loop's cache detects a change by the epoch and updates the tenant in place")
     func cache() throws {
         let acme = try #require(TenantName("acme"))
         let store = TenantStore()

@@ -9,7 +9,7 @@ struct ThrottlingTests {
         Instant(nanoseconds: 1_000_000_000_000 + milliseconds * 1_000_000)
     }
 
-    @Test("a bucket gives its burst at once and then its rate")
+    @Test("a bucket grants its burst immediately and then refills at its rate")
     func burstAndRate() {
         let bucket = BucketUnderTest()
         let rate = TokenRate(perSecond: 10, burst: 5)
@@ -21,7 +21,7 @@ struct ThrottlingTests {
         #expect(!bucket.take(1, rate, now: at(100)))
     }
 
-    @Test("a rate of 0 is no limit and divides by nothing")
+    @Test("a rate of 0 is unlimited and causes no division by zero")
     func unlimited() {
         let bucket = BucketUnderTest()
         for _ in 0..<1_000 { #expect(bucket.take(.max, .unlimited, now: at(0))) }
@@ -37,7 +37,7 @@ struct ThrottlingTests {
         #expect(bucket.take(1, rate, now: at(2_020)))
     }
 
-    @Test("what has happened already is charged even without tokens")
+    @Test("a forced charge is applied even if the bucket has too few tokens")
     func force() {
         let bucket = BucketUnderTest()
         let rate = TokenRate(perSecond: 1_000)
@@ -47,7 +47,9 @@ struct ThrottlingTests {
         #expect(!bucket.take(1, rate, now: at(1_000_000)))
     }
 
-    @Test("over any span a bucket gives at most burst plus rate", arguments: Seed.series(20))
+    @Test(
+        "over any interval a bucket grants at most its burst plus its rate",
+        arguments: Seed.series(20))
     func neverTooMuch(seed: Seed) {
         var random = seed.random()
         let rate = TokenRate(perSecond: 1 + random.below(5_000), burst: 1 + random.below(500))
@@ -63,7 +65,9 @@ struct ThrottlingTests {
         #expect(given >= min(rate.burst, rate.perSecond * Int(now) / 2_000))
     }
 
-    @Test("every resource is limited by the setting of its name", arguments: ResourceType.allCases)
+    @Test(
+        "every resource is limited by the setting of the same name",
+        arguments: ResourceType.allCases)
     func resources(resource: ResourceType) throws {
         var settings = TenantSettings()
         try SettingTable.row(named: resource.name).write(.number(7), to: &settings)
@@ -82,7 +86,7 @@ struct ThrottlingTests {
         }
     }
 
-    @Test("a total is counted also while it has no limit")
+    @Test("a total is counted even while it has no limit")
     func countsWithoutLimit() {
         let account = TenantAccount()
         for _ in 0..<3 { #expect(account.take(.totalConnections, 1, limit: 0, now: at(0))) }
@@ -90,7 +94,8 @@ struct ThrottlingTests {
         #expect(account.used(.totalConnections) == 3)
     }
 
-    @Test("the gate asks the settings first and then the throttler, and keeps nothing it refused")
+    @Test(
+        "the gate checks the settings and then the throttler, and does not count a refused request")
     func gate() throws {
         var tenants = TenantCache()
         var settings = TenantSettings()
@@ -109,7 +114,7 @@ struct ThrottlingTests {
         #expect(tenant.pointee.account.used(.totalConnections) == 0)
     }
 
-    @Test("an address has so many connections, and so many new ones a second")
+    @Test("an address is limited in its number of connections and in its connection rate")
     func addresses() throws {
         let table = AddressesUnderTest()
         let limits = AddressLimits(connectionsMax: 3, connectRate: TokenRate(perSecond: 2))
@@ -118,7 +123,7 @@ struct ThrottlingTests {
         #expect(table.connect(one, limits, at(0)) == .accepted)
         #expect(table.connect(one, limits, at(0)) == .accepted)
         #expect(table.connect(one, limits, at(0)) == .tooFast)
-        #expect(table.connections(of: one) == 3, "it is there until it has been ended")
+        #expect(table.connections(of: one) == 3, "a refused connection counts until it closes")
         table.disconnect(one)
         #expect(table.connect(other, limits, at(0)) == .accepted)
         #expect(table.connect(one, limits, at(1_000)) == .accepted)
@@ -127,7 +132,7 @@ struct ThrottlingTests {
         #expect(table.connect(one, limits, at(5_000)) == .accepted)
     }
 
-    @Test("all loops count an address together")
+    @Test("the connection count of an address is shared by all loops")
     func sharedAddresses() throws {
         let table = SharedAddressTable(seed: 7)
         let limits = AddressLimits(connectionsMax: 2, connectRate: .unlimited)
@@ -141,7 +146,7 @@ struct ThrottlingTests {
         }
     }
 
-    @Test("a shared bucket gives what its rate allows, and says how long a debt lasts")
+    @Test("a shared bucket grants what its rate allows and returns the delay after a forced charge")
     func sharedBucket() {
         let bucket = SharedBucket()
         let rate = TokenRate(perSecond: 10, burst: 2)
@@ -154,7 +159,7 @@ struct ThrottlingTests {
         #expect(bucket.force(1_000_000, .unlimited, now: at(200)) == .zero)
     }
 
-    @Test("all addresses of an IPv6 network of 64 bits count as one")
+    @Test("all addresses in an IPv6 /64 network count as one")
     func ipv6() throws {
         let table = AddressesUnderTest()
         let limits = AddressLimits(connectionsMax: 1, connectRate: .unlimited)
@@ -164,7 +169,7 @@ struct ThrottlingTests {
         #expect(table.connect(neighbour, limits, at(0)) == .tooManyConnections)
     }
 
-    @Test("the table of addresses is bounded, forgets the idle and never loses a count")
+    @Test("the address table is bounded, evicts idle entries and never loses a connection count")
     func bounded() {
         let table = AddressesUnderTest()
         let limits = AddressLimits(connectionsMax: 0, connectRate: TokenRate(perSecond: 1))

@@ -30,13 +30,13 @@ struct ForwardingTests {
         #expect(decode([], path: "/", UpgradeOptions(path: "/mqtt")) == .refused(.pathNotFound))
     }
 
-    @Test("a cookie of 20 KB passes")
+    @Test("a request with a 20 KB cookie is accepted")
     func largeCookie() {
         #expect(accepted(decode(["Cookie: a=" + String(repeating: "b", count: 20_000)])) != nil)
     }
 
     @Test(
-        "the client is the last entry of X-Forwarded-For that is no trusted proxy",
+        "the client is the last X-Forwarded-For entry that is not a trusted proxy",
         arguments: [
             ("203.0.113.9", "203.0.113.9"), ("127.0.0.1, 203.0.113.9", "203.0.113.9"),
             ("203.0.113.9, 10.0.0.2", "203.0.113.9"), ("203.0.113.9:4711", "203.0.113.9"),
@@ -50,7 +50,7 @@ struct ForwardingTests {
     }
 
     @Test(
-        "only a loopback host is not a foreign origin",
+        "every origin except a loopback host is foreign",
         arguments: [
             ("http://localhost:3000", false), ("http://127.0.0.1:8083", false),
             ("http://[::1]", false), ("https://other.example", true), ("null", true),
@@ -60,7 +60,7 @@ struct ForwardingTests {
         #expect(accepted(decode(["Origin: " + origin]))?.hasForeignOrigin == isForeign)
     }
 
-    @Test("a list of origins admits Paho, but no browser page that is not listed")
+    @Test("an origin allowlist admits Paho clients but no unlisted browser page")
     func paho() {
         let options = UpgradeOptions(origins: ["https://app.example"])
         let own = "Origin: https://broker.example:8083"

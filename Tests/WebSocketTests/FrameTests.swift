@@ -23,7 +23,7 @@ struct FrameTests {
     }
 
     @Test(
-        "fast masking equals the naive one at every offset, length and turn",
+        "fast masking equals naive masking at every offset, length and key rotation",
         arguments: Seed.series(2))
     func maskAgainstNaive(seed: Seed) {
         var random = seed.random()
@@ -72,7 +72,7 @@ struct FrameTests {
     }
 
     @Test(
-        "what no client may send is a fault with its close code",
+        "an invalid client frame is a fault with the matching close code",
         arguments: [
             ([0x82, 0x05, 1, 2, 3, 4, 5], 1002),
             ([0x81, 0x81, 0, 0, 0, 0, 0x61], 1003),
@@ -115,7 +115,7 @@ struct FrameTests {
     }
 
     @Test(
-        "a close frame gives its code",
+        "the code of a close frame is reported",
         arguments: [(1000, ""), (1001, "going"), (3000, ""), (4999, "grüße")])
     func close(code: UInt16, reason: String) {
         var writer = ByteWriter()
@@ -130,7 +130,7 @@ struct FrameTests {
         #expect(connection.buffer.isEmpty)
     }
 
-    @Test("an empty close frame has no status and is answered in kind")
+    @Test("an empty close frame has no status and is answered with an empty close frame")
     func emptyClose() {
         var connection = Receiver()
         connection.receive([0x88, 0x80, 1, 2, 3, 4])
@@ -154,7 +154,7 @@ struct FrameTests {
         #expect(connection.buffer.isEmpty)
     }
 
-    @Test("a packet in frames of one byte is kept within its bound and moved in linear time")
+    @Test("a packet sent in one-byte frames is reassembled within the buffer bound")
     func trickledPacket() {
         let packet = (0..<20_000).map { UInt8(truncatingIfNeeded: $0 &* 7) }
         var connection = Receiver()
@@ -174,7 +174,7 @@ struct FrameTests {
                     plain: packet.count, raw: FrameDecoder.rawBytesMax))
     }
 
-    @Test("bytes that wait for more stay within their bound")
+    @Test("an incomplete frame buffers at most rawBytesMax bytes")
     func rawBound() {
         var writer = ByteWriter()
         ClientFrameEncoder.append(
@@ -185,7 +185,7 @@ struct FrameTests {
     }
 
     @Test(
-        "the server's header fits the payload, and its size is known before",
+        "the server's frame header encodes the payload length and has the predicted size",
         arguments: [0, 1, 125, 126, 127, 65_535, 65_536, 70_000])
     func serverHeader(count: Int) {
         var memory = [UInt8](repeating: 0xEE, count: FrameEncoder.headerBytesMax + count)

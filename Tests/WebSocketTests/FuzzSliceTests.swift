@@ -1,10 +1,9 @@
 import Testing
 import fuzz
 
-@Suite("Fuzz targets, a slice")
+@Suite("Short fuzz runs")
 struct FuzzSliceTests {
-    @Test(
-        "a short slice of the fuzz targets finds nothing", arguments: ["websocket", "proxy"])
+    @Test("a short fuzz run finds no failure", arguments: ["websocket", "proxy"])
     func slice(name: String) throws {
         let target = try #require(FuzzTable.all.first { $0.name == name })
         #expect(target.feed(seed: 1, first: 0, count: 400)?.failure == nil)

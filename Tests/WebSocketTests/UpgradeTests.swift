@@ -31,7 +31,7 @@ struct UpgradeTests {
                 + "Sec-WebSocket-Protocol: mqtt\r\n\r\n")
     }
 
-    @Test("the client's own request is accepted")
+    @Test("the request that ClientFrameEncoder writes is accepted")
     func clientRequest() {
         var writer = ByteWriter()
         ClientFrameEncoder.appendRequest(
@@ -44,7 +44,7 @@ struct UpgradeTests {
         #expect(request.subprotocol == .mqttv31)
     }
 
-    @Test("a request needs more until its last byte, in whatever pieces it comes")
+    @Test("the decoder returns needMore until the last byte of the request")
     func pieces() {
         let frames: [UInt8] = [0x82, 0x80, 1, 2, 3, 4]
         let text = Self.text(Self.goodLines)
@@ -64,7 +64,7 @@ struct UpgradeTests {
     }
 
     @Test(
-        "requests that are a little different are accepted",
+        "valid variations of the request are accepted",
         arguments: [
             ("Host: server.example.com", "HOST:server.example.com"),
             ("Upgrade: websocket", "upgrade:  h2c, WebSocket\t"),
@@ -93,7 +93,7 @@ struct UpgradeTests {
     }
 
     @Test(
-        "requests that are wrong are refused with the right status",
+        "invalid requests are refused with the matching HTTP status",
         arguments: [
             ("GET /mqtt HTTP/1.1", "POST /mqtt HTTP/1.1", 405),
             ("GET /mqtt HTTP/1.1", "get /mqtt HTTP/1.1", 405),
@@ -145,7 +145,7 @@ struct UpgradeTests {
         if status == 426 { #expect(response.contains("\r\nSec-WebSocket-Version: 13\r\n")) }
     }
 
-    @Test("a missing subprotocol passes where the listener says so")
+    @Test("a missing subprotocol is accepted if the listener does not require one")
     func optionalSubprotocol() {
         let text = Self.changed("Sec-WebSocket-Protocol: mqtt", "X: y")
         var decoder = UpgradeDecoder()
@@ -160,7 +160,7 @@ struct UpgradeTests {
     }
 
     @Test(
-        "pages connect from listed origins only",
+        "browser pages may connect only from listed origins",
         arguments: [
             (["https://example.org"], "https://example.org", true),
             (["https://example.org"], "HTTPS://Example.org", true),
@@ -188,7 +188,7 @@ struct UpgradeTests {
         }
     }
 
-    @Test("a header of a megabyte is refused at the limit, not collected")
+    @Test("a 1 MiB header is refused at the limit instead of being buffered")
     func hugeHeader() {
         var text = Self.text(Self.goodLines)
         text.removeLast(2)
@@ -215,7 +215,7 @@ struct UpgradeTests {
     }
 
     @Test(
-        "random changes of a good request never crash and never read beyond it",
+        "random mutations of a valid request never crash the decoder or make it read past the end",
         arguments: Seed.series(2))
     func mutations(seed: Seed) {
         var random = seed.random()

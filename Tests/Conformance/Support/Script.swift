@@ -26,7 +26,7 @@ extension ScriptedClient {
     func connack(_ line: Int = #line) throws -> ConnackPacket {
         let incoming = try next(line)
         guard case .connack(let packet) = incoming else {
-            throw Surprise("wanted CONNACK, got \(incoming)", line)
+            throw Surprise("expected CONNACK, got \(incoming)", line)
         }
         return packet
     }
@@ -38,7 +38,7 @@ extension ScriptedClient {
         var packet = DisconnectPacket(reasonCode: code)
         packet.sessionExpiryInterval = expiry
         send { packet.encode(version, limit: .max, into: &$0) }
-        _ = try take("the end", line) { incoming -> Bool? in
+        _ = try take("the connection to close", line) { incoming -> Bool? in
             if case .end = incoming { true } else { nil }
         }
     }
@@ -136,7 +136,7 @@ extension ScriptedClient {
     func release(_ packetID: UInt16, _ line: Int = #line) throws {
         send(.pubrel, packetID)
         let code = try acknowledged(.pubcomp, packetID, line)
-        guard code == .success else { throw Surprise("PUBCOMP \(packetID) says \(code)", line) }
+        guard code == .success else { throw Surprise("PUBCOMP \(packetID) has \(code)", line) }
     }
 
     // MARK: Receiving
@@ -145,7 +145,7 @@ extension ScriptedClient {
     func message(_ line: Int = #line) throws -> Arrival {
         let incoming = try next(line)
         guard case .publish(let arrival) = incoming else {
-            throw Surprise("wanted PUBLISH, got \(incoming)", line)
+            throw Surprise("expected PUBLISH, got \(incoming)", line)
         }
         return arrival
     }
@@ -178,7 +178,7 @@ extension ScriptedClient {
     func acknowledgement(_ line: Int = #line) throws -> Acknowledgement {
         let incoming = try next(line)
         guard case .acknowledgement(let found) = incoming else {
-            throw Surprise("wanted an acknowledgement, got \(incoming)", line)
+            throw Surprise("expected an acknowledgement, got \(incoming)", line)
         }
         return found
     }
@@ -188,7 +188,7 @@ extension ScriptedClient {
         send([0xC0, 0])
         let incoming = try next(line)
         guard case .pingresp = incoming else {
-            throw Surprise("wanted nothing but PINGRESP, got \(incoming)", line)
+            throw Surprise("expected only PINGRESP, got \(incoming)", line)
         }
     }
 
@@ -196,7 +196,7 @@ extension ScriptedClient {
     func expectClosed(_ line: Int = #line) throws {
         let incoming = try next(line)
         guard case .end = incoming else {
-            throw Surprise("wanted the end, got \(incoming)", line)
+            throw Surprise("expected the connection to close, got \(incoming)", line)
         }
     }
 
@@ -209,7 +209,7 @@ extension ScriptedClient {
         }
         let incoming = try next(line)
         guard case .disconnect(let packet, _) = incoming, packet.reasonCode == code else {
-            throw Surprise("wanted DISCONNECT \(code), got \(incoming)", line)
+            throw Surprise("expected DISCONNECT \(code), got \(incoming)", line)
         }
         try expectClosed(line)
         return packet

@@ -77,7 +77,7 @@ final class ScriptedClient {
             let incoming = try read(line)
             if let found = choose(incoming) { return found }
             pending.append(incoming)
-            if case .end = incoming { throw Surprise("wanted \(what), got \(pending)", line) }
+            if case .end = incoming { throw Surprise("expected \(what), got \(pending)", line) }
         }
     }
 
@@ -101,7 +101,7 @@ final class ScriptedClient {
             switch socket.receive(until: deadline) {
             case .bytes(let bytes): buffer += bytes
             case .end: return .end
-            case .nothing: throw Surprise("nothing came in \(Patience.span)", line)
+            case .nothing: throw Surprise("no packet within \(Patience.span)", line)
             }
         }
     }
@@ -112,7 +112,7 @@ final class ScriptedClient {
         }
         switch frame {
         case .needMore: return nil
-        case .fault(let fault): throw Surprise("the server's header: \(fault)", line)
+        case .fault(let fault): throw Surprise("invalid header from the server: \(fault)", line)
         case .frame(let header):
             let bytes = Array(buffer[..<header.totalSize])
             buffer.removeFirst(header.totalSize)
