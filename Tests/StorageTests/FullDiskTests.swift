@@ -43,7 +43,7 @@ private final class SmallNode: LogPort, StateStorePort {
         host.layerBytesMax = 150_000
         self.host = host
         consensus = ConsensusMachine(
-            address: Self.consensusAddress, sendBuffer: consensusSendBuffer, storePort: self,
+            address: Self.consensusAddress, sendBuffer: consensusSendBuffer, logPort: self,
             recovery: recovery)
         states[0].summary.withRawSpan { machine.load(summary: $0) }
         let rows = try store.scan(

@@ -34,7 +34,7 @@ private final class HandNode: LogPort {
             address: Self.home, workers: 1, sendBuffer: sendBuffer, map: RangeMap(), seed: 1,
             consensus: address, storePort: storePort)
         consensus = ConsensusMachine(
-            address: address, sendBuffer: consensusSendBuffer, storePort: self,
+            address: address, sendBuffer: consensusSendBuffer, logPort: self,
             recovery: store.recovery)
         for state in store.states {
             let machine = JournalMachine()

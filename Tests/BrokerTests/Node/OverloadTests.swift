@@ -86,7 +86,7 @@ struct OverloadTests {
         rig.skip(.milliseconds(200))
         for _ in 0..<20 { rig.step() }
         let worker = rig.rigWorkers[0].worker
-        same(worker.events.metrics.value(.memoryPressure, TenantSlot(0)), 1)
+        same(worker.events.total(.memoryPressure, TenantSlot(0)), 1)
     }
 
     @Test("while memory is short, who comes back to a stored session is let in, and nobody else")
@@ -138,7 +138,7 @@ struct OverloadTests {
         publisher.send(ConnectOutcome.publish("stored/a"))
         node.pass()
         let drops = node.rig.rigWorkers.reduce(0) {
-            $0 + $1.worker.events.metrics.value(.diskFull, TenantSlot(0))
+            $0 + $1.worker.events.total(.diskFull, TenantSlot(0))
         }
         #expect(drops == 1)
         // An eighth above the reserve it is over.

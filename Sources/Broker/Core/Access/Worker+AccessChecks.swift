@@ -2,38 +2,6 @@ import Base
 import MQTT
 import Policy
 
-/// Questions to an authoriser that wants to be asked for every action, until all are answered.
-///
-/// ```
-///  token of a question:  number of the judgement << 16 | position
-/// ```
-final class PendingAuthorization {
-    /// What the verdicts are for.
-    enum Purpose {
-        /// CONNECT goes on, or is refused.
-        case connect
-        /// The packet at the head of the connection's input is handled again.
-        case packet
-        /// A live session after the rules have changed: nothing is held back for it.
-        case standing
-    }
-
-    let session: SessionRef
-    let purpose: Purpose
-    let actions: [AccessAction]
-    /// Of the actions, by position; nil where the answer is still to come.
-    var verdicts: [AccessVerdict?]
-    var waiting = 0
-    var timer = TimerID.none
-
-    init(_ session: SessionRef, _ purpose: Purpose, _ actions: [AccessAction]) {
-        self.session = session
-        self.purpose = purpose
-        self.actions = actions
-        verdicts = Array(repeating: nil, count: actions.count)
-    }
-}
-
 /// Asking the authoriser action by action.
 ///
 /// The packet that needs an answer stays unread at the head of its connection's input, which is
@@ -96,7 +64,7 @@ extension Worker {
     ) -> [AccessVerdict]? {
         if let authorization = session.pointee.cold?.authorization, authorization.waiting == 0 {
             session.pointee.cold?.authorization = nil
-            dropColdStateIfUnused(session)
+            sessions.dropColdStateIfUnused(session)
             // Those on a packet that was dropped before it fetched them are nobody's.
             if authorization.actions == actions {
                 return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
@@ -107,8 +75,7 @@ extension Worker {
             return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
         }
         coldState(session).authorization = authorization
-        session.pointee.flags.insert(.asking)
-        setBusy(session)
+        pauseInput(session, for: .authorization)
         return nil
     }
 
@@ -188,59 +155,26 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> PendingAuthorization {
         let authorization = PendingAuthorization(ref(session, index), purpose, actions)
-        guard authorizations.count < WorkerLimits.pendingAuthorizationsMax,
-            actions.count <= WorkerLimits.accessChecksMax
-        else {
-            for position in actions.indices {
-                authorization.verdicts[position] = .failed(reason: "too many pending requests")
-            }
-            return authorization
-        }
-        nextAuthorization &+= 1
-        let number = nextAuthorization
         let identity = identity(session)
-        for (position, action) in actions.enumerated() {
-            let token = number << 16 | UInt64(position)
-            authorization.verdicts[position] = port.authorize(action, of: identity, token: token)
-            if authorization.verdicts[position] == nil { authorization.waiting += 1 }
-        }
-        if authorization.waiting > 0 {
-            authorizations[number] = authorization
-            authorization.timer = timers.schedule(
-                at: now + WorkerLimits.accessResponseWithin, token: number,
-                kind: TimerKind.access.rawValue)
+        authorizations.begin(authorization, &timers, now: now) { action, token in
+            port.authorize(action, of: identity, token: token)
         }
         return authorization
     }
 
     /// An answer that took its time. One that nobody waits for any more is ignored.
     package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
-        let position = Int(token & 0xFFFF)
-        guard let authorization = authorizations[token >> 16],
-            position < authorization.verdicts.count,
-            authorization.verdicts[position] == nil
-        else { return }
-        authorization.verdicts[position] = verdict
-        authorization.waiting -= 1
-        if authorization.waiting == 0 {
-            timers.cancel(authorization.timer)
-            authorizationFinished(authorization, number: token >> 16)
+        if let finished = authorizations.complete(token: token, verdict, &timers) {
+            authorizationFinished(finished)
         }
     }
 
     /// What has not been answered by now has failed.
     func authorizationTimedOut(_ number: UInt64) {
-        guard let authorization = authorizations[number] else { return }
-        for position in authorization.verdicts.indices where authorization.verdicts[position] == nil
-        {
-            authorization.verdicts[position] = .failed(reason: "timed out")
-        }
-        authorization.waiting = 0
-        authorizationFinished(authorization, number: number)
+        if let finished = authorizations.timeOut(number) { authorizationFinished(finished) }
     }
 
-    private func authorizationFinished(_ authorization: PendingAuthorization, number: UInt64) {
-        authorizations[number] = nil
+    private func authorizationFinished(_ authorization: PendingAuthorization) {
         withSession(authorization.session) { session, index in
             switch authorization.purpose {
             case .connect: connectAuthorized(authorization, session, index)
@@ -250,8 +184,7 @@ extension Worker {
                 if session.pointee.access?.isAsked != true {
                     session.pointee.cold?.authorization = nil
                 }
-                session.pointee.flags.remove(.asking)
-                if !session.pointee.flags.contains(.slowed) { clearBusy(session) }
+                resumeInput(session, from: .authorization)
             }
         }
     }

@@ -2,29 +2,6 @@ import Base
 import MQTT
 import Policy
 
-/// What a connection may do, where that is not simply everything.
-final class AccessState {
-    /// Nil where no rule is evaluated here: everything is allowed, or asked.
-    let permissions: CompiledPermissions?
-    /// Every single action is a question to the authoriser.
-    let isAsked: Bool
-    let identity: ClientIdentity
-    /// The name that `%u` stands for.
-    let user: [UInt8]
-    let safe: UInt8
-
-    init(
-        _ permissions: CompiledPermissions?, isAsked: Bool, identity: ClientIdentity,
-        user: [UInt8], safe: UInt8
-    ) {
-        self.permissions = permissions
-        self.isAsked = isAsked
-        self.identity = identity
-        self.user = user
-        self.safe = safe
-    }
-}
-
 /// Permission checks: none where everything is allowed, by bytes where rules are compiled, by
 /// questions (`Worker+AccessChecks`) where the authoriser wants to be asked.
 ///
@@ -59,7 +36,7 @@ extension Worker {
         // Without rules the name is never put into a filter.
         let user = permissions == nil ? [] : Array(format.userName(of: identity).utf8)
         let safe = user.withUnsafeBytes { user in
-            tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes { tenant in
+            tenants.name(of: session.pointee.tenant).withUnsafeBytes { tenant in
                 AccessIdentity.safeMask(
                     client: session.pointee.names.clientID, user: user, tenant: tenant,
                     format: format)
@@ -91,7 +68,7 @@ extension Worker {
         _ body: (borrowing AccessIdentity) -> R
     ) -> R {
         access.user.withUnsafeBytes { user in
-            tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes { tenant in
+            tenants.name(of: session.pointee.tenant).withUnsafeBytes { tenant in
                 body(
                     AccessIdentity(
                         client: session.pointee.names.clientID, user: user, tenant: tenant,
@@ -108,7 +85,7 @@ extension Worker {
         _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> PublishRefusal? {
-        if session.pointee.access == nil, !isReauthorizing { return nil }
+        if session.pointee.access == nil, !authorizations.isReauthorizing { return nil }
         return authorizePublish(topic, packet, session, index)
     }
 
@@ -162,7 +139,9 @@ extension Worker {
         _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) -> Bool {
-        if !session.pointee.flags.contains(.checksDelivery), !isReauthorizing { return true }
+        if !session.pointee.flags.contains(.checksDelivery), !authorizations.isReauthorizing {
+            return true
+        }
         if authorizeDelivery(message, qos, session, index) { return true }
         drop(.noSubPermission, message, session)
         return false
@@ -201,29 +180,22 @@ extension Worker {
     // MARK: Rules that change
 
     func noticeChangedRules() {
-        let epoch = withPort { $0.authoriserEpoch }
-        guard epoch != accessEpoch else { return }
-        accessEpoch = epoch
-        nextToReauthorize = 0
-        isReauthorizing = true
+        authorizations.observe(rulesEpoch: withPort { $0.authoriserEpoch })
     }
 
     /// Judges sessions again after the rules have changed, some in each turn. True if there is more
     /// to do at once.
     func refreshPermissions() -> Bool {
         noticeChangedRules()
-        guard isReauthorizing else { return false }
+        guard authorizations.isReauthorizing else { return false }
         var budget = WorkerLimits.reauthorizedPerTurn
-        while Int(nextToReauthorize) < liveGenerations.count, budget > 0 {
-            let index = nextToReauthorize
-            nextToReauthorize += 1
-            guard liveGenerations[Int(index)] != 0 else { continue }
+        while budget > 0, let index = authorizations.nextSession(in: sessions) {
             let session = sessions[pointer: index]
             budget -= 1 + min(session.pointee.filters.count, WorkerLimits.reauthorizedFiltersMax)
             reauthorize(session, index)
         }
-        isReauthorizing = Int(nextToReauthorize) < liveGenerations.count
-        return isReauthorizing
+        authorizations.pauseScan(cellCount: sessions.cellCount)
+        return authorizations.isReauthorizing
     }
 
     private func reauthorize(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
@@ -254,7 +226,7 @@ extension Worker {
     func awaitsWithdrawal(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
-        isReauthorizing && !isUpToDate(session, index)
+        authorizations.isReauthorizing && !isUpToDate(session, index)
     }
 
     /// True if the session is judged by the rules that hold now; false if by them it may not even
@@ -262,7 +234,7 @@ extension Worker {
     private func isUpToDate(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
-        guard isReauthorizing, index >= nextToReauthorize else { return true }
+        guard authorizations.isStale(index) else { return true }
         return refetch(session, index)
     }
 
@@ -303,7 +275,7 @@ extension Worker {
         if permissions.allowsEveryReceive { return false }
         // What a stored session subscribes to is known to its inbox alone.
         let count = session.pointee.filters.count
-        if session.pointee.machine.isStored || count > WorkerLimits.reauthorizedFiltersMax {
+        if session.pointee.windows.isStored || count > WorkerLimits.reauthorizedFiltersMax {
             return true
         }
         return !session.pointee.filters.array.allSatisfy {

@@ -127,3 +127,15 @@ package struct WorkerHealth: Equatable, Sendable {
         }
     }
 }
+
+extension MetricsSnapshot {
+    /// Adds a tenant to those that are not told apart.
+    mutating func hide(_ tenant: Tenant) {
+        if hiddenTenants == 0 { tenants.append(Tenant(name: "")) }
+        hiddenTenants += 1
+        let last = tenants.count - 1
+        tenants[last].connections += tenant.connections
+        tenants[last].events.merge(tenant.events, uniquingKeysWith: +)
+        tenants[last].drops.merge(tenant.drops, uniquingKeysWith: +)
+    }
+}

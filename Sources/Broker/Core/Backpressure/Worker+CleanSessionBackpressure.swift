@@ -17,9 +17,9 @@ extension Worker {
         guard tenant.pointee.settings.slowConsumerPolicy.slowsPublishers else {
             return !isQueueFull(session, adding: size)
         }
-        return session.pointee.machine.queue.count - Int(InboxLimits.headroomMessages)
+        return session.pointee.windows.queue.count - Int(InboxLimits.headroomMessages)
             < tenant.pointee.settings.sessionQueueMessagesMax
-            && session.pointee.machine.queue.byteCount + size - Int(InboxLimits.headroomBytes)
+            && session.pointee.windows.queue.byteCount + size - Int(InboxLimits.headroomBytes)
                 <= tenant.pointee.settings.sessionQueueBytesMax
     }
 
@@ -37,7 +37,7 @@ extension Worker {
         let acknowledgement = backpressure.current ?? DelayedAcknowledgement()
         backpressure.current = acknowledgement
         delays.add(
-            acknowledgement, backlog: session.pointee.machine.queue.count,
+            acknowledgement, backlog: session.pointee.windows.queue.count,
             deadline: acknowledgementDeadline(session.pointee.tenant))
         guard delays.timer == .none else { return }
         backpressure.cleanSessions[ref] = delays
@@ -50,16 +50,16 @@ extension Worker {
         guard tenant.pointee.settings.slowConsumerPolicy.slowsPublishers else { return false }
         let messagesMax = UInt64(tenant.pointee.settings.sessionQueueMessagesMax)
         let bytesMax = UInt64(tenant.pointee.settings.sessionQueueBytesMax)
-        let bytes = session.pointee.machine.queue.byteCount
-        return session.pointee.machine.queue.count > InboxLimits.nearlyFull(messagesMax)
+        let bytes = session.pointee.windows.queue.byteCount
+        return session.pointee.windows.queue.count > InboxLimits.nearlyFull(messagesMax)
             || bytes > InboxLimits.nearlyFull(bytesMax)
             || bytes > tenant.pointee.settings.cleanSessionBacklogBytes
-            || pressure != .none && bytes > WorkerLimits.backlogBytesUnderPressure
+            || overload.pressure != .none && bytes > WorkerLimits.backlogBytesUnderPressure
     }
 
     /// Whether a queue is large while its client is silent or its publishers are not slowed.
     func hasUncheckedBacklog(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        guard session.pointee.machine.queue.byteCount > WorkerLimits.backlogBytesUnderPressure
+        guard session.pointee.windows.queue.byteCount > WorkerLimits.backlogBytesUnderPressure
         else { return false }
         return now - session.pointee.lastReceived > WorkerLimits.backlogSilenceMax
             || !tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy.slowsPublishers
@@ -95,7 +95,7 @@ extension Worker {
     func recordDequeued(_ count: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let delays = backpressure.cleanSessions[ref(session, index)] else { return }
         delays.recordConsumed(count) { release($0) }
-        if delays.deadline == nil || session.pointee.machine.queue.isEmpty {
+        if delays.deadline == nil || session.pointee.windows.queue.isEmpty {
             endDelays(session, index)
         }
     }

@@ -30,9 +30,9 @@ extension Worker {
     func awaitRedelivered(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        _ = session.pointee.machine.inbound.release(packetID)
+        _ = session.pointee.windows.releaseInbound(packetID)
         guard
-            let serial = session.pointee.machine.inbound.open(packetID: packetID, qos: .exactlyOnce)
+            let serial = session.pointee.windows.openInbound(packetID: packetID, qos: .exactlyOnce)
         else { return }
         awaitOutcome(serial: serial, sequence: 0, session, index)
     }
@@ -61,7 +61,7 @@ extension Worker {
     func askOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let stored = session.pointee.cold?.stored, !stored.outcomes.isQueryOpen,
             let serial = stored.outcomes.oldestSerial,
-            let packetID = session.pointee.machine.inbound.packetID(of: serial)
+            let packetID = session.pointee.windows.inbound.packetID(of: serial)
         else { return }
         let name = sessionName(session)
         stored.outcomes.isQueryOpen = ask(

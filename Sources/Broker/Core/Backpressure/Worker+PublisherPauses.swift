@@ -10,7 +10,7 @@ extension Worker {
         let isUnlimited = settings.receiveMaximum == 0
         session.pointee.agreed.receiveMaximum = UInt16(
             clamping: isUnlimited ? WorkerLimits.openPublishesMax : settings.receiveMaximum)
-        if isUnlimited { session.pointee.machine.pausesAtLimit = true }
+        if isUnlimited { session.pointee.windows.pausesAtLimit = true }
         setPacing(settings, session)
     }
 
@@ -20,7 +20,7 @@ extension Worker {
         let isPaced =
             session.pointee.agreed.clientReceiveMaximum == .max
             && session.pointee.cold?.share == nil
-        session.pointee.machine.pacer.messagesMin =
+        session.pointee.windows.pacer.messagesMin =
             isPaced ? UInt16(clamping: settings.sendWindowMin) : .max
     }
 
@@ -39,8 +39,8 @@ extension Worker {
     /// If the client also subscribes, its own acknowledgements stand behind its unread publishes.
     /// Two such clients could wait for each other, so `resumeBlockedSubscribers` reads on.
     func pauseAtWindow(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        holdInput(session)
-        guard session.pointee.machine.isStored || session.pointee.filters.count > 0,
+        pauseInput(session, for: .openPublishes)
+        guard session.pointee.windows.isStored || session.pointee.filters.count > 0,
             backpressure.pausedSubscriberSet.insert(ref(session, index)).inserted
         else { return }
         if backpressure.pausedSubscribers.isEmpty { scheduleReadAhead() }
@@ -60,11 +60,11 @@ extension Worker {
         for ref in backpressure.pausedSubscribers {
             guard let session = find(ref), isPausedAtWindow(session) else { continue }
             let waited = now - session.pointee.lastReceived
-            if session.pointee.machine.openCount == 0 || waited < WorkerLimits.readAheadAfter {
+            if session.pointee.windows.openCount == 0 || waited < WorkerLimits.readAheadAfter {
                 paused.append(ref)
             } else if mayDelayPublishers(session, waited: waited) {
                 readAhead(session, ref.index)
-            } else if session.pointee.machine.isStored,
+            } else if session.pointee.windows.isStored,
                 queried.count < WorkerLimits.ownQueueQueriesMax
             {
                 askProgress(sessionName(session), .ownQueueProgress(ref))
@@ -80,8 +80,8 @@ extension Worker {
     }
 
     private func isPausedAtWindow(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.flags.contains(.inputPaused) && !session.pointee.flags.contains(.readsAhead)
-            && session.pointee.machine.inbound.waitingCount >= receiveLimit(session)
+        session.pointee.pause.isFor(.openPublishes) && !session.pointee.flags.contains(.readsAhead)
+            && session.pointee.windows.inbound.waitingCount >= receiveLimit(session)
     }
 
     /// Publishers can still wait for a persistent session's queue when it is no longer congested,
@@ -93,7 +93,7 @@ extension Worker {
             return true
         }
         let timeout = tenants[session.pointee.tenant].pointee.settings.slowConsumerTimeoutSeconds
-        return session.pointee.machine.isStored && waited >= .milliseconds(timeout * 500)
+        return session.pointee.windows.isStored && waited >= .milliseconds(timeout * 500)
     }
 
     func ownQueueAnswered(
@@ -106,7 +106,7 @@ extension Worker {
     /// everything that it has sent can then be read.
     private func readAhead(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         session.pointee.flags.insert(.readsAhead)
-        resumeInputIfHeld(session, index)
+        resumeInput(session, from: .openPublishes)
     }
 
     // MARK: Crowded ranges
@@ -114,7 +114,7 @@ extension Worker {
     /// The publisher that is being read has proposed a message. If half of what may wait for that
     /// range is waiting, the publisher is paused, so that no publish has to be refused.
     func pauseIfCrowded(_ batch: InsertBatches.Batch) {
-        guard reading >= 0,
+        guard let reading = input.reading,
             !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
             beginYield(sessions[pointer: reading])
         else { return }
@@ -140,7 +140,7 @@ extension Worker {
         where client.hasRoom(.inbox, key: backpressure.crowdedRanges[index].key) {
             let first = backpressure.crowdedRanges[index].publishers.prefix(
                 WorkerLimits.resumedPerTurn)
-            yielded += first
+            for publisher in first { input.waitForTurn(publisher) }
             backpressure.crowdedRanges[index].publishers.removeFirst(first.count)
         }
         backpressure.crowdedRanges.removeAll { $0.publishers.isEmpty }

@@ -33,7 +33,7 @@ extension Worker {
         guard tenants[tenant].pointee.settings.slowConsumerPolicy == .hold else { return false }
         switch origin {
         case .session(let ref, _), .batch(let ref, _, _):
-            return find(ref)?.pointee.machine.version != .v5
+            return find(ref)?.pointee.windows.version != .v5
         // The protocol version of a persistent QoS 2 publisher is not known here.
         case .outbox(let task): return task.ready?.isWill == false
         case .none, .group, .admin: return false
@@ -43,14 +43,15 @@ extension Worker {
     /// A queue has stored a message and is nearly full: the publish waits for it.
     func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ tenant: TenantSlot)
     {
-        let publish = trackers[pointer: tracker.index]
+        let publish = trackers[tracker]
         // A client that waits for its own acknowledgement may not consume in the meantime.
         if isDraining || isPublisher(clientID, of: publish.pointee.origin) { return }
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
         let delays =
             backpressure.storedQueues[key]
             ?? StoredQueueDelays(
-                key: key, name: SessionName(tenant: tenantBytes(tenant), clientID: Array(clientID)),
+                key: key,
+                name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
                 tenant: tenant)
         publish.pointee.remaining += 1
         delays.add(

@@ -47,18 +47,19 @@ extension Worker {
 
     /// The first worker sees to it that the roster says where this node is.
     func introduceNode() {
-        guard address.worker == WorkerIndex(0), !isIntroducing,
+        guard address.worker == WorkerIndex(0), !cluster.isRegistering,
             let advertised = options.initialMembers[address.node],
             host.nodeRegistry[address.node]?.address != advertised
         else { return }
         let isBootstrapped = host.nodeRegistry.votersMax > 0
-        isIntroducing = change(
+        let isProposed = change(
             isBootstrapped
                 ? .admit(address.node, advertised)
                 : .found(
                     options.initialMembers.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
                     votersMax: options.votersMax, copiesMax: options.copiesMax),
             .own)
+        if isProposed { cluster.beginRegistering() }
     }
 
     /// A link to a node is open: it may not know the others.
@@ -113,79 +114,14 @@ extension Worker {
             : nil
         switch task {
         case .own:
-            isIntroducing = false
+            cluster.endRegistering()
             // What was done comes back as a roster; without an answer it is tried again.
             if response == nil { introduceNode() }
         case .guest: break
         case .admin(let ticket):
-            sendAdminResponse(ticket, Self.adminResponse(response, completion.status))
+            admin.respond(ticket, AdminHandler<Port>.response(to: response, completion.status))
         case .left: if response != .done { retryLater(.nodeLeft) }
         }
     }
 
-    private static func adminResponse(
-        _ response: NodeRegistryResponse?, _ status: CompletionStatus
-    ) -> AdminResponse {
-        switch response {
-        case .done: .done
-        case .unknown, .gone: .refused(.notFound)
-        case .alive: .refused(.nodeAlive)
-        case .dead: .refused(.nodeDead)
-        case .last: .refused(.nodeLast)
-        case .full, .malformed: .refused(.malformed)
-        case nil: .refused(status == .unavailable ? .unavailable : .unknown)
-        }
-    }
-
-    // MARK: For the query door
-
-    /// The nodes of the cluster as this one knows them; a node alone knows itself.
-    var nodeList: [AdminNode] {
-        // The disk of a node alone may know of a time when it was not.
-        var nodeRegistry =
-            host.isClustered ? host.nodeRegistry.nodes.filter { $0.value.standing != .gone } : [:]
-        if nodeRegistry.isEmpty {
-            var own = NodeRegistry.Node()
-            own.epoch = epoch
-            own.isOver = false
-            nodeRegistry[address.node] = own
-        }
-        let ranges = client.map.all
-        var itself = options.peerDirectory[address.node] ?? .init()
-        itself.clients = UInt32(clamping: nodeLoad.clients)
-        return nodeRegistry.sorted { $0.key < $1.key }.map { node, known in
-            AdminNode(
-                node: node, address: known.address?.description ?? "", epoch: known.epoch,
-                state: known.isOver ? .down : known.isLeaving ? .leaving : .up,
-                isAnswering: node == address.node, isDrained: known.isDrained,
-                isReachable: isReachable(node),
-                rangesLed: UInt32(ranges.count { $0.leader?.node == node }),
-                rangesVoted: UInt32(ranges.count { $0.voters.contains(node) }),
-                rangesFollowed: UInt32(ranges.count { $0.learners.contains(node) }),
-                itself: node == address.node ? itself : options.peerDirectory[node] ?? .init())
-        }
-    }
-
-    func changeNode(_ command: NodeRegistryCommand, _ ticket: UInt64) {
-        guard host.isClustered else { return sendAdminResponse(ticket, .refused(.nodeLast)) }
-        if !change(command, .admin(ticket)) { sendAdminResponse(ticket, .refused(.busy)) }
-    }
-
-    /// What only a dead node has is given up by force alone: it may come back.
-    func removeNode(_ node: NodeID, isForced: Bool, _ ticket: UInt64) {
-        if host.isClustered, let known = host.nodeRegistry[node], known.standing != .gone {
-            // Not left to the log: it might die on the way there, and be needed.
-            guard known.isOver else { return sendAdminResponse(ticket, .refused(.nodeAlive)) }
-            if !isForced, isNeeded(node) { return sendAdminResponse(ticket, .refused(.nodeNeeded)) }
-        }
-        changeNode(.remove(node), ticket)
-    }
-
-    /// Whether a range has no majority without a dead node, as far as this one knows.
-    private func isNeeded(_ node: NodeID) -> Bool {
-        client.map.all.contains { range in
-            let alive = range.voters.count { host.nodeRegistry[$0]?.isOver == false }
-            return range.voters.contains(node) && 2 * alive <= range.voters.count
-        }
-    }
 }

@@ -7,16 +7,12 @@ extension Worker {
     /// This life of a node gets what is sent from now on: a link to it is open, or the log says
     /// that it has begun.
     package func peerChanged(_ node: NodeID, to epoch: LivenessEpoch) {
-        let wasLost = lostPeers.remove(node) != nil
-        let old = peerEpochs.updateValue(epoch, forKey: node)
-        // A first contact ends nothing: what was sent before it is still on its way there.
-        if let old, old != epoch, !wasLost { forgetDeliveries(of: node) }
+        if cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
     }
 
     /// A life of a node is over, or has forgotten this one; nil if none was known.
     package func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
-        if let epoch { peerEpochs[node] = max(epoch, peerEpochs[node] ?? epoch) }
-        lostPeers.insert(node)
+        cluster.peerEnded(node, epoch)
         forgetDeliveries(of: node)
     }
 
@@ -32,16 +28,13 @@ extension Worker {
         lost += open.map(\.value)
         deferred = deferred.filter { $0.key.address.node != node }
         metrics.deliveriesLost &+= UInt64(lost.count)
-        sendAdminResponses(of: node)
+        admin.peerLost(node)
         groupOrder.busyMembers = groupOrder.busyMembers.filter { $0.address.node != node }
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }
             fanOutLegDone(one.tracker)
         }
     }
-
-    /// Whether a node's process has ended and no other one is known: its routes are about to go.
-    func isLost(_ node: NodeID) -> Bool { !lostPeers.isEmpty && lostPeers.contains(node) }
 
     /// The log says whose life has begun and whose is over. The link to a new one may open later,
     /// and one may still stand to a process that does not know of its end.
@@ -51,9 +44,9 @@ extension Worker {
         guard host.isKnown else { return }
         for (node, life) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
         where node != address.node {
-            let known = peerEpochs[node]
+            let known = cluster.epoch(of: node)
             if let known, known > life.ended { continue }
-            if known != nil || life.isOver, !lostPeers.contains(node) {
+            if known != nil || life.isOver, !cluster.isLost(node) {
                 peerEnded(node, life.ended)
             }
             if !life.isOver { peerChanged(node, to: life.epoch) }
@@ -68,9 +61,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        // Another has led since: whoever asks so late leads no more.
-        if let known = ownerResyncRequesters[wanted.range], known.term > wanted.term { return }
-        recordCaller(wanted)
+        guard cluster.accept(wanted, client) else { return }
         // An answer of the last leader may have come with the same mail: whom it made an owner is
         // announced too.
         drainCompletions()
@@ -81,8 +72,8 @@ extension Worker {
                 sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
             }
         }
-        for (index, generation) in liveGenerations.enumerated() where generation != 0 {
-            let session = sessions[pointer: Int32(index)]
+        for index in 0..<sessions.cellCount {
+            guard let session = sessions.session(at: index) else { continue }
             // A closed connection whose peer does not read its end may be there for long after its
             // client id has gone to another.
             guard session.pointee.phase != .closing, session.pointee.ownerEpoch != .none,
@@ -106,20 +97,10 @@ extension Worker {
     private func belongs(
         _ session: UnsafeMutablePointer<Session>, to bounds: KeyBounds
     ) -> Bool {
-        let bucket = tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes {
+        let bucket = tenants.name(of: session.pointee.tenant).withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
         }
         return InboxKeys.withRoutingKey(bucket) { bounds.contains($0) }
-    }
-
-    private func recordCaller(_ wanted: OwnerResyncRequest) {
-        if ownerResyncRequesters[wanted.range] == nil {
-            // Ranges that are no more.
-            ownerResyncRequesters = ownerResyncRequesters.filter {
-                client.map.descriptor($0.key) != nil
-            }
-        }
-        ownerResyncRequesters[wanted.range] = (wanted.term, wanted.leader)
     }
 
     private func announce(

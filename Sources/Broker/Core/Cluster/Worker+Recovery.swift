@@ -5,18 +5,15 @@ import Policy
 /// A worker's part in the recovery of ranges without a majority: it passes the request to its
 /// cluster loop (`ConsensusMachine+Recovery`), and tells the operator what happens.
 extension Worker {
-    func recover(_ request: RecoveryRequest, _ ticket: UInt64) {
-        guard host.isClustered else { return sendAdminResponse(ticket, .refused(.nodeLast)) }
-        sendBuffer.send(.recovery, to: WorkerAddress(node: address.node, worker: .consensus)) {
-            RecoveryMessage.request(ticket, request).encode(into: &$0)
-        }
-    }
+
+    /// Whether ranges are being recovered. The node restarts afterwards.
+    package var isRecovering: Bool { cluster.isRecovering }
 
     func receiveRecovery(_ body: RawSpan, from sender: WorkerAddress) {
         switch sender.node == address.node ? try? RecoveryMessage(body) : nil {
-        case .response(let ticket, let response): sendAdminResponse(ticket, .recovery(response))
+        case .response(let ticket, let response): admin.respond(ticket, .recovery(response))
         case .expel, .inquiry, .create: host.receive(.recovery, body, from: sender, now: now)
-        case .begun: isRecovering = true
+        case .begun: cluster.beginRecovery()
         case .recovered(let range, let lastIndex):
             report(.rangeRecovered(range: range.name, lastIndex: Int(clamping: lastIndex)))
         case .ended:

@@ -7,7 +7,7 @@ extension Worker {
     func authenticate(
         _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        setBusy(session)
+        pauseInput(session, for: .controlPacket)
         let request = request(of: packet, session)
         let token = connectionToken(session, index)
         if let result = port.authenticate(request, token: token) {
@@ -52,8 +52,10 @@ extension Worker {
     private func authenticated(
         _ result: AuthenticationResult, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        guard let cold = session.pointee.cold else { return }
         let isAgain = session.pointee.phase == .live
+        // An authenticator that calls its completion twice must not restart a connection's setup.
+        guard let cold = session.pointee.cold, isAgain || session.pointee.phase == .authenticating
+        else { return }
         switch result {
         case .accepted(let principal, let data):
             cold.exchange = nil
@@ -72,7 +74,7 @@ extension Worker {
             packet.authenticationData = data
             let limit = Int(session.pointee.packetSizeMax)
             send(session) { packet.encode(limit: limit, into: &$0) }
-            clearBusy(session)
+            resumeInput(session, from: .controlPacket)
         case .notMine:
             let isUnknownMethod = cold.connect?.properties.authenticationMethod != nil
             refuse(
@@ -132,7 +134,7 @@ extension Worker {
             request.method = String(decoding: method, as: UTF8.self)
             request.data = data
             if let peer = cold.peer { fill(&request, peer) }
-            setBusy(session)
+            pauseInput(session, for: .controlPacket)
             if let result = port.authenticate(request, token: token) {
                 authenticated(result, session, index)
             }
@@ -142,7 +144,7 @@ extension Worker {
             protocolErrorInAuth("AUTH with no authentication in progress", session, index)
             return
         }
-        setBusy(session)
+        pauseInput(session, for: .controlPacket)
         if let result = port.continueAuthentication(exchange, data, token: token) {
             authenticated(result, session, index)
         }
@@ -176,6 +178,6 @@ extension Worker {
         packet.authenticationData = data.isEmpty ? nil : data
         let limit = Int(session.pointee.packetSizeMax)
         send(session) { packet.encode(limit: limit, into: &$0) }
-        clearBusy(session)
+        resumeInput(session, from: .controlPacket)
     }
 }

@@ -38,12 +38,7 @@ extension Worker {
         let delay = max(own, shared)
         guard delay > .zero else { return }
         let cold = coldState(session)
-        if !session.pointee.flags.contains(.inputHeld) {
-            session.pointee.flags.insert(.inputHeld)
-            if session.pointee.flags.isDisjoint(with: [.busy, .yielded]) {
-                port.pauseInput(session.pointee.connection)
-            }
-        }
+        pauseInput(session, for: .bandwidth)
         cold.bandwidth.exhaustedSince = shared > .zero ? now : .distantFuture
         armInput(delay, session, index)
     }
@@ -60,7 +55,8 @@ extension Worker {
             .totalInboundBytesPerSecond, count,
             limit: tenant.pointee.settings.totalInboundBytesPerSecond, now: now)
         let own = cold.bandwidth.input.delay(for: 1, rate, now: now)
-        let refused = gate.refuses(.totalInboundBytesPerSecond, count, tenant)
+        let refused = tenants.isThrottled(
+            .totalInboundBytesPerSecond, count, session.pointee.tenant)
         return (own, refused ? max(shared, WorkerLimits.throttledFor) : shared)
     }
 
@@ -78,7 +74,7 @@ extension Worker {
 
     func inputTimerFired(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         session.pointee.cold?.bandwidth.hasInputTimer = false
-        if session.pointee.flags.contains(.inputHeld) { inputDue(session, index) }
+        if session.pointee.pause.isFor(.bandwidth) { inputDue(session, index) }
     }
 
     /// Reads on if there is bandwidth again; ends a connection that the tenant's use has held too
@@ -88,11 +84,8 @@ extension Worker {
         let cold = coldState(session)
         if shared == .zero { cold.bandwidth.exhaustedSince = .distantFuture }
         if max(own, shared) == .zero {
-            session.pointee.flags.remove(.inputHeld)
             session.pointee.lastReceived = now
-            if session.pointee.flags.isDisjoint(with: [.busy, .yielded]) {
-                port.resumeInput(session.pointee.connection)
-            }
+            resumeInput(session, from: .bandwidth)
             return
         }
         let since = cold.bandwidth.exhaustedSince
@@ -123,7 +116,7 @@ extension Worker {
 
     private func mayFillWindow(_ session: UnsafeMutablePointer<Session>) -> Bool {
         !session.pointee.flags.contains(.outputHeld)
-            && session.pointee.machine.outbound.inFlight
+            && session.pointee.windows.outbound.inFlight
                 < tenants[session.pointee.tenant].pointee.settings.sendWindowMin
     }
 
@@ -132,7 +125,7 @@ extension Worker {
     func mustQueueQoS0(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.flags.contains(.metersOutput)
             && (session.pointee.flags.contains(.outputHeld)
-                || !session.pointee.machine.queue.isEmpty)
+                || !session.pointee.windows.queue.isEmpty)
     }
 
     func meterOutput(_ count: Int, _ session: UnsafeMutablePointer<Session>) {
@@ -174,7 +167,7 @@ extension Worker {
     /// There may be room again for what waits.
     func resumeOutput(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         sendQueued(session, index)
-        if session.pointee.machine.isStored, !isOutputFull(session) {
+        if session.pointee.windows.isStored, !isOutputFull(session) {
             grantCredit(session, restarts: false)
         }
     }

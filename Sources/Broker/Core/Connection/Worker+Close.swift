@@ -26,8 +26,41 @@ extension Worker {
             event
         }
         leave(session, index)
-        settle(session)
+        output.settle(session)
         port.close(session.pointee.connection, afterFlush: true)
+    }
+
+    /// Ends a connection from our side: DISCONNECT with a reason in 5.0, then close once it is
+    /// sent; in 3.x just close. Before CONNACK, a CONNACK that says why.
+    func disconnect(
+        _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
+        _ event: @autoclosure () -> Event, reason: String? = nil, serverReference: [UInt8]? = nil,
+        because cause: EventCause? = nil
+    ) {
+        if session.pointee.phase != .live {
+            refuseUnfinished(session, reasonCode, reason: reason)
+        } else if session.pointee.windows.version == .v5 {
+            var packet = DisconnectPacket(reasonCode: reasonCode)
+            if session.pointee.flags.contains(.problemInformation) {
+                packet.reasonString = reason.map { Array($0.utf8) }
+            }
+            packet.serverReference = serverReference
+            let limit = Int(session.pointee.packetSizeMax)
+            send(session) { packet.encode(.v5, limit: limit, into: &$0) }
+        }
+        end(session, index, event(), because: cause)
+    }
+
+    /// The CONNACK of a CONNECT that is under way and comes to nothing. Some codes of DISCONNECT
+    /// do not exist there: to the client the server is not available then.
+    private func refuseUnfinished(
+        _ session: UnsafeMutablePointer<Session>, _ reasonCode: ReasonCode, reason: String?
+    ) {
+        guard session.pointee.phase != .awaitsConnect, session.pointee.phase != .closing else {
+            return
+        }
+        let code = reasonCode.isAllowed(in: .connack) ? reasonCode : .serverUnavailable
+        writeConnack(session, session.pointee.windows.version, code, reason: reason)
     }
 
     /// DISCONNECT of the client.
@@ -67,11 +100,8 @@ extension Worker {
             reportLoss(reason, session)
             leave(session, index)
         }
-        settle(session)
+        output.settle(session)
         metrics.connectionsClosed &+= 1
-        liveGenerations[Int(index)] = 0
-        nameBytes -= session.pointee.names.byteCount
-        if session.pointee.cold != nil { coldStateCount -= 1 }
         sessions.remove(index)
     }
 
@@ -122,16 +152,16 @@ extension Worker {
     private func leave(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
-            if session.pointee.machine.isStored { metrics.storedLive &-= 1 }
+            if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
             recordLeaving(session)
         }
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
-        endWriteWatch(session)
+        output.stopWatching(session)
         if !largePackets.isEmpty { largePackets.remove(ref(session, index)) }
         endDelays(session, index)
         leaveGroups(session, index)
-        dropReplays(session)
+        replays.remove(session)
         for slot in session.pointee.filters.array { dropFilter(slot, session, index) }
         session.pointee.filters.removeAll()
         if session.pointee.flags.contains(.attached) {
@@ -139,15 +169,16 @@ extension Worker {
         } else if session.pointee.flags.contains(.owned) {
             freeClientID(of: owner(session, index))
         }
-        let unsent = session.pointee.machine.queue.count
+        let unsent = session.pointee.windows.queue.count
         if unsent > 0 {
             events.drop(
                 .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent
             ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
-        giveBackQuotas(session)
+        giveBackReservedSession(session)
+        tenants.giveBackConnection(session)
         if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.giveBackSeat() }
-        session.pointee.phase = .closing
+        session.pointee.transition(.closed)
     }
 
     /// Tells the inbox that the connection has gone. Until it knows, the client id is not free: the
@@ -176,8 +207,7 @@ extension Worker {
         }
         let task = DepartureTask(owner: owner(session, index), command: command)
         departing[task.owner.connectionToken] = task.owner
-        if waitingPublishers[session.pointee.publisherHash] == nil { return depart(task) }
-        waitingPublishers[session.pointee.publisherHash]?.departures.append(task)
+        if !parking.deferDeparture(task, of: session.pointee.publisherHash) { depart(task) }
     }
 
     func depart(_ task: DepartureTask) {
@@ -206,7 +236,7 @@ extension Worker {
         // Without CONNACK there was no connection that could be lost. But a stored session's
         // delayed will stands for the one that the attach has cancelled, until the next cancels it.
         let isDelayed = session.pointee.cold?.will.map { $0.delayInterval > 0 } ?? false
-        if session.pointee.phase == .attaching, !(isDelayed && session.pointee.machine.isStored) {
+        if session.pointee.phase == .attaching, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
         if let will = session.pointee.cold?.will, !permitsWill(will, session) {
@@ -214,7 +244,7 @@ extension Worker {
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
-        if isDraining || isOutOfService, settings.noWillWhenServerShuttingDown == true {
+        if draining.isActive, settings.noWillWhenServerShuttingDown == true {
             if let will = session.pointee.cold?.will { dropWill(will, .willSuppressed, session) }
             return .discardWill
         }
@@ -227,7 +257,7 @@ extension Worker {
             tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
         else { return 0 }
         // Such a client cannot be recognised when it returns, and a late will would then be wrong.
-        if cold.hasAssignedID, !session.pointee.machine.isStored { return 0 }
+        if cold.hasAssignedID, !session.pointee.windows.isStored { return 0 }
         let bounds = WorkerLimits.postponedWillSeconds
         guard session.pointee.keepAlive > 0 else { return bounds.upperBound }
         let seconds = UInt16(clamping: Int(session.pointee.keepAlive) * 3 / 2)

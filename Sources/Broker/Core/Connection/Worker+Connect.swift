@@ -15,7 +15,7 @@ extension Worker {
     func handleConnect(
         _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        session.pointee.machine = InflightWindows(
+        session.pointee.windows = InflightWindows(
             version: packet.version, isStored: false,
             receiveMaximum: packet.properties.receiveMaximum)
         coldState(session).connect = packet
@@ -31,7 +31,7 @@ extension Worker {
                 because: EventCause("an empty client id needs a clean session and MQTT 3.1.1 or 5"))
             return
         }
-        session.pointee.phase = .authenticating
+        session.pointee.transition(.connectReceived)
         authenticate(packet, session, index)
     }
 
@@ -50,7 +50,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
         _ event: Event, reason: String? = nil, because cause: EventCause? = nil
     ) {
-        writeConnack(session, session.pointee.machine.version, reasonCode, reason: reason)
+        writeConnack(session, session.pointee.windows.version, reasonCode, reason: reason)
         end(session, index, event, because: cause ?? reason.map { EventCause($0) })
     }
 
@@ -59,7 +59,7 @@ extension Worker {
         _ principal: Principal, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         guard let packet = session.pointee.cold?.connect else { return }
-        guard tenantStore.admits(principal.tenant) else {
+        guard tenants.admits(principal.tenant) else {
             var cause = EventCause(
                 "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
             if isTenantDerived(principal, packet) { cause.options += ["tenancy.fromUsername=true"] }
@@ -68,9 +68,8 @@ extension Worker {
             return
         }
         guard
-            tenants.hasRoom(
-                for: principal.tenant, isKnown: tenantStore.isKnown(principal.tenant)),
-            let tenant = tenantSlot(principal.tenant)
+            tenants.hasRoom(for: principal.tenant),
+            let tenant = tenants.register(principal.tenant)
         else {
             refuseConnect(
                 session, index, .serverBusy,
@@ -86,10 +85,9 @@ extension Worker {
                 .channel(.authError(reason: "the user name is too long")))
             return
         }
-        nameBytes += names.byteCount - session.pointee.names.byteCount
-        session.pointee.names = names
+        sessions.setNames(names, of: session)
         session.pointee.publisherHash = MessageRecord.publisherHash(
-            tenant: tenantBytes(tenant), clientID: clientID)
+            tenant: tenants.name(of: tenant), clientID: clientID)
         reportDerivedTenant(principal, packet, session)
         let settings = tenants[tenant].pointee.settings
         if let refusal = refusal(of: packet, settings, session) {
@@ -126,8 +124,8 @@ extension Worker {
         _ principal: Principal, _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>
     ) {
         guard principal.tenant != .standard, isTenantDerived(principal, packet),
-            events.metrics.value(.tenantDerived, session.pointee.tenant) == 0,
-            !tenantStore.isKnown(principal.tenant)
+            events.total(.tenantDerived, session.pointee.tenant) == 0,
+            !tenants.isKnown(principal.tenant)
         else { return }
         report(.tenantDerived, session) {
             .session(
@@ -138,7 +136,7 @@ extension Worker {
     /// The client may connect, as far as its rules go.
     func admitted(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let packet = session.pointee.cold?.connect else { return }
-        if let resource = takeConnectionQuota(session) {
+        if let resource = tenants.takeConnection(session, now: now) {
             refuseConnect(
                 session, index,
                 resource == .totalConnectPerSecond ? .connectionRateExceeded : .quotaExceeded,
@@ -260,7 +258,7 @@ extension Worker {
         let isStored = cold.expirySeconds > 0
         session.pointee.agreed.clientReceiveMaximum = packet.properties.receiveMaximum
         session.pointee.agreed.asksForExpiry = packet.properties.sessionExpiryInterval > 0
-        session.pointee.machine = InflightWindows(
+        session.pointee.windows = InflightWindows(
             version: packet.version, isStored: isStored,
             receiveMaximum: min(
                 packet.properties.receiveMaximum, UInt16(clamping: settings.sendWindowMax)))
@@ -295,8 +293,8 @@ extension Worker {
 
     /// Asks the leader of the client id's inbox range for the ownership.
     func claim(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        session.pointee.phase = .claiming
-        setBusy(session)
+        session.pointee.transition(.claimSent)
+        pauseInput(session, for: .controlPacket)
         let name = sessionName(session)
         let settings = tenants[session.pointee.tenant].pointee.settings
         let query = InboxQuery.claim(
@@ -336,7 +334,7 @@ extension Worker {
         session.pointee.flags.insert(.owned)
         guard mayStay(response.hasRecord, session, index) else { return }
         guard let cold = session.pointee.cold else { return }
-        if session.pointee.machine.isStored || response.hasRecord || cold.will != nil {
+        if session.pointee.windows.isStored || response.hasRecord || cold.will != nil {
             attach(session, index, sentThrough: response.sentThrough)
         } else {
             finishConnect(session, index, sessionPresent: false)
@@ -368,7 +366,7 @@ extension Worker {
     ) {
         guard let cold = session.pointee.cold, let packet = cold.connect else { return }
         cold.connect = nil
-        session.pointee.phase = .live
+        session.pointee.transition(.connectAccepted)
         session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
         let settings = tenants[session.pointee.tenant].pointee.settings
         session.pointee.agreed.packetBytesMax = UInt32(clamping: settings.packetBytesMax)
@@ -380,7 +378,7 @@ extension Worker {
             connack.properties = connackProperties(packet, cold, settings, session)
         }
         metrics.sessionsLive &+= 1
-        if session.pointee.machine.isStored { metrics.storedLive &+= 1 }
+        if session.pointee.windows.isStored { metrics.storedLive &+= 1 }
         if !sessionPresent { recordStarted(session) }
         let limit = Int(session.pointee.packetSizeMax)
         guard send(session, { connack.encode(packet.version, limit: limit, into: &$0) }) else {
@@ -397,10 +395,10 @@ extension Worker {
                     cleanStart: packet.cleanStart,
                     sessionPresent: sessionPresent, hasWill: cold.will != nil))
         }
-        dropColdStateIfUnused(session)
+        sessions.dropColdStateIfUnused(session)
         // They may have changed since CONNECT came.
         bringUpToDate(session, index)
-        clearBusy(session)
+        resumeInput(session, from: .controlPacket)
         if let eviction = cold.eviction, eviction.epoch == session.pointee.ownerEpoch,
             session.pointee.phase == .live
         {
@@ -418,7 +416,7 @@ extension Worker {
         }
         if settings.receiveMaximum > 0 {
             properties.receiveMaximum = UInt16(clamping: settings.receiveMaximum)
-        } else if session.pointee.machine.isStored {
+        } else if session.pointee.windows.isStored {
             // Its outbox holds no more QoS 2 publishes than that.
             properties.receiveMaximum = UInt16(InboxLimits.outboxEntriesMax)
         }
@@ -447,13 +445,4 @@ extension Worker {
         return properties
     }
 
-    /// Most sessions need none of it after CONNACK, or after what was rare has ended: it is larger
-    /// than all the rest of an idle session.
-    func dropColdStateIfUnused(_ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.phase == .live, !session.pointee.machine.isStored,
-            session.pointee.cold?.isUnused == true
-        else { return }
-        session.pointee.cold = nil
-        coldStateCount -= 1
-    }
 }

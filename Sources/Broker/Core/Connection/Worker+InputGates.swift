@@ -13,7 +13,7 @@ extension Worker {
         guard session.pointee.phase == .live else { return true }
         let isAdmitted = largePackets.admit(
             ref(session, index), size: size, received: received,
-            budget: LargePacketGate.budget(limits, pressure), now: now)
+            budget: LargePacketGate.budget(limits, overload.pressure), now: now)
         return isAdmitted || !beginYield(session)
     }
 
@@ -35,8 +35,7 @@ extension Worker {
     private func hasUnroutedPublishes(_ session: UnsafeMutablePointer<Session>) -> Bool {
         let publisher = session.pointee.publisherHash
         return packetOrder.hasParked(publisher)
-            || !retainQueues.isEmpty
-                && retainQueues[RetainQueueKey(publisherHash: publisher, isOutbox: false)] != nil
+            || retainOrder.contains(RetainQueueKey(publisherHash: publisher, isOutbox: false))
     }
 
     private func resumeOrderedInput() {
@@ -45,20 +44,22 @@ extension Worker {
             if hasUnroutedPublishes(session) {
                 packetOrder.wait(waiting)
             } else {
-                endYield(session)
+                resumeInput(session, from: .yield)
             }
         }
     }
 
     private func reviewLargePackets() {
         let (resumed, stalled) = largePackets.review(
-            budget: LargePacketGate.budget(limits, pressure), now: now,
+            budget: LargePacketGate.budget(limits, overload.pressure), now: now,
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }
-                return session.pointee.machine.inbound.waitingCount > 0
+                return session.pointee.windows.inbound.waitingCount > 0
                     || hasUnroutedPublishes(session)
-            }, isPaused: { find($0)?.pointee.isHeld ?? false })
-        for waiting in resumed { withSession(waiting) { session, _ in endYield(session) } }
+            }, isPaused: { find($0)?.pointee.pause.isPaused ?? false })
+        for waiting in resumed {
+            withSession(waiting) { session, _ in resumeInput(session, from: .yield) }
+        }
         for sender in stalled {
             withSession(sender) { session, index in
                 let text = "a large packet is arriving too slowly while others wait for memory"

@@ -12,9 +12,9 @@ extension Worker {
         session.pointee.lastReceived = now
         publisherNames.session = nil
         run.end()
-        reading = index
+        input.beginReading(index)
         let consumed = handlePackets(bytes, session, index)
-        reading = -1
+        input.endReading()
         holdIfOutputBacklogged(session)
         return consumed
     }
@@ -22,12 +22,12 @@ extension Worker {
     /// Who asks and asks and never reads the answers is not read either, until it has: nothing else
     /// bounds answers.
     private func holdIfOutputBacklogged(_ session: UnsafeMutablePointer<Session>) {
-        guard isOutputAbove(WorkerLimits.outputHeldMax, session),
-            session.pointee.phase == .live, !session.pointee.isHeld,
-            isOutputAbove(WorkerLimits.outputHeldMax + outputAllowance(session), session)
+        guard output.isAbove(WorkerLimits.outputHeldMax, session),
+            session.pointee.phase == .live, !session.pointee.pause.isPaused,
+            output.isAbove(WorkerLimits.outputHeldMax + outputAllowance(session), session)
         else { return }
-        setBusy(session)
-        session.pointee.flags.formUnion([.outputFull, .outputBacklogged])
+        pauseInput(session, for: .outputBacklog)
+        session.pointee.flags.insert(.outputFull)
     }
 
     private func handlePackets(
@@ -35,11 +35,11 @@ extension Worker {
         _ index: Int32
     ) -> Int {
         let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
-        let yieldsAt = metrics.deliveriesCaused &+ inputQuantum
+        let yieldsAt = metrics.deliveriesCaused &+ input.quantum
         var offset = 0
         var last = 0
         while offset < bytes.count {
-            if session.pointee.isHeld || session.pointee.phase == .closing { break }
+            if session.pointee.pause.isPaused || session.pointee.phase == .closing { break }
             let limit = packetSizeLimit(session)
             switch FixedHeader.decode(span, offset: offset, maximumPacketSize: limit) {
             case .frame(let header):
@@ -72,7 +72,7 @@ extension Worker {
                 return bytes.count
             }
         }
-        if session.pointee.flags.contains(.asking), session.pointee.phase != .closing {
+        if session.pointee.pause.isFor(.authorization), session.pointee.phase != .closing {
             // The last packet comes again once the authoriser has answered.
             metrics.packetsIn &-= 1
             return last
@@ -125,7 +125,7 @@ extension Worker {
 
     /// Whether input waits because of something that the worker has under way.
     package func isHeld(_ index: Int32) -> Bool {
-        sessions[pointer: index].pointee.isHeld
+        sessions[pointer: index].pointee.pause.isPaused
     }
 
     private func packetSizeLimit(_ session: UnsafeMutablePointer<Session>) -> Int {
@@ -136,7 +136,7 @@ extension Worker {
 
     func decodeOptions(_ session: UnsafeMutablePointer<Session>) -> DecodeOptions {
         DecodeOptions(
-            version: session.pointee.machine.version, receiver: .server,
+            version: session.pointee.windows.version, receiver: .server,
             userPropertiesMax: tenants[session.pointee.tenant].pointee.settings.userPropertiesMax,
             rejectsControlCharacters: false)
     }
@@ -165,7 +165,7 @@ extension Worker {
         guard session.pointee.phase == .awaitsConnect,
             ConnectPacket.looksLikeVersion5(bytes, offset: offset)
         else { return }
-        session.pointee.machine = InflightWindows(
+        session.pointee.windows = InflightWindows(
             version: .v5, isStored: false, receiveMaximum: .max)
     }
 
@@ -176,7 +176,7 @@ extension Worker {
         let options = decodeOptions(session)
         switch header.type {
         case .publish:
-            if run.isOpen, !isShedding,
+            if run.isOpen, !overload.isShedding,
                 let packet = PublishPacket.decode(header, bytes, options.version, like: run.first)
             {
                 handleRepeated(packet, header, bytes, session, index)
@@ -237,7 +237,7 @@ extension Worker {
     ) {
         metrics.badPackets &+= 1
         let cause = cause(of: fault, size: size, session)
-        let statement = "\(fault.what) \(fault.statement(in: session.pointee.machine.version))"
+        let statement = "\(fault.what) \(fault.statement(in: session.pointee.windows.version))"
         switch session.pointee.phase {
         case .awaitsConnect:
             // Only what looked like a CONNECT gets an answer [MQTT-4.13.1-1]. One whose fields go
@@ -251,7 +251,7 @@ extension Worker {
                 }
                 end(session, index, .channel(.unacceptedProtocolVer))
             case .malformed, .protocolError, .limit:
-                if session.pointee.machine.version == .v5, fault != .truncated {
+                if session.pointee.windows.version == .v5, fault != .truncated {
                     writeConnack(session, .v5, fault.reasonCode)
                 }
                 end(session, index, .channel(channelEvent(text?.kind, statement)), because: cause)
@@ -282,7 +282,7 @@ extension Worker {
     private func text(
         at header: FixedHeader, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>
     ) -> (kind: FaultyText.Kind, value: String)? {
-        FaultyText.find(in: header, bytes, session.pointee.machine.version).map {
+        FaultyText.find(in: header, bytes, session.pointee.windows.version).map {
             ($0.kind, String(decoding: bytes.array($0.range), as: UTF8.self))
         }
     }

@@ -52,7 +52,7 @@ extension Worker {
         guard now < eviction.latest,
             let session = find(sessionRef(ofToken: eviction.message.connectionToken))
         else { return false }
-        return session.pointee.phase == .live && session.pointee.isHeld
+        return session.pointee.phase == .live && session.pointee.pause.isPaused
     }
 
     /// When the oldest of them goes, if it is held back: they lie as they came.
@@ -105,12 +105,8 @@ extension Worker {
         let publisher = MessageRecord.publisherHash(
             tenant: owner.session.tenant, clientID: owner.session.clientID)
         let key = RetainQueueKey(publisherHash: publisher, isOutbox: false)
-        if retainQueues[key] != nil {
+        if retainOrder.deferRelease(owner, key) || parking.deferRelease(owner, of: publisher) {
             departing[owner.connectionToken] = owner
-            retainQueues[key]?.leaving.append(owner)
-        } else if waitingPublishers[publisher] != nil {
-            departing[owner.connectionToken] = owner
-            waitingPublishers[publisher]?.owners.append(owner)
         } else {
             departing[owner.connectionToken] = nil
             release(owner.session, owner.ownerEpoch)

@@ -35,13 +35,13 @@ extension Worker {
             return
         }
         let mayGo =
-            options.qos != .atMostOnce && session.pointee.machine.queue.isEmpty
-            && session.pointee.machine.hasSendQuota && !isOutputBlocked(session)
+            options.qos != .atMostOnce && session.pointee.windows.queue.isEmpty
+            && session.pointee.windows.hasSendQuota && !isOutputBlocked(session)
         if mayGo {
             var options = options
-            options.packetID = session.pointee.machine.openOutbound(options.qos)
+            options.packetID = session.pointee.windows.openOutbound(options.qos)
             if !write(&message, options, to: session) {
-                session.pointee.machine.outbound.finishNewest()
+                session.pointee.windows.cancelNewestOutbound()
             }
         } else {
             enqueue(&message, options, session, index)
@@ -64,8 +64,8 @@ extension Worker {
         _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull),
-            session.pointee.flags.contains(.outputBacklogged)
-                || isOutputAbove(WorkerLimits.outputQoS0Max + outputAllowance(session), session)
+            session.pointee.pause.isFor(.outputBacklog)
+                || output.isAbove(WorkerLimits.outputQoS0Max + outputAllowance(session), session)
         else { return false }
         recordSlow(session)
         drop(.slowConsumer, message, session)
@@ -83,7 +83,7 @@ extension Worker {
             drop(.expired, message, session)
             return false
         }
-        let version = session.pointee.machine.version
+        let version = session.pointee.windows.version
         let isPlain =
             options.subscriptionIDs.count == 0 && !options.dup
             && !session.pointee.flags.contains(.hasAliases)
@@ -97,7 +97,7 @@ extension Worker {
         recordPushed(message, options, session)
         if options.qos != .atMostOnce {
             let bytes = message.topic.count &+ message.forwarded.count &+ message.payload.count
-            session.pointee.machine.pacer.recordSent(bytes: bytes, now: now)
+            session.pointee.windows.pacer.recordSent(bytes: bytes, now: now)
         }
         return true
     }
@@ -113,14 +113,14 @@ extension Worker {
             dropOversize(message, session)
             return false
         }
-        let destination = reserve(frame.count, session)
+        let destination = output.reserve(frame.count, session)
         frame.copy(to: destination)
         if options.qos != .atMostOnce {
             destination.storeBytes(
                 of: options.packetID.bigEndian, toByteOffset: frame.packetIDOffset,
                 as: UInt16.self)
         }
-        wrote(frame.count, session)
+        output.wrote(frame.count, session)
         recordOutput(session, frame.count)
         return true
     }
@@ -139,7 +139,7 @@ extension Worker {
         }
         let frame =
             frames.frame(variant)
-            ?? encodeVariant(variant, message, options, expiry, session.pointee.machine.version)
+            ?? encodeVariant(variant, message, options, expiry, session.pointee.windows.version)
         return PlacedFrame(
             bytes: frames.bytes.bytes.baseAddress.unsafelyUnwrapped + Int(frame.offset),
             count: Int(frame.count), packetIDOffset: Int(frame.packetIDOffset), variant: variant)
@@ -209,7 +209,7 @@ extension Worker {
                 return false
             }
             let inPlace = record == nil ? encoding.totalSize : encoding.headerSize
-            let destination = reserve(inPlace, session)
+            let destination = output.reserve(inPlace, session)
             encoding.writeHeader(
                 to: destination, topic: topic, forwarded: message.forwarded,
                 subscriptionIDs: identifiers)
@@ -217,9 +217,9 @@ extension Worker {
                 (destination + encoding.headerSize).copyMemory(
                     from: payload, byteCount: message.payload.count)
             }
-            wrote(inPlace, session)
+            output.wrote(inPlace, session)
             if let record {
-                settle(session, sharedCount: message.payload.count)
+                output.settle(session, sharedCount: message.payload.count)
                 port.appendShared(
                     session.pointee.connection, record,
                     record.count - message.payload.count..<record.count)
@@ -245,7 +245,7 @@ extension Worker {
     @inline(__always)
     func checkOutput(_ session: UnsafeMutablePointer<Session>) {
         if !session.pointee.flags.contains(.outputFull),
-            isOutputAbove(WorkerLimits.outputHighWatermark, session)
+            output.isAbove(WorkerLimits.outputHighWatermark, session)
         {
             recordStalled(session)
         }
@@ -296,8 +296,8 @@ extension Worker {
             }
         }
         record.retain()
-        countMemory(record.count, session.pointee.tenant)
-        session.pointee.machine.queue.append(
+        tenants.countMemory(record.count, session.pointee.tenant)
+        session.pointee.windows.enqueue(
             QueuedMessage(
                 record: record, qos: options.qos, retain: options.retain,
                 subscriptionIDs: options.subscriptionIDs.copied()))
@@ -310,7 +310,7 @@ extension Worker {
         let tenant = tenants[session.pointee.tenant]
         return isQueueFull(session, adding: size)
             || tenant.pointee.settings.slowConsumerPolicy.slowsPublishers
-                && session.pointee.machine.queue.byteCount
+                && session.pointee.windows.queue.byteCount
                     > tenant.pointee.settings.cleanSessionBacklogBytes
     }
 
@@ -320,11 +320,11 @@ extension Worker {
     ) {
         let settings = tenants[session.pointee.tenant]
         guard size <= settings.pointee.settings.sessionQueueBytesMax else { return }
-        while isQueueFull(session, adding: size), !session.pointee.machine.queue.isEmpty {
+        while isQueueFull(session, adding: size), !session.pointee.windows.queue.isEmpty {
             recordOverflow(session, index, isOldest: true)
-            let oldest = session.pointee.machine.queue.removeFirst()
+            let oldest = session.pointee.windows.dequeue()
             if oldest.flight != 0 { discardWaiting(oldest.flight, session) }
-            countMemory(-oldest.record.count, session.pointee.tenant)
+            tenants.countMemory(-oldest.record.count, session.pointee.tenant)
             let message = Message(
                 record: oldest.record.bytes, tenant: session.pointee.tenant, block: oldest.record)
             drop(.overflow, message, session)
@@ -334,9 +334,9 @@ extension Worker {
 
     func isQueueFull(_ session: UnsafeMutablePointer<Session>, adding size: Int) -> Bool {
         let settings = tenants[session.pointee.tenant]
-        return session.pointee.machine.queue.count
+        return session.pointee.windows.queue.count
             >= settings.pointee.settings.sessionQueueMessagesMax
-            || session.pointee.machine.queue.byteCount + size
+            || session.pointee.windows.queue.byteCount + size
                 > settings.pointee.settings.sessionQueueBytesMax
     }
 
@@ -358,10 +358,10 @@ extension Worker {
             return sendShared(&message, options, flight, share, session)
         }
         if queued.qos != .atMostOnce {
-            options.packetID = session.pointee.machine.openOutbound(queued.qos)
+            options.packetID = session.pointee.windows.openOutbound(queued.qos)
         }
         if !write(&message, options, to: session), queued.qos != .atMostOnce {
-            session.pointee.machine.outbound.finishNewest()
+            session.pointee.windows.cancelNewestOutbound()
         }
     }
 

@@ -25,7 +25,8 @@ extension Worker {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
             var receivers = StoredReceivers(
-                plan, publisherHash: message.publisherHash, tenant: tenantBytes(message.tenant))
+                plan, publisherHash: message.publisherHash, tenant: tenants.name(of: message.tenant)
+            )
             var list = receiverList
             receiverList = []
             while let receiver = receivers.next() { list.append(receiver) }
@@ -95,7 +96,7 @@ extension Worker {
     ) {
         let isShared = isFanOut || message.original.variant >= 0
         let isPlain = message.expirySeconds == nil && message.retainVersion == 0
-        if isShared, isPlain, !isReauthorizing, !isDebugging {
+        if isShared, isPlain, !authorizations.isReauthorizing, !tenants.isAnyDebugged {
             deliverCopies(&message, subscribers)
         } else {
             for subscriber in subscribers { deliver(&message, to: subscriber) }
@@ -124,7 +125,7 @@ extension Worker {
                 continue
             }
             let retain = options.retainAsPublished && message.retain
-            let variant = FrameCache.variant(session.pointee.machine.version, qos, retain: retain)
+            let variant = FrameCache.variant(session.pointee.windows.version, qos, retain: retain)
             if variant != frame.variant {
                 let delivery = Delivery(
                     qos: qos, retain: retain, subscriptionIDs: SubscriptionIDs())
@@ -134,15 +135,15 @@ extension Worker {
                 dropOversize(message, session)
                 continue
             }
-            frame.copy(to: reserve(frame.count, session))
-            wrote(frame.count, session)
+            frame.copy(to: output.reserve(frame.count, session))
+            output.wrote(frame.count, session)
             copied &+= 1
             copiedBytes &+= frame.count
             checkOutput(session)
         }
         metrics.publishesOut &+= UInt64(copied)
         metrics.bytesOut &+= UInt64(copiedBytes)
-        events.metrics.count(.qos0Pushed, message.tenant, by: copied)
+        events.count(.qos0Pushed, message.tenant, by: copied)
     }
 
     @inline(__always)
@@ -205,7 +206,7 @@ extension Worker {
         _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
         _ groups: inout GroupCount
     ) {
-        if isLost(address.address.node) { return }
+        if cluster.isLost(address.address.node) { return }
         let tokens = plan.otherTokens
         var first = Int(address.firstToken)
         let end = first + Int(address.tokenCount)
@@ -404,39 +405,21 @@ extension Worker {
     /// One more group of receivers that will answer, `count` times.
     func track(_ groups: inout GroupCount, _ count: Int = 1) -> TrackerRef {
         if let tracker = groups.tracker {
-            trackers[pointer: tracker.index].pointee.remaining += UInt32(count)
+            trackers.addLegs(count, to: tracker)
             return tracker
         }
-        let generation = nextTracker
-        nextTracker = nextTracker == .max ? 1 : nextTracker + 1
-        let index = trackers.insert(
-            PublishTracker(
-                origin: groups.origin, remaining: UInt32(count), outcome: .success,
-                generation: generation))
-        let tracker = TrackerRef(index: index, generation: generation)
+        let tracker = trackers.open(groups.origin, legs: count)
         groups.tracker = tracker
         return tracker
     }
 
     func fanOutLegDone(_ tracker: TrackerRef) {
-        let cell = trackers[pointer: tracker.index]
-        invariant(
-            cell.pointee.generation == tracker.generation && cell.pointee.remaining > 0,
-            "a fan-out leg of publish \(tracker) completed twice")
-        cell.pointee.remaining -= 1
-        guard cell.pointee.remaining == 0 else { return }
-        let done = trackers.remove(tracker.index)
-        finish(done.origin, done.outcome)
+        if let done = trackers.finishLeg(of: tracker) { finish(done.origin, done.outcome) }
     }
 
     /// A group could not take the message for good: no acknowledgement of success may follow.
     func fanOutLegFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
-        let publish = trackers[pointer: tracker.index]
-        // MQTT 3.x acknowledges in spite of a full queue, which must not hide another failure.
-        if case .queueFull = outcome, publish.pointee.outcome.reasonCode.isFailure {
-            return fanOutLegDone(tracker)
-        }
-        publish.pointee.outcome = outcome
+        trackers.recordFailure(outcome, of: tracker)
         fanOutLegDone(tracker)
     }
 }

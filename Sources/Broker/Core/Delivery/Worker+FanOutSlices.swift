@@ -28,12 +28,11 @@ extension Worker {
     ) -> FanOutVerdict {
         let key = laneKey(message)
         let lane = fanOuts.lane(key)
-        guard lane != nil || subscribers.count > fanOutLimits.receiversAtOnce else { return .now }
-        let generations = liveGenerations
+        guard lane != nil || subscribers.count > options.fanOut.receiversAtOnce else { return .now }
         if let last = lane?.tasks.last?.receivers,
             last.isSame(
                 subscribers, tokens, unsubscriptions: unsubscriptions,
-                { generations[Int($0)] })
+                { sessions.generation(at: $0) })
         {
             return take(&message, key, last, sharing: true)
         }
@@ -41,7 +40,7 @@ extension Worker {
             tokens: tokens, count: subscribers.count, unsubscriptions: unsubscriptions)
         for (position, subscriber) in subscribers.enumerated() {
             receivers.set(
-                position, subscriber, generation: generations[Int(subscriber.session)])
+                position, subscriber, generation: sessions.generation(at: subscriber.session))
         }
         return take(&message, key, receivers, sharing: false)
     }
@@ -52,7 +51,7 @@ extension Worker {
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
         let key = laneKey(message)
-        guard fanOuts.lane(key) != nil || merging.count > fanOutLimits.receiversAtOnce else {
+        guard fanOuts.lane(key) != nil || merging.count > options.fanOut.receiversAtOnce else {
             return .now
         }
         let receivers = FanOutReceivers(
@@ -67,7 +66,7 @@ extension Worker {
                 Subscriber(
                     session: entry.session, options: options.rawValue,
                     subscriptionID: entry.identifiers.0),
-                generation: liveGenerations[Int(entry.session)],
+                generation: sessions.generation(at: entry.session),
                 identifiers: entry.identifierCount > 1 ? merging.subscriptionIDs(entry) : nil)
         }
         return take(&message, key, receivers, sharing: false)
@@ -84,12 +83,12 @@ extension Worker {
         let record = message.record()
         let size =
             record.count + WorkerLimits.fanOutTaskBytes + (sharing ? 0 : receivers.byteCount)
-        if fanOuts.byteCount + size > fanOutLimits.bytesMax {
+        if fanOuts.byteCount + size > options.fanOut.bytesMax {
             if message.qos == .atMostOnce {
                 dropBeforeReceivers(.loopLate, message, receivers.count)
                 return .dropped
             }
-            while fanOuts.byteCount + size > fanOutLimits.bytesMax, let lane = fanOuts.first {
+            while fanOuts.byteCount + size > options.fanOut.bytesMax, let lane = fanOuts.first {
                 metrics.fanOutsRushed &+= 1
                 while !lane.isEmpty { advance(lane, upTo: .max) }
             }
@@ -105,10 +104,10 @@ extension Worker {
 
     /// The publisher whose packets are being read is far ahead of its receivers.
     private func holdReader(_ lane: FanOutQueue) {
-        guard reading >= 0 else { return }
+        guard let reading = input.reading else { return }
         let session = sessions[pointer: reading]
         guard session.pointee.phase == .live else { return }
-        holdInput(session)
+        pauseInput(session, for: .openPublishes)
         let publisher = ref(session, reading)
         if !lane.held.contains(publisher) { lane.held.append(publisher) }
     }
@@ -121,9 +120,10 @@ extension Worker {
     /// One slice of each lane whose turn it is. True if there is more.
     func advanceFanOuts() -> Bool {
         guard !fanOuts.isEmpty else { return false }
-        var left = fanOutLimits.slice
+        var left = options.fanOut.slice
         let part = max(
-            fanOutLimits.slice / fanOuts.count, min(fanOutLimits.slice, WorkerLimits.fanOutPartMin))
+            options.fanOut.slice / fanOuts.count,
+            min(options.fanOut.slice, WorkerLimits.fanOutPartMin))
         var turns = fanOuts.count
         while left > 0, turns > 0, let lane = fanOuts.next() {
             left -= advance(lane, upTo: min(left, part))
@@ -150,7 +150,7 @@ extension Worker {
     private func finishTrain(_ lane: FanOutQueue) {
         let done = lane.takeTrain()
         fanOuts.finished(done, of: lane)
-        if fanOuts.isEmpty { sliceAbove = fanOutLimits.receiversAtOnce }
+        if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
         for task in done {
             if let delayed = task.delayed { seal(delayed, task.end) } else { endFanOut(task.end) }
         }
@@ -158,7 +158,7 @@ extension Worker {
         let held = lane.held
         lane.held = []
         for publisher in held {
-            withSession(publisher) { session, index in resumeInputIfHeld(session, index) }
+            withSession(publisher) { session, _ in resumeInput(session, from: .openPublishes) }
         }
     }
 
@@ -212,7 +212,7 @@ extension Worker {
         _ position: Int, _ receivers: FanOutReceivers, _ mayHaveLeft: Bool
     ) -> Bool {
         let (subscriber, generation) = receivers[position]
-        guard liveGenerations[Int(subscriber.session)] == generation else { return false }
+        guard sessions.generation(at: subscriber.session) == generation else { return false }
         guard mayHaveLeft else { return true }
         return receivers.tokens.contains { value in
             let token = FilterToken(value)

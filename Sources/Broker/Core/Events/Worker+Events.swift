@@ -9,19 +9,14 @@ import Policy
 extension Worker {
     // MARK: Messages
 
-    /// Whether anything must be built for single messages: looked at once per message.
-    func recordDebugging() {
-        isDebugging = (0..<tenants.count).contains { isDebugged(TenantSlot(Int32($0))) }
-    }
-
     /// A message was written to its receiver.
     @inline(__always)
     func recordPushed(
         _ message: borrowing Message, _ options: Delivery,
         _ session: UnsafeMutablePointer<Session>
     ) {
-        events.metrics.count(options.qos.pushed, session.pointee.tenant)
-        if isDebugging { describePush(message, options, session) }
+        events.count(options.qos.pushed, session.pointee.tenant)
+        if tenants.isAnyDebugged { describePush(message, options, session) }
     }
 
     private func describePush(
@@ -53,16 +48,18 @@ extension Worker {
     private func describe(
         _ kind: EventKind, _ session: UnsafeMutablePointer<Session>, _ event: () -> Event
     ) {
-        guard events.isWanted(kind, debugMode: isDebugged(session.pointee.tenant)) else { return }
-        events.append(record(session, event))
+        events.describe(kind, debugMode: tenants.isDebugged(session.pointee.tenant)) {
+            record(session, event)
+        }
     }
 
     private func describe(
         _ kind: EventKind, _ tenant: TenantSlot, _ publisher: UnsafeRawBufferPointer,
         _ event: () -> Event
     ) {
-        guard events.isWanted(kind, debugMode: isDebugged(tenant)) else { return }
-        events.append(record(tenant, [UInt8](publisher), event))
+        events.describe(kind, debugMode: tenants.isDebugged(tenant)) {
+            record(tenant, [UInt8](publisher), event)
+        }
     }
 
     /// The client has a QoS 1 or 2 message, or has refused it.
@@ -71,8 +68,8 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) {
         let kind: EventKind = type == .puback ? .qos1Confirmed : .qos2Confirmed
-        events.metrics.count(kind, session.pointee.tenant)
-        guard isDebugging else { return }
+        events.count(kind, session.pointee.tenant)
+        guard tenants.isAnyDebugged else { return }
         let number = Int(packetID)
         describe(kind, session) {
             type == .puback
@@ -83,8 +80,8 @@ extension Worker {
 
     /// PUBREC came.
     func recordReceived(_ packetID: UInt16, _ session: UnsafeMutablePointer<Session>) {
-        events.metrics.count(.qos2Received, session.pointee.tenant)
-        guard isDebugging else { return }
+        events.count(.qos2Received, session.pointee.tenant)
+        guard tenants.isAnyDebugged else { return }
         describe(.qos2Received, session) { .push(.qos2Received(packetID: Int(packetID))) }
     }
 
@@ -92,8 +89,8 @@ extension Worker {
     @inline(__always)
     func recordDisted(_ message: borrowing Message, _ plan: RoutePlan) {
         if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
-        events.metrics.count(.disted, message.tenant)
-        if isDebugging { describeDist(message, plan) }
+        events.count(.disted, message.tenant)
+        if tenants.isAnyDebugged { describeDist(message, plan) }
     }
 
     private func describeDist(_ message: borrowing Message, _ plan: RoutePlan) {
@@ -108,8 +105,8 @@ extension Worker {
     /// A group of receivers has a message: sessions of this worker, or inboxes of one range.
     @inline(__always)
     func recordDelivered(_ tenant: TenantSlot, _ count: Int) {
-        events.metrics.count(.delivered, tenant)
-        if isDebugging { describeDelivery(tenant, count) }
+        events.count(.delivered, tenant)
+        if tenants.isAnyDebugged { describeDelivery(tenant, count) }
     }
 
     private func describeDelivery(_ tenant: TenantSlot, _ count: Int) {
@@ -122,7 +119,7 @@ extension Worker {
     /// Why a publish failed with `code` after it had passed the checks of its connection.
     func publishFailureCause(_ code: ReasonCode) -> EventCause {
         guard code == .quotaExceeded else {
-            return pressure == .over ? .shortOfMemory : DropReason.storeError.cause
+            return overload.pressure == .over ? .shortOfMemory : DropReason.storeError.cause
         }
         guard !nodeLoad.isDiskFull else { return DropReason.diskFull.cause }
         return EventCause(
@@ -153,7 +150,7 @@ extension Worker {
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
         _ session: UnsafeMutablePointer<Session>
     ) {
-        guard isDebugged(session.pointee.tenant) else { return }
+        guard tenants.isDebugged(session.pointee.tenant) else { return }
         coldState(session).openPublishes[packet.packetID] = (
             String(decoding: UnsafeRawBufferPointer(rebasing: topic[2...]), as: UTF8.self),
             Int(packet.payload.count)
@@ -165,10 +162,10 @@ extension Worker {
     func recordAcknowledged(
         _ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>
     ) {
-        events.metrics.count(
+        events.count(
             entry.qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant)
         if entry.reasonCode.isFailure { recordRefused(entry, session) }
-        if isDebugging { describeAcknowledged(entry, session) }
+        if tenants.isAnyDebugged { describeAcknowledged(entry, session) }
     }
 
     private func describeAcknowledged(
@@ -210,7 +207,7 @@ extension Worker {
     // MARK: The life of a session
 
     func recordStarted(_ session: UnsafeMutablePointer<Session>) {
-        let isStored = session.pointee.machine.isStored
+        let isStored = session.pointee.windows.isStored
         report(.mqttSessionStart, session) {
             .session(.sessionStart(sessionID: sessionID(session), isStored: isStored))
         }
@@ -219,10 +216,10 @@ extension Worker {
     /// A live connection ends: what is lost with it is counted and told.
     func recordLeaving(_ session: UnsafeMutablePointer<Session>) {
         dropAcknowledgements(session)
-        guard !session.pointee.machine.isStored else { return }
-        while !session.pointee.machine.queue.isEmpty {
-            let queued = session.pointee.machine.queue.removeFirst()
-            countMemory(-queued.record.count, session.pointee.tenant)
+        guard !session.pointee.windows.isStored else { return }
+        while !session.pointee.windows.queue.isEmpty {
+            let queued = session.pointee.windows.dequeue()
+            tenants.countMemory(-queued.record.count, session.pointee.tenant)
             let message = Message(
                 record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
             if queued.flight == 0 {
@@ -240,8 +237,8 @@ extension Worker {
 
     /// Publishes of the client whose PUBACK or PUBREC will never leave.
     private func dropAcknowledgements(_ session: UnsafeMutablePointer<Session>) {
-        for position in 0..<session.pointee.machine.inbound.waitingCount {
-            let entry = session.pointee.machine.inbound.waiting(at: position)
+        for position in 0..<session.pointee.windows.inbound.waitingCount {
+            let entry = session.pointee.windows.inbound.waiting(at: position)
             let packetID = Int(entry.packetID)
             let topic = session.pointee.cold?.openPublishes[entry.packetID]?.topic ?? ""
             if entry.qos == .atLeastOnce {
@@ -259,12 +256,12 @@ extension Worker {
     /// Messages of a transient session that were sent, and of which nobody will learn whether they
     /// arrived.
     private func reportUnconfirmed(_ session: UnsafeMutablePointer<Session>) {
-        let open = session.pointee.machine.outbound.base..<session.pointee.machine.outbound.next
+        let open = session.pointee.windows.outbound.base..<session.pointee.windows.outbound.next
         // A client that has sent a normal DISCONNECT has decided to go without them.
         let isRoutine = session.pointee.flags.contains(.willDiscarded)
         for sequence in open {
             let packetID = Int(OutboundWindow.packetID(of: sequence))
-            switch session.pointee.machine.outbound.phase(of: sequence) {
+            switch session.pointee.windows.outbound.phase(of: sequence) {
             case .finished, .awaitsPubcomp, .awaitsCommit: continue
             case .awaitsPuback:
                 report(.qos1PushError, session, isRoutine: isRoutine) {
@@ -288,8 +285,8 @@ extension Worker {
     func recordSlow(_ session: UnsafeMutablePointer<Session>) {
         guard !session.pointee.flags.contains(.slow) else { return }
         session.pointee.flags.insert(.slow)
-        let count = session.pointee.machine.queue.count
-        let bytes = session.pointee.machine.queue.byteCount
+        let count = session.pointee.windows.queue.count
+        let bytes = session.pointee.windows.queue.byteCount
         report(.slowConsumer, session) {
             .session(.slowConsumer(queuedMessages: count, queuedBytes: bytes))
         }
@@ -300,14 +297,12 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, isOldest: Bool
     ) {
         recordSlow(session)
-        let cold = coldState(session)
-        if cold.overflow.count == 0 { overflowing.append(ref(session, index)) }
-        cold.overflow = (cold.overflow.count + 1, isOldest)
+        events.recordOverflow(ref(session, index), coldState(session), isOldest: isOldest)
     }
 
     func reportOverflows() {
-        guard !overflowing.isEmpty else { return }
-        for ref in overflowing {
+        guard events.hasOverflows else { return }
+        for ref in events.takeOverflowing() {
             withSession(ref) { session, _ in
                 guard let cold = session.pointee.cold else { return }
                 let (count, isOldest) = cold.overflow
@@ -318,18 +313,17 @@ extension Worker {
                 }
             }
         }
-        overflowing.removeAll(keepingCapacity: true)
     }
 
     /// The client's socket takes nothing more for now.
     func recordStalled(_ session: UnsafeMutablePointer<Session>) {
         session.pointee.flags.insert(.outputFull)
-        let bytes = outputCount(session)
+        let bytes = output.unsentCount(session)
         let excess = bytes - WorkerLimits.outputHighWatermark
         if excess > LargePacketGate.smallBytesMax {
             coldState(session).outputAllowance = UInt32(clamping: 2 * excess)
         }
-        let unconfirmed = session.pointee.machine.outbound.inFlight
+        let unconfirmed = session.pointee.windows.outbound.inFlight
         report(.subStalled, session) {
             .packet(.subStalled(queuedBytes: bytes, unconfirmedCount: unconfirmed))
         }
@@ -371,8 +365,8 @@ extension Worker {
     /// Settings that were changed; told by one worker of the node.
     func reportChangedSettings() {
         guard address.worker == WorkerIndex(0) else { return }
-        for change in tenantStore.takeChanges(since: &tenantChangesSeen) {
-            let tenant = tenantSlot(change.tenant) ?? TenantSlot(0)
+        for change in tenants.takeSettingChanges() {
+            let tenant = tenants.register(change.tenant) ?? TenantSlot(0)
             events.report(.settingsChanged, tenant) {
                 EventRecord(
                     milliseconds: wallTime.milliseconds, tenant: change.tenant.text, subject: nil,

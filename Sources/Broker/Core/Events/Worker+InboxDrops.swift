@@ -8,7 +8,7 @@ extension Worker {
     func receiveDropped(_ body: RawSpan) {
         guard let dropped = body.withUnsafeBytes({ InboxDroppedMessage.decode($0) }),
             let name = dropped.session.tenant.withRawSpan({ TenantName(bytes: $0) }),
-            let tenant = tenantSlot(name)
+            let tenant = tenants.register(name)
         else {
             metrics.damagedFrames &+= 1
             return

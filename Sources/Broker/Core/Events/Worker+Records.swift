@@ -5,7 +5,7 @@ import Policy
 /// Builds event records: who is concerned, why, and under which limit.
 extension Worker {
     /// Events and drops of this worker so far, by tenant.
-    package var eventTotals: EventTotals { events.metrics.snapshot(tenants) }
+    package var eventTotals: EventTotals { events.totals(of: tenants) }
 
     /// Counts an event of a session and builds it if a sink wants it.
     @inline(__always)
@@ -16,16 +16,11 @@ extension Worker {
     ) {
         let tenant = session.pointee.tenant
         guard tenant.index >= 0 else { return }
-        let debug = isDebugged(tenant)
+        let debug = tenants.isDebugged(tenant)
         events.report(
             kind, tenant, debugMode: debug, client: session.pointee.publisherHash,
             isRoutine: isRoutine
         ) { record(session, because: cause(), event) }
-    }
-
-    func isDebugged(_ tenant: TenantSlot) -> Bool {
-        Int(tenant.index) < tenants.count
-            && tenants[tenant].pointee.settings.debugModeEnabled
     }
 
     func record(
@@ -56,7 +51,7 @@ extension Worker {
         _ tenant: TenantSlot, _ clientID: [UInt8], user: [UInt8] = [],
         because cause: EventCause? = nil, _ event: () -> Event
     ) -> EventRecord {
-        if reading >= 0, !clientID.isEmpty {
+        if let reading = input.reading, !clientID.isEmpty {
             let session = sessions[pointer: reading]
             if session.pointee.tenant == tenant, session.pointee.clientID == clientID {
                 return record(session, because: cause, event)
@@ -80,36 +75,8 @@ extension Worker {
     }
 
     /// The events of this turn, each with its explanation and the values of the options it names.
-    package func takeEvents() -> [EventRecord] {
-        events.flush().map { record in
-            var record = record
-            guard
-                var cause = record.cause ?? record.drop?.reason.cause ?? record.event.standardCause
-            else { return record }
-            cause.options = cause.options.map { withValue($0, record) }
-            record.cause = cause
-            return record
-        }
-    }
+    package func takeEvents() -> [EventRecord] { events.takeRecords(limits, tenants) }
 
-    private func withValue(_ option: String, _ record: EventRecord) -> String {
-        switch option {
-        case "limits.memory": return "\(option)=\(limits.memory)"
-        case "limits.memoryHighPercent": return "\(option)=\(limits.memoryHighPercent)"
-        case "limits.connections": return "\(option)=\(limits.connections)"
-        case "limits.diskReserve": return "\(option)=\(limits.diskReserve)"
-        case "limits.bytesBeforeConnect": return "\(option)=\(limits.bytesBeforeConnect)"
-        case "limits.loopLag": return "\(option)=\(limits.loopLag.nanoseconds / 1_000_000)ms"
-        default: break
-        }
-        let perListener = "listeners.NAME."
-        if option.hasPrefix(perListener), let listener = record.subject?.listener {
-            return "listeners.\(listener).\(option.dropFirst(perListener.count))"
-        }
-        guard let row = SettingTable.row(spelled: option), let tenant = TenantName(record.tenant)
-        else { return option }
-        return "\(option)=\(row.text(row.read(tenantStore.settings(for: tenant))))"
-    }
 }
 
 extension ReasonCode {

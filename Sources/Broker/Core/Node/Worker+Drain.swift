@@ -10,35 +10,28 @@ extension Worker {
     /// Ends every connection in good order, at the node's rate: SIGTERM.
     package func drain() {
         guard !isDraining else { return }
-        isDraining = true
-        drainCursor = 0
-        findOtherServers()
+        draining.beginShutdown(redirectingTo: otherServers())
         drainSome()
     }
 
+    /// Whether the process is shutting down.
+    package var isDraining: Bool { draining.isStopping }
+
     /// The roster has changed: an operator may have drained this node, or undone that.
     func followDrain() {
-        otherServersHoldUntil = .zero
         let isWanted = host.isClustered && host.nodeRegistry[address.node]?.isDrained == true
-        guard isWanted != isOutOfService else { return }
-        isOutOfService = isWanted
-        drainCursor = 0
-        drainsAt = now
+        draining.setOutOfService(isWanted, now: now)
     }
 
-    private func findOtherServers() {
+    private func otherServers() -> [String] {
         let drained = host.nodeRegistry.nodes.filter(\.value.isDrained).keys
-        otherServers = options.peerDirectory.servers(besides: address.node, drained: Set(drained))
-        // The list is behind a lock: it is not read for each client.
-        otherServersHoldUntil = now + .seconds(1)
+        return options.peerDirectory.servers(besides: address.node, drained: Set(drained))
     }
 
     /// Where else a client is served; nil if it would not understand, or no node says where it is.
     private func serverReference(for session: UnsafeMutablePointer<Session>, turn: Int) -> String? {
-        // A node that stops has left the gossip, and learns nothing new.
-        if !isDraining, now >= otherServersHoldUntil { findOtherServers() }
-        guard !otherServers.isEmpty, session.pointee.machine.version == .v5 else { return nil }
-        return PeerDirectory.reference(otherServers, client: turn)
+        let reference = draining.serverReference(turn: turn, now: now, findServers: otherServers)
+        return session.pointee.windows.version == .v5 ? reference : nil
     }
 
     /// Answers a CONNECT while the node is out of service.
@@ -57,25 +50,10 @@ extension Worker {
             .disconnect(.serverRedirected(isPermanent: false, serverReference: reference)))
     }
 
-    /// A node that keeps running waits for a new connection's CONNECT, to answer it.
-    private func mustGo(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.phase != .closing && (isDraining || session.pointee.phase != .awaitsConnect)
-    }
-
     /// Ends as many connections as the rate allows now.
     func drainSome() {
-        drainsAt = .distantFuture
-        guard isDraining || isOutOfService else { return }
-        while drainCursor < liveGenerations.count {
-            let session = sessions[pointer: Int32(drainCursor)]
-            if liveGenerations[drainCursor] != 0, mustGo(session) {
-                guard nodeLoad.leavers.take(1, limits.drainRate, now: now) else {
-                    drainsAt = now + .milliseconds(10)
-                    return
-                }
-                sendAway(session, Int32(drainCursor))
-            }
-            drainCursor += 1
+        while let index = draining.nextSession(in: sessions, overload, now: now) {
+            sendAway(sessions[pointer: index], index)
         }
     }
 
@@ -100,7 +78,7 @@ extension Worker {
         let ranges = client.debtors.prefix(4).map { "\($0.store) range \($0.number)" }
         let groups =
             groupReturns.isEmpty
-            ? "" : ", and for room in the inboxes of \(groupReturns.count) shared groups"
+            ? "" : ", and for room in the inboxes of \(groupReturns.groupCount) shared groups"
         return "\(sessions.count) clients and \(operations.count) pending operations"
             + (ranges.isEmpty ? "" : ", including some on " + ranges.joined(separator: ", "))
             + groups

@@ -14,60 +14,21 @@ import Policy
 extension Worker {
     // MARK: State
 
-    /// The limits and the pressure of this turn.
-    func refreshLimits() {
-        let epoch = limitStore.epoch
-        if epoch != limitsEpoch {
-            limitsEpoch = epoch
-            limits = limitStore.current
-            turnLengthMax = limits.loopLag.nanoseconds.magnitude
-        }
-        pressure = nodeLoad.pressure
-        if isLate, now >= lateUntil {
-            isLate = false
-            report(.overloadEnded(resource: "loop \(address.worker.rawValue)"))
-        }
-        isShedding = pressure != .none || isLate
-        if pressure != .none { armOverloadTimer() }
-    }
-
     /// The last turn took so many nanoseconds.
     package func recordTurn(_ length: UInt64) {
-        guard length >= turnLengthMax else { return }
+        guard overload.isTooLong(turn: length) else { return }
         metrics.lateTurns &+= 1
-        lateUntil = now + WorkerLimits.lateTime
-        isShedding = true
-        guard !isLate else { return }
-        isLate = true
-        report(
-            .overloadStarted(
-                resource: "loop \(address.worker.rawValue)",
-                value: Int(length / 1_000_000),
-                limit: Int(limits.loopLag.nanoseconds / 1_000_000)))
+        if let event = overload.recordLateTurn(length, now: now) { report(event) }
     }
 
     /// A measurement of the node's memory, on the one loop that takes it.
     package func recordMemory(_ used: Int) {
-        let before = nodeLoad.measured(used, limits)
-        let after = nodeLoad.pressure
-        if before == .none, after != .none {
-            report(.overloadStarted(resource: "memory", value: used, limit: limits.memory))
-        } else if before != .none, after == .none {
-            report(.overloadEnded(resource: "memory"))
-        }
+        if let event = overload.recordMemory(used) { report(event) }
     }
 
     /// Free space on the disk that keeps the node's data.
     package func recordDisk(free: UInt64) {
-        let before = nodeLoad.measuredDisk(free: free, limits)
-        let after = nodeLoad.isOwnDiskFull
-        if !before, after {
-            report(
-                .overloadStarted(
-                    resource: "disk", value: Int(clamping: free), limit: limits.diskReserve))
-        } else if before, !after {
-            report(.overloadEnded(resource: "disk"))
-        }
+        if let event = overload.recordDisk(free: free) { report(event) }
     }
 
     /// A message that would be stored while the disk has no room to spare. True if it was refused,
@@ -92,13 +53,7 @@ extension Worker {
     }
 
     /// Something that concerns the node.
-    package func report(_ event: NodeEvent) {
-        let event = Event.node(event)
-        events.report(event.kind, TenantSlot(0)) {
-            EventRecord(
-                milliseconds: wallTime.milliseconds, tenant: "", subject: nil, event: event)
-        }
-    }
+    package func report(_ event: NodeEvent) { events.report(event, at: wallTime) }
 
     // MARK: New clients
 
@@ -106,7 +61,7 @@ extension Worker {
     func mayEnter(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         if isDraining {
             refuseEntry(.serverUnavailable, EventCause("the node is stopping"), session, index)
-        } else if isOutOfService {
+        } else if draining.isOutOfService {
             turnAway(session, index)
         } else if session.pointee.flags.contains(.tooFast) {
             refuseEntry(
@@ -114,28 +69,27 @@ extension Worker {
                 EventCause(
                     "the address connects too often", "listeners.NAME.connectRatePerAddress"),
                 session, index)
-        } else if nodeLoad.pressure != .none, !mayResume(session) {
-            refuseForMemory(session, index)
-        } else if now < lateUntil {
-            refuseEntry(
-                .serverBusy, EventCause("the event loop is lagging", "limits.loopLag"), session,
-                index)
-        } else if !nodeLoad.takeSeat(limits) {
-            refuseEntry(
-                .serverBusy,
-                EventCause("the node has reached its connection limit", "limits.connections"),
-                session, index)
         } else {
-            session.pointee.flags.insert(.countedInNodeLimit)
-            return true
+            return passesAdmission(session, index)
         }
         return false
     }
 
-    /// What stored sessions have queued goes only when their clients come: they are let in while
-    /// memory is short, if there turns out to be such a session.
-    private func mayResume(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.cold?.connect?.cleanStart == false
+    private func passesAdmission(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+        let cause: EventCause
+        switch overload.admit(
+            mayResume: session.pointee.cold?.connect?.cleanStart == false, now: now)
+        {
+        case .admitted:
+            session.pointee.flags.insert(.countedInNodeLimit)
+            return true
+        case .shortOfMemory: cause = .shortOfMemory
+        case .loopLate: cause = EventCause("the event loop is lagging", "limits.loopLag")
+        case .connectionLimit:
+            cause = EventCause("the node has reached its connection limit", "limits.connections")
+        }
+        refuseEntry(.serverBusy, cause, session, index)
+        return false
     }
 
     /// Asked once it is known whether there is a stored session.
@@ -168,7 +122,7 @@ extension Worker {
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
-        if packet.qos == .atMostOnce, now < lateUntil {
+        if packet.qos == .atMostOnce, overload.isLate(at: now) {
             dropIncoming(.loopLate, packet, Self.name(topic), session)
             return true
         }
@@ -194,7 +148,7 @@ extension Worker {
     ) {
         dropIncoming(.memoryPressure, packet, Self.name(topic), session)
         if packet.qos == .atMostOnce { return }
-        guard session.pointee.machine.version == .v5 else {
+        guard session.pointee.windows.version == .v5 else {
             end(
                 session, index, .disconnect(.serverBusy(reason: EventCause.shortOfMemory.text)),
                 because: .shortOfMemory)
@@ -206,45 +160,26 @@ extension Worker {
 
     /// Reads no more of a publisher until the next look at the memory.
     private func slow(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard !session.pointee.flags.contains(.slowed) else { return }
-        setBusy(session)
-        session.pointee.flags.insert(.slowed)
-        slowed.append(ref(session, index))
-        armOverloadTimer()
+        guard !session.pointee.pause.isFor(.memoryPressure) else { return }
+        pauseInput(session, for: .memoryPressure)
+        overload.slow(ref(session, index), &timers, now: now)
     }
 
     // MARK: While memory is short
 
-    private func armOverloadTimer() {
-        guard !hasOverloadTimer else { return }
-        hasOverloadTimer = true
-        _ = timers.schedule(
-            at: now + WorkerLimits.overloadInterval, token: 0,
-            kind: TimerKind.overload.rawValue)
-    }
-
-    func lookAtMemory() {
-        hasOverloadTimer = false
-        let held = slowed
-        slowed = []
-        for ref in held {
-            withSession(ref) { session, _ in
-                session.pointee.flags.remove(.slowed)
-                if session.pointee.flags.isDisjoint(with: [.inputPaused, .asking]) {
-                    clearBusy(session)
-                }
-            }
+    func overloadTimerFired() {
+        for publisher in overload.timerFired() {
+            withSession(publisher) { session, _ in resumeInput(session, from: .memoryPressure) }
         }
-        if pressure == .over { shedSlowReaders() }
-        if pressure != .none { armOverloadTimer() }
+        if overload.pressure == .over { shedSlowReaders() }
+        if overload.pressure != .none { overload.armTimer(&timers, now: now) }
     }
 
     /// Clients that do not take what was written to them are what can be given up.
     private func shedSlowReaders() {
         var left = WorkerLimits.shedPerLook
-        for index in liveGenerations.indices where liveGenerations[index] != 0 && left > 0 {
-            let session = sessions[pointer: Int32(index)]
-            guard session.pointee.phase == .live,
+        for index in 0..<sessions.cellCount where left > 0 {
+            guard let session = sessions.session(at: index), session.pointee.phase == .live,
                 session.pointee.flags.contains(.outputFull) || hasUncheckedBacklog(session)
             else { continue }
             left -= 1

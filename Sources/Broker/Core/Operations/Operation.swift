@@ -140,7 +140,7 @@ final class InsertTask {
 final class RetainTask {
     let record: SharedBlock
     let origin: PublishOrigin
-    let lane: RetainQueueKey
+    let queue: RetainQueueKey
     let topicHash: UInt64
     let tenant: TenantSlot
     /// Counted for it until its range has.
@@ -150,13 +150,13 @@ final class RetainTask {
     var exhausted: ResourceType?
 
     init(
-        record: SharedBlock, origin: PublishOrigin, lane: RetainQueueKey, topicHash: UInt64,
+        record: SharedBlock, origin: PublishOrigin, queue: RetainQueueKey, topicHash: UInt64,
         tenant: TenantSlot
     ) {
         record.retain()
         self.record = record
         self.origin = origin
-        self.lane = lane
+        self.queue = queue
         self.topicHash = topicHash
         self.tenant = tenant
     }

@@ -13,28 +13,20 @@ extension Worker {
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation,
         _ write: (inout ByteWriter) -> Void
     ) -> Bool {
-        guard operations.count < WorkerLimits.operationsMax else { return false }
-        let token = operations.insert(operation)
-        let refusal = client.propose(store, key: key, token: UInt64(token), now: now, write)
-        if refusal != nil { operations.remove(token) }
-        return refusal == nil
+        submit(operation) { client.propose(store, key: key, token: $0, now: now, write) }
     }
 
     /// Proposes a message for stored sessions. `mayExceedLimits`: its publisher will be paused.
     func propose(
         _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false
     ) -> Bool {
-        guard operations.count < WorkerLimits.operationsMax else { return false }
-        let token = operations.insert(.insert(task))
-        let refusal = InboxKeys.withRoutingKey(batch.bucket) { key in
-            client.propose(
-                .inbox, key: key, token: UInt64(token), now: now, mayExceedLimits: mayExceedLimits
-            ) {
-                $0.append(batch.encoder.bytes)
+        submit(.insert(task)) { token in
+            InboxKeys.withRoutingKey(batch.bucket) { key in
+                client.propose(
+                    .inbox, key: key, token: token, now: now, mayExceedLimits: mayExceedLimits
+                ) { $0.append(batch.encoder.bytes) }
             }
         }
-        if refusal != nil { operations.remove(token) }
-        return refusal == nil
     }
 
     /// Asks the range of `key`.
@@ -42,26 +34,28 @@ extension Worker {
     func ask(
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation, _ query: [UInt8]
     ) -> Bool {
-        guard operations.count < WorkerLimits.operationsMax else { return false }
-        let token = operations.insert(operation)
-        let refusal = client.query(store, key: key, token: UInt64(token), now: now) {
-            $0.append(query)
+        submit(operation) { token in
+            client.query(store, key: key, token: token, now: now) { $0.append(query) }
         }
-        if refusal != nil { operations.remove(token) }
-        return refusal == nil
+    }
+
+    /// Opens `operation` and passes its token to `send`. Returns false if either step is refused.
+    @inline(__always)
+    func submit(_ operation: Operation, _ send: (_ token: UInt64) -> ProposalRefusal?) -> Bool {
+        guard let token = operations.open(operation) else { return false }
+        if send(token) == nil { return true }
+        operations.cancel(token)
+        return false
     }
 
     /// Carries out what the answers of this turn lead to.
     func drainCompletions() {
-        while !completions.isEmpty {
+        while !operations.completions.isEmpty {
             // An answer's consequences may add completions only through the client's next call,
             // never to this list.
+            let completions = operations.completions
             completions.forEach { completion, result in
-                let token = Int32(truncatingIfNeeded: completion.token)
-                let operation =
-                    completion.outstanding == 0
-                    ? operations.remove(token) : operations[pointer: token].pointee
-                complete(operation, completion, result)
+                complete(operations.take(for: completion), completion, result)
             }
             completions.removeAll()
         }
@@ -108,7 +102,7 @@ extension Worker {
             if !isDone { withSession(ref) { resumedReleaseFailed($0, $1) } }
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedMatch(let task): retainedPage(task, completion, result)
-        case .admin(let task): adminResponseReceived(task, completion, result)
+        case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
         case .departure(let task): departed(task, isDone: isDone)
         case .groupJoin(let task, let entry):
@@ -150,42 +144,6 @@ extension Worker {
             restoreMemberships(
                 page.subscriptions, skip: skip, hasMore: page.hasMore, session, index)
         }
-    }
-
-    /// Calls `body` if the session is still there.
-    func withSession(
-        _ ref: SessionRef, _ body: (UnsafeMutablePointer<Session>, Int32) -> Void
-    ) {
-        guard let session = find(ref) else { return }
-        body(session, ref.index)
-    }
-
-    func find(_ ref: SessionRef) -> UnsafeMutablePointer<Session>? {
-        guard ref.index >= 0, Int(ref.index) < liveGenerations.count,
-            liveGenerations[Int(ref.index)] == ref.generation
-        else { return nil }
-        let session = sessions[pointer: ref.index]
-        return session.pointee.phase == .closing ? nil : session
-    }
-
-    func ref(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> SessionRef {
-        SessionRef(index: index, generation: session.pointee.generation)
-    }
-
-    /// The connection token of a session: its slab index and generation, unique on this worker.
-    func connectionToken(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> UInt64 {
-        UInt64(UInt32(bitPattern: index)) << 32 | UInt64(session.pointee.generation)
-    }
-
-    func sessionRef(ofToken token: UInt64) -> SessionRef {
-        SessionRef(
-            index: Int32(truncatingIfNeeded: token >> 32),
-            generation: UInt32(truncatingIfNeeded: token))
-    }
-
-    func sessionName(_ session: UnsafeMutablePointer<Session>) -> SessionName {
-        SessionName(
-            tenant: tenantBytes(session.pointee.tenant), clientID: session.pointee.clientID)
     }
 
     private func connectFailed(

@@ -13,7 +13,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, sentThrough: UInt64
     ) {
         guard let cold = session.pointee.cold else { return }
-        session.pointee.phase = .attaching
+        session.pointee.transition(.attachProposed)
         let name = sessionName(session)
         var command = AttachCommand(
             session: name, principal: session.pointee.principal,
@@ -55,7 +55,7 @@ extension Worker {
         _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
     ) -> StoredWill {
         var writer = ByteWriter(capacity: 128 + will.payload.count)
-        let tenant = tenantBytes(session.pointee.tenant)
+        let tenant = tenants.name(of: session.pointee.tenant)
         let fields = MessageRecordFields(
             qos: will.qos, retain: will.retain, expirySeconds: will.messageExpiry,
             publishedAt: messageTime, publisherHash: session.pointee.publisherHash)
@@ -78,15 +78,15 @@ extension Worker {
         if result.isStored {
             cold.stored = StoredState(result, limits: cold.queueLimits)
         }
-        if result.isStored, !session.pointee.machine.isStored {
+        if result.isStored, !session.pointee.windows.isStored {
             // Without an expiry interval, but there is a session: it is resumed with all that it
             // has, and ends with this connection [MQTT-3.1.2-5].
-            session.pointee.machine = InflightWindows(
-                version: session.pointee.machine.version, isStored: true,
-                receiveMaximum: session.pointee.machine.receiveMaximum)
+            session.pointee.windows = InflightWindows(
+                version: session.pointee.windows.version, isStored: true,
+                receiveMaximum: session.pointee.windows.receiveMaximum)
         }
         for packetID in result.inboundPacketIDs {
-            session.pointee.machine.inbound.restore(unreleased: packetID)
+            session.pointee.windows.restoreInbound(unreleased: packetID)
         }
         cold.stored?.resumedIDs = Set(result.inboundPacketIDs)
         if result.isSessionPresent { checkResumedDeliveries(session) }

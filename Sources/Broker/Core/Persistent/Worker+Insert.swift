@@ -14,7 +14,7 @@ extension Worker {
         round: GroupDiversion.Round? = nil
     ) {
         inserts.begin(
-            tenant: tenantBytes(message.tenant), source: source,
+            tenant: tenants.name(of: message.tenant), source: source,
             expiry: message.remainingSeconds(messageTime),
             terms: insertTerms(message.tenant, groups))
         // Not copied: there are many of them.
@@ -54,7 +54,7 @@ extension Worker {
             tracker: groups.waits ? track(&groups) : nil, tenant: tenant,
             receivers: batch.receivers)
         task.returning = returned
-        guard propose(batch, task, mayExceedLimits: reading >= 0) else {
+        guard propose(batch, task, mayExceedLimits: input.reading != nil) else {
             // Not now: other groups of the same publish are still being counted.
             return refusedInserts.append(task)
         }
@@ -181,9 +181,9 @@ extension Worker {
     /// more waits than may.
     private func waitsForRoom(_ task: InsertTask) -> Bool {
         guard let tracker = task.tracker,
-            case .group(let returned) = trackers[pointer: tracker.index].pointee.origin
+            case .group(let returned) = trackers[tracker].pointee.origin
         else { return false }
-        guard groupReturnBytes <= groupReturnBytesMax else { return false }
+        guard !groupReturns.isOverLimit else { return false }
         let settings = tenants[task.tenant]
         return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
     }

@@ -56,7 +56,7 @@ extension Worker {
 
     private func startOutbox(_ ready: OutboxReadyMessage) {
         let name = ready.publisher.tenant.withRawSpan { TenantName(bytes: $0) }
-        guard let name, let tenant = tenantSlot(name) else {
+        guard let name, let tenant = tenants.register(name) else {
             metrics.damagedFrames &+= 1
             return
         }

@@ -16,7 +16,7 @@ extension Worker {
         let name = sessionName(session)
         let record = message.record()
         var options: OutboxPutCommand.Options = isRedelivery ? .isRedelivery : []
-        if session.pointee.machine.version == .v5, awaitsOutcomes(session) {
+        if session.pointee.windows.version == .v5, awaitsOutcomes(session) {
             options.insert(.isRefusable)
         }
         let command = OutboxPutCommand(
@@ -57,7 +57,7 @@ extension Worker {
     /// Says after so many retries that a publish is stored: meanwhile the client's own window holds
     /// it back, and its outbox empties. At once if much waits already.
     func respondLater(_ serial: UInt32, pause: Int, _ ref: SessionRef) {
-        if pause > 0, retries.count < WorkerLimits.retriesMax / 2,
+        if pause > 0, operations.hasRoomForOptionalRetry,
             isRetried(.outboxPut(ref, serial: serial, pause: pause - 1))
         {
             return
@@ -110,7 +110,7 @@ extension Worker {
             awaitRedelivered(packet.packetID, session, index)
             return false
         }
-        _ = session.pointee.machine.inbound.release(packet.packetID)
+        _ = session.pointee.windows.releaseInbound(packet.packetID)
         if proposeRelease(packet.packetID, .resumedRelease(ref(session, index)), session) {
             return true
         }
@@ -121,7 +121,7 @@ extension Worker {
     /// What does not count against the receive maximum of 5.0, which begins anew with each
     /// connection: publishes of earlier ones that the client has not come back to.
     func resumedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
-        guard !session.pointee.machine.pausesAtLimit else { return 0 }
+        guard !session.pointee.windows.pausesAtLimit else { return 0 }
         return session.pointee.cold?.stored?.resumedIDs.count ?? 0
     }
 

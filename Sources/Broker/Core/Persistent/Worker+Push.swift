@@ -12,12 +12,9 @@ extension Worker {
         let key = InboxKeys.routingKey(message.session)
         // One that is lost with the leader is granted again when the next one calls the roll. Who
         // has done so already gets it, whoever was asked to attach: that one may lead no more.
-        let caller =
-            ownerResyncRequesters.isEmpty
-            ? nil : client.map.descriptor(.inbox, at: key).flatMap { ownerResyncRequesters[$0.id] }
+        let leader = cluster.resyncLeader(at: key, client)
         _ = key.withRawSpan { key in
-            client.send(.inboxCredit, .inbox, key: key, to: caller?.leader, sendBuffer: sendBuffer)
-            {
+            client.send(.inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
                 message.encode(into: &$0)
             }
         }
@@ -28,7 +25,7 @@ extension Worker {
     func credit(
         _ session: UnsafeMutablePointer<Session>, restarts: Bool
     ) -> CreditMessage? {
-        guard session.pointee.machine.isStored, let stored = session.pointee.cold?.stored else {
+        guard session.pointee.windows.isStored, let stored = session.pointee.cold?.stored else {
             return nil
         }
         if restarts { stored.restart() }
@@ -47,10 +44,10 @@ extension Worker {
     /// slowly, the tenant's least.
     func creditMessages(_ session: UnsafeMutablePointer<Session>) -> Int {
         let earned = min(
-            session.pointee.machine.pacer.windowBytes / WorkerLimits.pushCreditBytesPerMessage,
+            session.pointee.windows.pacer.windowBytes / WorkerLimits.pushCreditBytesPerMessage,
             WorkerLimits.pushCreditMessagesMax)
         let most = min(
-            Int(session.pointee.machine.receiveMaximum),
+            Int(session.pointee.windows.receiveMaximum),
             max(earned, WorkerLimits.pushCreditMessages))
         guard session.pointee.flags.contains(.outputFull) else { return most }
         return min(most, tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
@@ -59,7 +56,7 @@ extension Worker {
     /// How many bytes: not more than its bandwidth lets through in a second.
     func creditBytes(_ session: UnsafeMutablePointer<Session>) -> Int {
         guard session.pointee.flags.contains(.metersOutput) else {
-            let window = session.pointee.machine.pacer.windowBytes
+            let window = session.pointee.windows.pacer.windowBytes
             return min(max(window, WorkerLimits.pushCreditBytes), WorkerLimits.pushCreditBytesMax)
         }
         let limit = tenants[session.pointee.tenant].pointee.settings.outboundBytesPerSecond
@@ -141,8 +138,8 @@ extension Worker {
         if session.pointee.flags.contains(.outputHeld), !entry.flags.owesPubrel { return false }
         if entry.flags.qos == 0 { return true }
         // Far behind what is in flight, if the inbox has dropped what was between.
-        return session.pointee.machine.outbound.hasRoom(for: entry.sequence)
-            && (entry.flags.owesPubrel || session.pointee.machine.hasSendQuota)
+        return session.pointee.windows.outbound.hasRoom(for: entry.sequence)
+            && (entry.flags.owesPubrel || session.pointee.windows.hasSendQuota)
     }
 
     func sendWaiting(
@@ -162,7 +159,7 @@ extension Worker {
     ) {
         let sequence = entry.sequence
         if entry.flags.owesPubrel {
-            session.pointee.machine.outbound.open(sequence, .awaitsPubcomp)
+            session.pointee.windows.openOutbound(sequence, .awaitsPubcomp)
             sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
                 reasonCode: .success)
@@ -184,7 +181,7 @@ extension Worker {
                     packetID: OutboundWindow.packetID(of: sequence))
                 defer { options.subscriptionIDs.free() }
                 if qos != .atMostOnce {
-                    session.pointee.machine.outbound.open(
+                    session.pointee.windows.openOutbound(
                         sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
                 }
                 let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
@@ -200,7 +197,7 @@ extension Worker {
                 }
                 stored.sentThrough = max(stored.sentThrough, sequence)
                 if qos == .atMostOnce || !isSent {
-                    session.pointee.machine.outbound.finish(sequence)
+                    session.pointee.windows.finishOutbound(sequence)
                     finishStored(sequence, size: record.count, session, index)
                 } else {
                     stored.openSizes[sequence] = record.count

@@ -52,14 +52,14 @@ extension Worker {
     private func markAcknowledging(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let stored = session.pointee.cold?.stored, !stored.isMarked else { return }
         stored.isMarked = true
-        acknowledging.append(ref(session, index))
+        acknowledging.add(ref(session, index))
     }
 
     /// End of turn: one command for each session that acknowledged something, and more credit for
     /// those that have used half of theirs, be it for QoS 0.
     func flushAcknowledgements() {
-        guard !acknowledging.isEmpty else { return }
-        for ref in acknowledging {
+        guard !acknowledging.due.isEmpty else { return }
+        for ref in acknowledging.due {
             guard let session = find(ref), let stored = session.pointee.cold?.stored else {
                 continue
             }
@@ -72,7 +72,7 @@ extension Worker {
                 grantCredit(session, restarts: false)
             }
         }
-        acknowledging.removeAll(keepingCapacity: true)
+        acknowledging.removeDue()
     }
 
     private func proposeAcknowledgements(
@@ -100,7 +100,7 @@ extension Worker {
         } else {
             // The range takes nothing now: keep them for the next turn.
             stored.acknowledgements = entries + stored.acknowledgements
-            retryAcknowledging.append(ref)
+            acknowledging.retryNextTurn(ref)
         }
     }
 
@@ -126,7 +126,7 @@ extension Worker {
             stored.committed.remove(sequence) != nil
         {
             stored.unreleased.removeFirst()
-            guard session.pointee.machine.completeReceived(sequence) else { continue }
+            guard session.pointee.windows.completeReceived(sequence) else { continue }
             sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
                 reasonCode: .success)

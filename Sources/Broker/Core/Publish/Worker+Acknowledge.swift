@@ -13,24 +13,24 @@ extension Worker {
             handlePubrel(packetID, session, index)
             return
         }
-        if type == .puback, session.pointee.machine.isStored, finishLeased(packetID, session) {
+        if type == .puback, session.pointee.windows.isStored, finishLeased(packetID, session) {
             sendQueued(session, index)
             return
         }
         let verdict =
             type == .puback
-            ? session.pointee.machine.receivePuback(
+            ? session.pointee.windows.receivePuback(
                 packetID: packetID, reasonCode: packet.reasonCode)
             : type == .pubrec
-                ? session.pointee.machine.receivePubrec(
+                ? session.pointee.windows.receivePubrec(
                     packetID: packetID, reasonCode: packet.reasonCode)
-                : session.pointee.machine.receivePubcomp(packetID: packetID)
+                : session.pointee.windows.receivePubcomp(packetID: packetID)
         switch verdict {
         case .finished(let sequence, let isRefused):
-            session.pointee.machine.recordFinished(1, now: now)
+            session.pointee.windows.recordFinished(1, now: now)
             recordConfirmed(type, packetID, isRefused: isRefused, session)
             if isRefused { countRefused(type, session) }
-            if session.pointee.machine.isStored {
+            if session.pointee.windows.isStored {
                 acknowledgeStored(sequence, .finished, session, index)
             } else if let share = session.pointee.cold?.share {
                 finishFlight(sequence, share, session)
@@ -75,13 +75,13 @@ extension Worker {
     private func handlePubrel(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        let reasonCode = session.pointee.machine.receivePubrel(packetID: packetID)
-        if session.pointee.machine.isStored, reasonCode == .success {
+        let reasonCode = session.pointee.windows.receivePubrel(packetID: packetID)
+        if session.pointee.windows.isStored, reasonCode == .success {
             releaseStored(packetID, session, index)
         } else {
             sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: reasonCode)
         }
-        resumeInputIfHeld(session, index)
+        resumeInput(session, from: .openPublishes)
     }
 
     /// The outcome of a publish. 3.x has no word for a failure, and nobody has one for an outcome
@@ -98,7 +98,7 @@ extension Worker {
                 .disconnect(.serverBusy(reason: "the outcome of a publish is unknown")))
         } else if case .queueFull = outcome, !refusesWhenFull(session) {
             completePublish(serial, count: count, .success, session, index)
-        } else if outcome.reasonCode.isFailure, session.pointee.machine.version != .v5 {
+        } else if outcome.reasonCode.isFailure, session.pointee.windows.version != .v5 {
             end(
                 session, index, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
                 because: publishFailureCause(outcome.reasonCode))
@@ -110,7 +110,7 @@ extension Worker {
     /// Whether the publisher is denied a successful acknowledgement when a full queue refuses.
     /// MQTT 3.x has no negative acknowledgement, so by default Apus only counts and logs the drop.
     func refusesWhenFull(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.machine.version == .v5
+        session.pointee.windows.version == .v5
             || tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
     }
 
@@ -121,10 +121,10 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         for number in 0..<count {
-            session.pointee.machine.inbound.complete(serial &+ number, reasonCode)
+            session.pointee.windows.completeInbound(serial &+ number, reasonCode)
         }
-        while let entry = session.pointee.machine.inbound.popDone() {
-            if entry.reasonCode.isFailure, session.pointee.machine.version != .v5 {
+        while let entry = session.pointee.windows.nextAcknowledgement() {
+            if entry.reasonCode.isFailure, session.pointee.windows.version != .v5 {
                 // 3.x has no word for a refusal, and PUBACK would promise what was not done.
                 end(
                     session, index,
@@ -140,24 +140,24 @@ extension Worker {
         // Keep alive does not run against a client that waits for us.
         session.pointee.lastReceived = now
         // A client that knows no receive maximum is held until there is room again.
-        if !session.pointee.machine.pausesAtLimit
-            || session.pointee.machine.inbound.waitingCount
+        if !session.pointee.windows.pausesAtLimit
+            || session.pointee.windows.inbound.waitingCount
                 < Int(session.pointee.agreed.receiveMaximum)
         {
             session.pointee.flags.remove(.readsAhead)
-            resumeInputIfHeld(session, index)
-        } else if session.pointee.machine.inbound.waitingCount < receiveLimit(session) {
-            resumeInputIfHeld(session, index)
+            resumeInput(session, from: .openPublishes)
+        } else if session.pointee.windows.inbound.waitingCount < receiveLimit(session) {
+            resumeInput(session, from: .openPublishes)
         }
     }
 
     /// Sends what waits in a transient session's queue, as far as window and socket allow.
     func sendQueued(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard !awaitsWithdrawal(session, index) else { return }
-        let queuedBefore = session.pointee.machine.queue.count
+        let queuedBefore = session.pointee.windows.queue.count
         defer {
             if session.pointee.flags.contains(.delaysPublishers) {
-                recordDequeued(queuedBefore - session.pointee.machine.queue.count, session, index)
+                recordDequeued(queuedBefore - session.pointee.windows.queue.count, session, index)
             }
             resumeReplays(session)
         }
@@ -165,14 +165,14 @@ extension Worker {
             sendWaiting(stored, session, index)
             guard stored.waiting.isEmpty else { return }
         }
-        while !session.pointee.machine.queue.isEmpty {
-            let first = session.pointee.machine.queue.first
+        while !session.pointee.windows.queue.isEmpty {
+            let first = session.pointee.windows.queue.first
             let isQoS0 = first.qos == .atMostOnce
             if isQoS0 ? isOutputFull(session) : isOutputBlocked(session) { return }
-            if !isQoS0, !session.pointee.machine.hasSendQuota { return }
+            if !isQoS0, !session.pointee.windows.hasSendQuota { return }
             if first.flight != 0, session.pointee.flags.contains(.sharesFull) { return }
-            let queued = session.pointee.machine.queue.removeFirst()
-            countMemory(-queued.record.count, session.pointee.tenant)
+            let queued = session.pointee.windows.dequeue()
+            tenants.countMemory(-queued.record.count, session.pointee.tenant)
             deliverQueued(queued, session, index)
             queued.releaseAll()
         }

@@ -29,7 +29,8 @@ extension Worker {
         _ type: PacketType, _ start: Int, _ bytes: RawSpan,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Int? {
-        guard session.pointee.phase == .live, !session.pointee.machine.isStored, !isDebugging,
+        guard session.pointee.phase == .live, !session.pointee.windows.isStored,
+            !tenants.isAnyDebugged,
             !session.pointee.flags.contains(.metersInput), !holdsLeases(session)
         else { return nil }
         let count = bytes.withUnsafeBytes { buffer -> Int in
@@ -73,15 +74,15 @@ extension Worker {
         case .pubcomp:
             return finish(packets, .awaitsPubcomp, .qos2Confirmed, session, index)
         case .pubrec:
-            let count = session.pointee.machine.outbound.advance(
+            let count = session.pointee.windows.advanceOutbound(
                 packets, from: .awaitsPubrec, to: .awaitsPubcomp)
             respond(packets, count, with: .pubrel, session)
-            events.metrics.count(.qos2Received, tenant, by: count)
+            events.count(.qos2Received, tenant, by: count)
             return count
         case .pubrel:
             let count = release(packets, session)
             respond(packets, count, with: .pubcomp, session)
-            if count > 0 { resumeInputIfHeld(session, index) }
+            if count > 0 { resumeInput(session, from: .openPublishes) }
             return count
         case .connect, .connack, .publish, .subscribe, .suback, .unsubscribe, .unsuback, .pingreq,
             .pingresp, .disconnect, .auth:
@@ -93,10 +94,10 @@ extension Worker {
         _ packets: UnsafeRawBufferPointer, _ phase: OutboundWindow.Phase, _ kind: EventKind,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Int {
-        let count = session.pointee.machine.outbound.advance(packets, from: phase, to: .finished)
+        let count = session.pointee.windows.advanceOutbound(packets, from: phase, to: .finished)
         guard count > 0 else { return 0 }
-        session.pointee.machine.recordFinished(count, now: now)
-        events.metrics.count(kind, session.pointee.tenant, by: count)
+        session.pointee.windows.recordFinished(count, now: now)
+        events.count(kind, session.pointee.tenant, by: count)
         if let share = session.pointee.cold?.share { endRuns(count, share, session) }
         sendQueued(session, index)
         return count
@@ -107,7 +108,7 @@ extension Worker {
     ) -> Int {
         var count = 0
         while count &* AckEncoding.plainSize < packets.count,
-            session.pointee.machine.inbound.release(UInt16(bigEndian: packetID(packets, count)))
+            session.pointee.windows.releaseInbound(UInt16(bigEndian: packetID(packets, count)))
         {
             count &+= 1
         }

@@ -26,7 +26,7 @@ extension Worker {
             return
         }
         guard let topic = resolveTopic(packet, bytes, session, index) else { return }
-        if isShedding, shed(packet, topic, session, index) { return }
+        if overload.isShedding, shed(packet, topic, session, index) { return }
         if let refusal = refusal(of: packet, topic, bytes, session, index) {
             refusePublish(packet, topic, refusal, session, index)
             return
@@ -35,7 +35,7 @@ extension Worker {
         if packet.isRepeatable, mayRepeat(packet, session) { run.begin(packet) }
         withMessage(packet, header, topic, bytes, session) { message in
             if case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
-                session.pointee.machine.isStored
+                session.pointee.windows.isStored
             {
                 putIntoOutbox(
                     &message, packetID: packet.packetID, isRedelivery: packet.dup, serial: serial,
@@ -59,7 +59,7 @@ extension Worker {
         withMessage(packet, header, topic, bytes, session) { message in
             if mustWaitForRetain(message, origin) {
                 publish(&message, origin, from: session, index)
-            } else if let plan = run.plan, run.changes == routes.changes {
+            } else if let plan = run.plan, run.changes == routing.changes {
                 fanOut(&message, plan, origin)
             } else {
                 routeRun(&message, origin)
@@ -73,7 +73,7 @@ extension Worker {
     ) -> Bool {
         tenants[session.pointee.tenant].pointee.settings.publishesPerSecond == 0
             && !(session.pointee.access?.isAsked ?? false)
-            && !(packet.qos == .exactlyOnce && session.pointee.machine.isStored)
+            && !(packet.qos == .exactlyOnce && session.pointee.windows.isStored)
     }
 
     /// Who waits for the outcome: the window entry of a QoS 1 or 2 PUBLISH, which is opened; nil if
@@ -85,7 +85,7 @@ extension Worker {
     ) -> PublishOrigin? {
         if packet.qos == .atMostOnce { return PublishOrigin.none }
         guard let serial = openPublish(packet, session, index) else { return nil }
-        if isDebugging { recordOpened(packet, topic, session) }
+        if tenants.isAnyDebugged { recordOpened(packet, topic, session) }
         return .session(ref(session, index), serial: serial)
     }
 
@@ -139,7 +139,7 @@ extension Worker {
         return OriginalFrame(
             bytes: UnsafeRawBufferPointer(rebasing: buffer[start..<header.body.end]),
             variant: FrameCache.variant(
-                session.pointee.machine.version, packet.qos, retain: false),
+                session.pointee.windows.version, packet.qos, retain: false),
             packetIDOffset: packet.topic.end &- start)
     }
 
@@ -148,7 +148,7 @@ extension Worker {
     private func names(of session: UnsafeMutablePointer<Session>) -> PublisherNames {
         PublisherNames(
             session: session,
-            tenant: tenantNames[Int(session.pointee.tenant.index)].withUnsafeBytes { $0 },
+            tenant: tenants.nameBytes(of: session.pointee.tenant),
             clientID: session.pointee.names.clientID)
     }
 
@@ -182,14 +182,6 @@ extension Worker {
         aliasTopic.removeAll()
         aliasTopic.append(cold.inboundAliases[alias - 1])
         return aliasTopic.bytes
-    }
-
-    func coldState(_ session: UnsafeMutablePointer<Session>) -> SessionColdState {
-        if let cold = session.pointee.cold { return cold }
-        let cold = SessionColdState()
-        session.pointee.cold = cold
-        coldStateCount += 1
-        return cold
     }
 
     /// Why a PUBLISH is refused; the rows of Docs/REFUSALS.md.
@@ -296,10 +288,10 @@ extension Worker {
             refusal == .topicReserved || refusal == .notAuthorized && dropsDeniedPublish(session)
         if staysConnected, packet.qos == .atMostOnce { return }
         let announced = refusal == .qosNotSupported || refusal == .retainNotSupported
-        let is5 = session.pointee.machine.version == .v5
+        let is5 = session.pointee.windows.version == .v5
         if packet.qos != .atMostOnce, is5 && !announced || staysConnected {
             guard let serial = openPublish(packet, session, index) else { return }
-            if isDebugging { recordOpened(packet, topic, session) }
+            if tenants.isAnyDebugged { recordOpened(packet, topic, session) }
             completePublish(serial, is5 ? refusal.reasonCode : .success, session, index)
             return
         }
@@ -351,7 +343,7 @@ extension Worker {
         if cold.authorization != nil { return false }
         if cold.publishBucket.take(1, TokenRate(perSecond: limit), now: now) { return false }
         discard(packet, bytes, limit, session)
-        if session.pointee.machine.version == .v5 {
+        if session.pointee.windows.version == .v5 {
             disconnect(
                 session, index, .messageRateTooHigh, .disconnect(.exceedPubRate(limit: limit)))
         } else {
@@ -384,11 +376,11 @@ extension Worker {
     ) -> UInt32? {
         let limit = receiveLimit(session)
         var resumed = 0
-        if session.pointee.machine.isStored, session.pointee.machine.inbound.unreleased.count > 0 {
+        if session.pointee.windows.isStored, session.pointee.windows.inbound.unreleased.count > 0 {
             guard settleResumed(packet, session, index) else { return nil }
             resumed = resumedCount(session)
         }
-        let verdict = session.pointee.machine.receivePublish(
+        let verdict = session.pointee.windows.receivePublish(
             packetID: packet.packetID, qos: packet.qos, limit: limit + resumed)
         switch verdict {
         case .publish(let serial, let isLast):
@@ -436,12 +428,8 @@ extension Worker {
         let publisher = message.publisherHash
         if !retain(&message, origin) {
             let key = RetainQueueKey(publisherHash: publisher, isOutbox: false)
-            let ref = ref(session, index)
-            // An acknowledgement may have let it go on meanwhile.
-            if retainQueues[key]?.held.contains(ref) == false {
-                retainQueues[key]?.held.append(ref)
-            }
-            holdInput(session)
+            retainOrder.recordPaused(ref(session, index), key)
+            pauseInput(session, for: .openPublishes)
         }
     }
 
@@ -468,7 +456,7 @@ extension Worker {
             }
         case .outbox(let task): finishOutbox(task, outcome)
         case .group(let task): finishReturn(task, outcome)
-        case .admin(let ticket): finishAdminRequest(ticket, outcome)
+        case .admin(let ticket): admin.publishFinished(ticket, outcome)
         }
     }
 }

@@ -29,7 +29,7 @@ extension Worker {
         _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) -> Int? {
-        guard let plan = run.plan, run.changes == routes.changes, isUndisturbed,
+        guard let plan = run.plan, run.changes == routing.changes, isUndisturbed,
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
@@ -51,7 +51,7 @@ extension Worker {
             plan.ownTokens.first.map { filters.subscribers(FilterToken($0)) }
             ?? UnsafeBufferPointer(start: nil, count: 0)
         guard receivers.count <= sliceAbove else { return nil }
-        let serial = session.pointee.machine.inbound.nextSerial
+        let serial = session.pointee.windows.inbound.nextSerial
         let batch = batch(
             from: start, bytes, countMax: .max, to: receivers, waits: !plan.addresses.isEmpty,
             session)
@@ -60,7 +60,7 @@ extension Worker {
         bytes.withUnsafeBytes {
             let packets = UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end])
             if !receivers.isEmpty {
-                events.metrics.count(.delivered, tenant, by: batch.count)
+                events.count(.delivered, tenant, by: batch.count)
                 copy(packets, batch.count, run.first.qos, tenant, to: receivers)
             }
             if plan.addresses.isEmpty {
@@ -74,7 +74,8 @@ extension Worker {
 
     /// Nothing under way concerns every message.
     private var isUndisturbed: Bool {
-        !isShedding && !isReauthorizing && !isDebugging && retainQueues.isEmpty
+        !overload.isShedding && !authorizations.isReauthorizing && !tenants.isAnyDebugged
+            && retainOrder.isEmpty
     }
 
     /// The packets like the first of the run that these receivers can take together, at most
@@ -86,7 +87,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) -> PublishBatch? {
         let qos = run.first.qos
-        let terms = copyTerms(receivers, session.pointee.machine.version, qos)
+        let terms = copyTerms(receivers, session.pointee.windows.version, qos)
         guard let terms else {
             run.isCopied = false
             return nil
@@ -102,7 +103,7 @@ extension Worker {
         guard batch.count > 0 else { return nil }
         metrics.packetsIn &+= UInt64(batch.count)
         metrics.publishesIn &+= UInt64(batch.count)
-        events.metrics.count(.disted, session.pointee.tenant, by: batch.count)
+        events.count(.disted, session.pointee.tenant, by: batch.count)
         return batch
     }
 
@@ -110,7 +111,7 @@ extension Worker {
         from start: PublishBatchStart, _ bytes: RawSpan, countMax: Int, sizeMax: Int, waits: Bool,
         _ session: UnsafeMutablePointer<Session>
     ) -> PublishBatch {
-        let version = session.pointee.machine.version
+        let version = session.pointee.windows.version
         let qos = run.first.qos
         let endMax = start.offset &+ WorkerLimits.publishBatchBytesMax
         var batch = PublishBatch(end: start.offset)
@@ -120,7 +121,7 @@ extension Worker {
             let packet = PublishPacket.decode(header, bytes, version, like: run.first)
         {
             if qos != .atMostOnce {
-                let isPassed = session.pointee.machine.inbound.pass(
+                let isPassed = session.pointee.windows.passInbound(
                     packetID: packet.packetID, qos: qos, isDone: !waits)
                 guard isPassed else { break }
                 packetIDOffsets[batch.count] = packet.topic.end &- start.offset
@@ -142,7 +143,7 @@ extension Worker {
         _ qos: QoS, waits: Bool, _ session: UnsafeMutablePointer<Session>
     ) -> Int {
         min(
-            session.pointee.machine.publishRoom(
+            session.pointee.windows.publishRoom(
                 qos, limit: receiveLimit(session), waits: waits),
             PacketIDOffsets.countMax)
     }
@@ -157,11 +158,11 @@ extension Worker {
             let session = sessions[pointer: receiver.session]
             let options = SubscriptionOptions(rawValue: receiver.options)
             guard session.pointee.takesCopies, receiver.subscriptionID == 0, !options.noLocal,
-                (session.pointee.machine.version == .v5) == (version == .v5)
+                (session.pointee.windows.version == .v5) == (version == .v5)
             else { return nil }
             terms.packetSize = min(terms.packetSize, Int(session.pointee.packetSizeMax))
             guard qos != .atMostOnce else { continue }
-            let room = session.pointee.machine.sendRoom
+            let room = session.pointee.windows.sendRoom
             guard options.maximumQoS >= qos, room > 0 else { return nil }
             terms.count = min(terms.count, room)
         }
@@ -176,24 +177,24 @@ extension Worker {
         guard let bytes = packets.baseAddress else { return }
         for receiver in receivers {
             let session = sessions[pointer: receiver.session]
-            let destination = reserve(packets.count, session)
+            let destination = output.reserve(packets.count, session)
             destination.copyMemory(from: bytes, byteCount: packets.count)
             if qos != .atMostOnce {
-                var packetID = session.pointee.machine.openOutbound(qos, count: count)
+                var packetID = session.pointee.windows.openOutbound(qos, count: count)
                 for number in 0..<count {
                     destination.storeBytes(
                         of: packetID.bigEndian, toByteOffset: packetIDOffsets[number],
                         as: UInt16.self)
                     packetID = OutboundWindow.packetID(behind: packetID)
                 }
-                session.pointee.machine.pacer.recordSent(bytes: packets.count, now: now)
+                session.pointee.windows.pacer.recordSent(bytes: packets.count, now: now)
             }
-            wrote(packets.count, session)
+            output.wrote(packets.count, session)
             checkOutput(session)
         }
         metrics.publishesOut &+= UInt64(count &* receivers.count)
         metrics.bytesOut &+= UInt64(packets.count &* receivers.count)
-        events.metrics.count(qos.pushed, tenant, by: count &* receivers.count)
+        events.count(qos.pushed, tenant, by: count &* receivers.count)
     }
 
     /// Their receivers have them: PUBACK or PUBREC for each.
@@ -202,11 +203,11 @@ extension Worker {
     ) {
         let qos = run.first.qos
         // Behind others that wait, they have been opened and leave in their turn.
-        guard qos != .atMostOnce, session.pointee.machine.inbound.isEmpty else { return }
+        guard qos != .atMostOnce, session.pointee.windows.inbound.isEmpty else { return }
         sendAcknowledgements(qos == .atLeastOnce ? .puback : .pubrec, count, session) {
             packets.loadUnaligned(fromByteOffset: packetIDOffsets[$0], as: UInt16.self)
         }
-        events.metrics.count(
+        events.count(
             qos == .atLeastOnce ? .pubAcked : .pubReced, session.pointee.tenant, by: count)
     }
 
@@ -216,7 +217,7 @@ extension Worker {
         // Above QoS 0 nothing is dropped: one by one they would only be more.
         let mayDrop = run.first.qos == .atMostOnce
         return addresses.allSatisfy {
-            !isLost($0.address.node) && $0.tokenCount <= UInt16.max
+            !cluster.isLost($0.address.node) && $0.tokenCount <= UInt16.max
                 && !(mayDrop && isCrowded($0.address))
         }
     }
@@ -230,7 +231,7 @@ extension Worker {
         to plan: RoutePlan, _ serial: UInt32,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        let version = session.pointee.machine.version
+        let version = session.pointee.windows.version
         var groups = GroupCount(
             origin: .batch(ref(session, index), serial: serial, count: UInt32(batch.count)),
             waits: run.first.qos != .atMostOnce)
@@ -281,7 +282,8 @@ extension Worker {
         _ batch: EncodedPublishBatch, _ tenant: TenantSlot, _ token: FilterToken
     ) -> Bool {
         let receivers = filters.subscribers(token)
-        guard !isReauthorizing, !isDebugging, receivers.count <= sliceAbove,
+        guard !authorizations.isReauthorizing, !tenants.isAnyDebugged,
+            receivers.count <= sliceAbove,
             let terms = copyTerms(receivers, batch.version, batch.qos),
             terms.count >= batch.count, terms.packetSize >= batch.packetSize
         else { return false }
@@ -294,7 +296,7 @@ extension Worker {
                 start = packet.end
             }
         }
-        events.metrics.count(.delivered, tenant, by: batch.count)
+        events.count(.delivered, tenant, by: batch.count)
         copy(batch.packets, batch.count, batch.qos, tenant, to: receivers)
         return true
     }

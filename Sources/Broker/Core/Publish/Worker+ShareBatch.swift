@@ -37,7 +37,7 @@ extension Worker {
                 waits: false, session)
             guard let batch else { return nil }
             plan.groups[0].turn.giveMore(batch.count - 1)
-            let first = sessions[pointer: index].pointee.machine.outbound.next
+            let first = sessions[pointer: index].pointee.windows.outbound.next
             bytes.withUnsafeBytes {
                 let packets = UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end])
                 copy(packets, batch.count, qos, session.pointee.tenant, to: receiver)
@@ -70,7 +70,7 @@ extension Worker {
         of packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
         _ session: UnsafeMutablePointer<Session>
     ) -> SharedBlock {
-        let version = session.pointee.machine.version
+        let version = session.pointee.windows.version
         var block: SharedBlock?
         withCommonMessage(bytes, session) { message in
             let whole = SharedBlock.allocate(count: EncodedPublishBatch.size(message, packets))

@@ -92,22 +92,6 @@ struct ReplayPage {
     var bytes = 0
 }
 
-/// The replays of one session.
-struct SessionReplays {
-    /// Those that wait until the client has taken what it has.
-    var waiting: [ReplayTask] = []
-    /// Those that wait for pages under way, which may need all the room that the client has. Empty
-    /// if there are none.
-    var line: [ReplayTask] = []
-    /// Messages that pages under way may bring, together.
-    var asked = 0
-    /// All under way, those waiting included.
-    var active: [ReplayTask] = []
-    /// The newest retained message that came live meanwhile, by its topic's hash: it is not sent
-    /// once more, and nothing older behind it. At most `WorkerLimits.liveNotesMax`.
-    var live: [UInt64: LiveNote] = [:]
-}
-
 /// A retained message that came to a session live while it was being sent retained ones.
 struct LiveNote {
     var version: UInt64

@@ -36,48 +36,20 @@ extension Worker {
             subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
-                tenant: tenantBytes(session.pointee.tenant), topic: entry.filter)
+                tenant: tenants.name(of: session.pointee.tenant), topic: entry.filter)
             task.position = RetainPosition(key: key)
         }
         task.holder = holder
         holder.replaying += 1
-        session.pointee.flags.insert(.replays)
-        replays[session.pointee.generation, default: SessionReplays()].active.append(task)
+        replays.start(task, session)
         askRetained(task, session)
     }
 
     /// Subscriptions have ended or begun anew.
     func cancelReplays(of filters: Set<[UInt8]>, _ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.flags.contains(.replays),
-            var own = replays.removeValue(forKey: session.pointee.generation)
-        else { return }
-        let cancelled = own.active.filter { filters.contains($0.filter) }
-        for task in cancelled {
-            task.isCancelled = true
-            own.asked -= task.asked
-        }
-        own.active.removeAll(where: \.isCancelled)
-        own.waiting.removeAll(where: \.isCancelled)
-        own.line.removeAll(where: \.isCancelled)
-        keep(own, of: session)
+        guard let cancelled = replays.cancel(filters, session) else { return }
         for task in cancelled { settle(task, session) }
         advanceLine(session)
-    }
-
-    /// What came live is of use until the control packet under way has been carried out.
-    private func keep(_ own: SessionReplays, of session: UnsafeMutablePointer<Session>) {
-        if own.active.isEmpty, !session.pointee.flags.contains(.busy) {
-            session.pointee.flags.remove(.replays)
-        } else {
-            replays[session.pointee.generation] = own
-        }
-    }
-
-    /// The session has ended.
-    func dropReplays(_ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.flags.contains(.replays) else { return }
-        session.pointee.flags.remove(.replays)
-        replays[session.pointee.generation] = nil
     }
 
     /// A replay has ended, or waits for the client: it does not hold the connection back any more.
@@ -110,7 +82,7 @@ extension Worker {
 
     func replaySettled(_ holder: SubscribeTask, _ session: UnsafeMutablePointer<Session>) {
         holder.replaying -= 1
-        if holder.replaying == 0 { clearBusy(session) }
+        if holder.replaying == 0 { resumeInput(session, from: .controlPacket) }
     }
 
     /// Asks for the next page, or waits: until the client has taken what it has, or for pages under
@@ -125,29 +97,23 @@ extension Worker {
             }
             return
         }
-        let free = room - asked(session)
+        let free = room - replays.requestedCount(session)
         if free <= 0 {
-            replays[session.pointee.generation]?.line.append(task)
+            replays.waitForPages(task)
         } else if host.home(of: .retain, at: task.position.key) != nil {
             // One page for each turn, so that nobody else waits for the whole.
-            localReplays.append(task)
+            replays.scheduleLocalPage(task)
         } else {
             askPage(task, free, session)
         }
     }
 
-    /// Messages that the pages under way may bring.
-    private func asked(_ session: UnsafeMutablePointer<Session>) -> Int {
-        replays[session.pointee.generation]?.asked ?? 0
-    }
-
     /// Room that pages under way had taken is free: whoever waited for it asks.
     private func advanceLine(_ session: UnsafeMutablePointer<Session>) {
-        let generation = session.pointee.generation
-        while replays[generation]?.line.isEmpty == false {
+        while replays.hasWaitingForPages(session) {
             let room = replayRoom(session)
-            if room > 0, room <= asked(session) { return }
-            guard let task = replays[generation]?.line.removeFirst() else { return }
+            if room > 0, room <= replays.requestedCount(session) { return }
+            guard let task = replays.nextWaitingForPages(session) else { return }
             askRetained(task, session)
         }
     }
@@ -155,7 +121,7 @@ extension Worker {
     private func askPage(
         _ task: ReplayTask, _ room: Int, _ session: UnsafeMutablePointer<Session>
     ) {
-        let tenant = tenantBytes(session.pointee.tenant)
+        let tenant = tenants.name(of: session.pointee.tenant)
         // The filters of a SUBSCRIBE ask together; who waits for a silent range keeps no room.
         let sharers = task.isFailing ? room : max(task.holder?.replaying ?? 1, 1)
         let messagesMax = min(
@@ -170,27 +136,24 @@ extension Worker {
             replayFailed(task, session)
             return
         }
-        task.asked = messagesMax
-        replays[session.pointee.generation]?.asked += messagesMax
+        replays.beginPage(of: task, messagesMax: messagesMax)
     }
 
     /// Sends the next page of replays whose range is homed here. True if there is more to send.
     func advanceLocalReplays() -> Bool {
-        guard !localReplays.isEmpty else { return false }
-        let due = localReplays
-        localReplays.removeAll(keepingCapacity: true)
-        for task in due {
+        guard replays.hasLocalPages else { return false }
+        for task in replays.takeLocalPages() {
             guard !task.isCancelled, let session = find(task.session),
                 session.pointee.phase == .live
             else { continue }
             walkPage(task, session)
         }
-        return !localReplays.isEmpty
+        return replays.hasLocalPages
     }
 
     /// Messages go from where they are kept to the client's output, as long as it takes them.
     private func walkPage(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
-        let room = replayRoom(session) - asked(session)
+        let room = replayRoom(session) - replays.requestedCount(session)
         guard room > 0, let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
         else { return askRetained(task, session) }
@@ -199,7 +162,7 @@ extension Worker {
         var page = ReplayPage()
         let end = machine.walk(
             RetainWalk(
-                tenant: tenantBytes(session.pointee.tenant), filter: task.filter,
+                tenant: tenants.name(of: session.pointee.tenant), filter: task.filter,
                 cursor: task.position.cursor,
                 messagesMax: min(room, task.left, WorkerLimits.retainedPageMessages)),
             engine: home.engine
@@ -227,18 +190,18 @@ extension Worker {
 
     /// Whether the range of a stored session's queue would take what is replayed.
     private func mayStore(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        !session.pointee.machine.isStored
+        !session.pointee.windows.isStored
             || client.hasRoom(.inbox, key: InboxKeys.routingKey(sessionName(session)))
     }
 
     /// Whether the client would get another message at once.
     private func takesMore(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.machine.queue.isEmpty && !isOutputFull(session)
+        session.pointee.windows.queue.isEmpty && !isOutputFull(session)
     }
 
     /// Goes on when the client has taken something.
     private func wait(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
-        replays[session.pointee.generation]?.waiting.append(task)
+        replays.waitForClient(task)
         settle(task, session)
     }
 
@@ -247,7 +210,7 @@ extension Worker {
         guard let key = task.survey else { return }
         var query = ByteWriter(capacity: 64)
         RetainQuery.writeList(
-            tenant: tenantBytes(session.pointee.tenant), filter: task.filter, messagesMax: 1,
+            tenant: tenants.name(of: session.pointee.tenant), filter: task.filter, messagesMax: 1,
             into: &query)
         if !ask(.retain, key, .retainedMatch(task), query.array) { replayFailed(task, session) }
     }
@@ -261,7 +224,7 @@ extension Worker {
             return isFull ? 0 : replaysMax(session) - stored.depthEstimate.messages
         }
         // What would have to wait for the client is better left where it is.
-        return session.pointee.machine.queue.isEmpty ? replaysMax(session) : 0
+        return session.pointee.windows.queue.isEmpty ? replaysMax(session) : 0
     }
 
     /// Replayed messages leave half of a session's queue free: for live ones, and for those that
@@ -273,20 +236,15 @@ extension Worker {
 
     /// The client has taken something: pages that waited for that are asked for.
     func resumeReplays(_ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.flags.contains(.replays),
-            let waiting = replays[session.pointee.generation]?.waiting, !waiting.isEmpty,
-            replayRoom(session) > 0
-        else { return }
-        replays[session.pointee.generation]?.waiting = []
-        for task in waiting { askRetained(task, session) }
+        guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
+        for task in replays.takeWaitingForClient(session) { askRetained(task, session) }
     }
 
     func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
         guard !task.isCancelled, let session = find(task.session),
             session.pointee.phase == .live
         else { return }
-        replays[session.pointee.generation]?.asked -= task.asked
-        task.asked = 0
+        replays.endPage(of: task)
         guard completion.status == .done, let response = RetainResponse(result) else {
             replayFailed(task, session)
             advanceLine(session)
@@ -337,7 +295,7 @@ extension Worker {
     }
 
     private func endReplay(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
-        forget(task, session)
+        replays.finish(task, session)
         task.hasEnded = true
         if task.inserting == 0 { settle(task, session) }
         report(.retainMsgMatched, session) {
@@ -373,17 +331,10 @@ extension Worker {
         return nil
     }
 
-    private func forget(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
-        guard var own = replays.removeValue(forKey: session.pointee.generation) else { return }
-        own.active.removeAll { $0 === task }
-        keep(own, of: session)
-    }
-
     /// A range that does not answer is asked again a little later, as long as it takes.
     private func replayFailed(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
-        // Half of the retries are for messages and wills.
-        if retries.count >= WorkerLimits.retriesMax / 2 || !isRetried(.replay(task)) {
-            forget(task, session)
+        if !operations.hasRoomForOptionalRetry || !isRetried(.replay(task)) {
+            replays.finish(task, session)
         }
         settle(task, session)
         if task.isFailing { return }
@@ -416,7 +367,7 @@ extension Worker {
             subscriptionIDs: SubscriptionIDs(one: task.subscriptionID))
         if cameLive(message, version, delivery.qos, session) { return }
         if delivery.qos != .atMostOnce, let stored = session.pointee.cold?.stored,
-            session.pointee.machine.isStored
+            session.pointee.windows.isStored
         {
             if stored.depthEstimate.messages == 0 { stored.replayed = ReplayedCopies() }
             let topic = hash.hash(message.topicName)
@@ -436,7 +387,7 @@ extension Worker {
         _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         let flags = session.pointee.flags
-        let isSubscribing = !flags.isDisjoint(with: [.busy, .replays])
+        let isSubscribing = flags.contains(.replays) || session.pointee.pause.isFor(.busy)
         guard isSubscribing || !replayedVersions.isEmpty else { return false }
         let isKnown = replayedVersions.recordLive(
             replayKey(message, session), version: message.retainVersion, qos: qos.rawValue,
@@ -444,21 +395,10 @@ extension Worker {
         if isKnown { return true }
         // A slow client may not be sent it.
         if isSubscribing, !flags.contains(.outputFull) {
-            session.pointee.flags.insert(.replays)
-            recordLive(message, qos, session.pointee.generation)
+            let note = LiveNote(version: message.retainVersion, qos: qos.rawValue)
+            replays.recordLive(note, topicHash: hash.hash(message.topicName), session)
         }
         return false
-    }
-
-    private func recordLive(_ message: borrowing Message, _ qos: QoS, _ generation: UInt32) {
-        let topic = hash.hash(message.topicName)
-        let known = replays[generation]?.live[topic]
-        guard known != nil || replays[generation]?.live.count ?? 0 < WorkerLimits.liveNotesMax
-        else { return }
-        let version = message.retainVersion
-        if let known, (known.version, known.qos) >= (version, qos.rawValue) { return }
-        replays[generation, default: SessionReplays()].live[topic] = LiveNote(
-            version: version, qos: qos.rawValue)
     }
 
     /// Whether a retained message, or a newer one of its topic, came live while the client
@@ -467,9 +407,8 @@ extension Worker {
         _ message: borrowing Message, _ version: UInt64, _ qos: QoS,
         _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
-        let notes = replays[session.pointee.generation]?.live ?? [:]
-        // Mostly nothing has come live: then a topic is not worth a hash.
-        let live = notes.isEmpty ? nil : notes[hash.hash(message.topicName)]
+        let topic = message.topicName
+        let live = replays.liveCopy(topicHash: hash.hash(topic), session)
         // The older one was read before, and was longer on its way.
         if let live, live.version > version { return true }
         let freshUntil = RetainMachine.moment(of: version).advanced(
@@ -493,15 +432,6 @@ extension Worker {
             &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 
-    /// A control packet has been carried out: what came live meanwhile is of no more use if nothing
-    /// is being replayed.
-    func forgetLive(_ session: UnsafeMutablePointer<Session>) {
-        guard session.pointee.flags.contains(.replays),
-            let own = replays.removeValue(forKey: session.pointee.generation)
-        else { return }
-        keep(own, of: session)
-    }
-
     /// Into the session's own queue, so that it survives the connection.
     private func storeReplayed(
         _ message: inout Message, _ delivery: Delivery, _ copy: ReplayedCopy,
@@ -511,7 +441,7 @@ extension Worker {
         stored.depthEstimate.add(copy.size)
         let options = DeliveryOptions(qos: delivery.qos.rawValue, retain: true)
         inserts.begin(
-            tenant: tenantBytes(session.pointee.tenant), source: nil,
+            tenant: tenants.name(of: session.pointee.tenant), source: nil,
             expiry: message.remainingSeconds(messageTime),
             terms: insertTerms(session.pointee.tenant))
         let receiver = StoredReceiver(

@@ -13,16 +13,15 @@ extension Worker {
     /// A publish of the same publisher on the topic is being retained: this one waits behind it.
     @inline(__always)
     func mustWaitForRetain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        retainQueues.isEmpty ? false : isRetaining(message, origin)
+        retainOrder.isEmpty ? false : isRetaining(message, origin)
     }
 
     private func isRetaining(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        retainQueues[lane(message, origin)]?.retaining.contains(hash.hash(message.topicName))
-            ?? false
+        retainOrder.isCommitting(hash.hash(message.topicName), queueKey(message, origin))
     }
 
     /// An outbox is a publisher apart: its messages are ordered among themselves.
-    private func lane(
+    private func queueKey(
         _ message: borrowing Message, _ origin: PublishOrigin
     ) -> RetainQueueKey {
         if case .outbox = origin {
@@ -35,25 +34,25 @@ extension Worker {
     /// under way that the publisher is not to be read on.
     @discardableResult
     func retain(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
-        let key = lane(message, origin)
+        let key = queueKey(message, origin)
         let topicHash = hash.hash(message.topicName)
-        if retainQueues[key]?.retaining.contains(topicHash) == true {
+        if retainOrder.isCommitting(topicHash, key) {
             let record = message.record()
             record.retain()
             let parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
-            retainQueues[key]?.waiters.append(RetainWaiter(topicHash: topicHash, parked: parked))
+            retainOrder.addWaiter(parked, topicHash, key)
         } else {
-            retainQueues[key, default: RetainQueue()].retaining.insert(topicHash)
+            retainOrder.beginCommit(topicHash, key)
             commitRetained(&message, origin, key, topicHash)
         }
-        return retainQueues[key]?.hasRoom ?? true
+        return retainOrder.hasRoom(key)
     }
 
     private func commitRetained(
-        _ message: inout Message, _ origin: PublishOrigin, _ lane: RetainQueueKey,
+        _ message: inout Message, _ origin: PublishOrigin, _ queue: RetainQueueKey,
         _ topicHash: UInt64
     ) {
-        let tenant = tenantBytes(message.tenant)
+        let tenant = tenants.name(of: message.tenant)
         let topic = [UInt8](message.topicName)
         let record = message.record()
         let settings = tenants[message.tenant].pointee.settings
@@ -62,7 +61,7 @@ extension Worker {
         var source: OutboxSource?
         if case .outbox(let task) = origin { source = task.source }
         let task = RetainTask(
-            record: record, origin: origin, lane: lane, topicHash: topicHash,
+            record: record, origin: origin, queue: queue, topicHash: topicHash,
             tenant: message.tenant)
         if message.payload.isEmpty {
             command.clear(tenant: tenant, topic: topic, source: source)
@@ -126,8 +125,8 @@ extension Worker {
     }
 
     private func giveBackRetained(_ task: RetainTask) {
-        giveBack(.totalRetainTopics, task.reservedTopics, task.tenant)
-        giveBack(.totalRetainMessageSpaceBytes, task.reservedBytes, task.tenant)
+        tenants.giveBack(.totalRetainTopics, task.reservedTopics, task.tenant)
+        tenants.giveBack(.totalRetainMessageSpaceBytes, task.reservedBytes, task.tenant)
         task.reservedTopics = 0
         task.reservedBytes = 0
     }
@@ -221,7 +220,7 @@ extension Worker {
         let size = message.payload.count
         let isCleared = code == .cleared || code == .absent
         let kind: EventKind = isCleared ? .retainMsgCleared : .msgRetained
-        events.report(kind, task.tenant, debugMode: isDebugged(task.tenant)) {
+        events.report(kind, task.tenant, debugMode: tenants.isDebugged(task.tenant)) {
             record(task.tenant, [UInt8](message.publisher)) {
                 isCleared
                     ? .retain(.retainMsgCleared(topic: topic, isWill: task.isWill))
@@ -238,11 +237,8 @@ extension Worker {
     /// The topic's retained message is committed: what waited behind it goes on, up to the next
     /// retained one.
     private func advanceRetained(_ task: RetainTask) {
-        retainQueues[task.lane]?.retaining.remove(task.topicHash)
-        while let position = retainQueues[task.lane]?.waiters.firstIndex(where: {
-            $0.topicHash == task.topicHash
-        }), let waiter = retainQueues[task.lane]?.waiters.remove(at: position) {
-            let parked = waiter.parked
+        retainOrder.endCommit(task.topicHash, task.queue)
+        while let parked = retainOrder.nextWaiter(task.topicHash, task.queue) {
             var message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
             let isRetained = message.retain
@@ -254,45 +250,9 @@ extension Worker {
             parked.record.release()
             if isRetained { break }
         }
-        guard let lane = retainQueues[task.lane], lane.hasRoom else { return }
-        if !lane.held.isEmpty {
-            retainQueues[task.lane]?.held = []
-            for ref in lane.held {
-                withSession(ref) { session, index in resumeInputIfHeld(session, index) }
-            }
+        for publisher in retainOrder.takeResumable(task.queue) {
+            withSession(publisher) { session, _ in resumeInput(session, from: .openPublishes) }
         }
-        guard lane.retaining.isEmpty, lane.waiters.isEmpty else { return }
-        retainQueues[task.lane] = nil
-        for owner in lane.leaving { freeClientID(of: owner) }
+        for owner in retainOrder.removeIfEmpty(task.queue) { freeClientID(of: owner) }
     }
-}
-
-/// A publisher whose retained messages are ordered: a session, or its outbox.
-struct RetainQueueKey: Hashable {
-    var publisherHash: UInt64
-    var isOutbox: Bool
-}
-
-/// What one publisher has under commitment, and what waits behind it on the same topics.
-struct RetainQueue {
-    /// Hashes of topics whose retained message is being committed.
-    var retaining: Set<UInt64> = []
-    /// In the order of publishing.
-    var waiters: [RetainWaiter] = []
-    /// Connections that are not read until there is room, each once.
-    var held: [SessionRef] = []
-    /// Connections that have gone and keep their client id until the lane is empty: one, or none.
-    var leaving: [OwnerAnnounceMessage] = []
-
-    /// Whether the publisher may be read on.
-    var hasRoom: Bool {
-        retaining.count < WorkerLimits.retainingMax
-            && waiters.count < WorkerLimits.retainWaitersMax
-    }
-}
-
-/// A publish that waits for the retained one before it on its topic.
-struct RetainWaiter {
-    var topicHash: UInt64
-    var parked: ParkedPublish
 }

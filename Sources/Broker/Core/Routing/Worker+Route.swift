@@ -5,25 +5,12 @@ import KV
 import MQTT
 import Policy
 
-/// A publish that waits for the answer about its topic's routes.
-struct ParkedPublish {
-    /// One reference is the holder's.
-    var record: SharedBlock
-    var origin: PublishOrigin
-    var tenant: TenantSlot
-    /// Where it is counted in `waitingPublishers`, if it is.
-    var publisher: UInt64?
-    /// Where it is counted in `packetOrder`, once it is parked.
-    var publisherHash: UInt64 = 0
-}
-
 /// From a message to the plan of its topic: a look-up, a call of the machines where all ranges of
 /// routes are homed here, or one question per range that may know.
 extension Worker {
     func route(_ message: inout Message, _ origin: PublishOrigin) {
-        if readTime >= routesHoldUntil, waitsForLease(&message, origin) { return }
-        let tenant = UInt32(bitPattern: message.tenant.index)
-        route(&message, origin, by: routes.lookup(tenant: tenant, topic: message.topicName))
+        if clock.readTime >= routeLease.expiresAt, waitsForLease(&message, origin) { return }
+        route(&message, origin, by: routing.lookup(message))
     }
 
     private func route(
@@ -36,12 +23,12 @@ extension Worker {
         case .hit(let plan): fanOut(&message, plan, origin)
         case .pending(let id): park(&message, origin, behind: id)
         case .miss:
-            if let plan = respondHere(message) {
+            if let plan = routing.resolveLocally(message, tenants, host, client) {
                 fanOut(&message, plan, origin)
                 plan.release()
                 return
             }
-            guard let id = openQuery(message) else {
+            guard let id = routing.openQuery(message, tenants, client) else {
                 refuseUnrouted(message, origin, .resourceExhausted)
                 return
             }
@@ -49,26 +36,11 @@ extension Worker {
         }
     }
 
-    /// The plan from machines of this worker, with a reference that is the caller's; nil if others
-    /// must be asked.
-    private func respondHere(_ message: borrowing Message) -> RoutePlan? {
-        if homeChanges != host.homeChanges {
-            homeChanges = host.homeChanges
-            localRouteRanges = host.homes(of: .dist).flatMap { LocalRouteRanges($0) }
-        }
-        guard let localRouteRanges, !client.asksLeadersForRoutes else { return nil }
-        return routes.respond(
-            tenant: UInt32(bitPattern: message.tenant.index),
-            tenantName: tenantNames[Int(message.tenant.index)], topic: message.topicName,
-            from: localRouteRanges)
-    }
-
     /// Routes a packet of a run, and remembers the plan for those that follow.
     func routeRun(_ message: inout Message, _ origin: PublishOrigin) {
-        if readTime >= routesHoldUntil { return route(&message, origin) }
-        let tenant = UInt32(bitPattern: message.tenant.index)
-        let known = routes.lookup(tenant: tenant, topic: message.topicName)
-        if case .hit(let plan) = known { run.remember(plan, at: routes.changes) }
+        if clock.readTime >= routeLease.expiresAt { return route(&message, origin) }
+        let known = routing.lookup(message)
+        if case .hit(let plan) = known { run.remember(plan, at: routing.changes) }
         route(&message, origin, by: known)
     }
 
@@ -76,28 +48,28 @@ extension Worker {
         _ message: inout Message, _ origin: PublishOrigin, behind id: QueryID
     ) {
         let record = message.record()
-        guard parkedBytes + record.count <= WorkerLimits.parkedBytesMax else {
+        guard parking.admit(record) else {
             refuseUnrouted(message, origin, .resourceExhausted)
             return
         }
-        record.retain()
-        parkedBytes += record.count
         metrics.parked &+= 1
         var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
         parked.publisherHash = message.publisherHash
         packetOrder.park(message.publisherHash)
         if client.asksLeadersForRoutes {
             parked.publisher = message.publisherHash
-            waitingPublishers[message.publisherHash, default: WaitingPublisher()].messages += 1
+            parking.addWaiting(message.publisherHash)
         }
-        matches[id].parked.append(parked)
-        if reading >= 0, isAheadOfRoutes { yieldToRoutes(sessions[pointer: reading], reading) }
+        routing.park(parked, behind: id)
+        if let reading = input.reading, isAheadOfRoutes {
+            yieldToRoutes(sessions[pointer: reading], reading)
+        }
     }
 
     /// Half of what may wait for routes does: whoever publishes more of it is not read until it is
     /// less. The other half is for what cannot be held back.
     var isAheadOfRoutes: Bool {
-        routes.isAskingMuch || parkedBytes > WorkerLimits.parkedBytesMax / 2
+        routing.hasManyQueries || parking.isHalfFull
     }
 
     /// Nothing was done with the message: its publisher is told, or it is counted.
@@ -117,10 +89,8 @@ extension Worker {
 
     /// No answer came in time: what waited has had no effect, and its publishers are told so.
     func giveUp(_ id: QueryID) {
-        routes.failQuery(id)
-        guard let state = matches.close(id) else { return }
-        for parked in state.parked {
-            parkedBytes -= parked.record.count
+        for parked in routing.fail(id) {
+            parking.remove(parked)
             let message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
             refuseUnrouted(message, parked.origin, .storeError)
@@ -129,21 +99,9 @@ extension Worker {
     }
 
     func unpark(_ id: QueryID) {
-        guard var state = matches.close(id), let first = state.parked.first else {
-            return
-        }
-        let sample = Message(record: first.record.bytes, tenant: first.tenant)
-        let tenant = UInt32(bitPattern: first.tenant.index)
-        guard case .hit(let plan) = routes.lookup(tenant: tenant, topic: sample.topicName) else {
-            invariantFailed("a completed route query has no cached plan")
-        }
-        plan.retain()
-        if client.asksLeadersForRoutes {
-            routes.forget(tenant: tenant, topic: sample.topicName)
-            askAgain(about: sample, forLatecomersOf: &state)
-        }
-        for parked in state.parked {
-            parkedBytes -= parked.record.count
+        guard let (plan, released) = routing.finish(id, tenants, client) else { return }
+        for parked in released {
+            parking.remove(parked)
             var message = Message(
                 record: parked.record.bytes, tenant: parked.tenant, block: parked.record)
             fanOut(&message, plan, parked.origin)
@@ -152,15 +110,15 @@ extension Worker {
         plan.release()
     }
 
-    /// No patch keeps the answer of another node true: it holds only for what was published before
-    /// the question left. Whatever came later may have come after a SUBACK that it does not show.
-    private func askAgain(about sample: borrowing Message, forLatecomersOf state: inout MatchState)
-    {
-        guard state.askedCount < state.parked.count else { return }
-        guard let next = openQuery(sample) else {
-            invariantFailed("no room for a route query to replace a completed one")
+    /// A parked publish has been routed, or refused.
+    func endWait(of parked: ParkedPublish) {
+        parked.record.release()
+        packetOrder.unpark(parked.publisherHash)
+        guard let publisher = parked.publisher, let waiting = parking.removeWaiting(publisher)
+        else {
+            return
         }
-        matches[next].parked = Array(state.parked[state.askedCount...])
-        state.parked.removeSubrange(state.askedCount...)
+        for task in waiting.departures { depart(task) }
+        for owner in waiting.owners { freeClientID(of: owner) }
     }
 }

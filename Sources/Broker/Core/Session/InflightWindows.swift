@@ -1,15 +1,15 @@
 import Base
 import MQTT
 
-/// The protocol of one session: which packets may come, what is in flight both ways, what is owed.
+/// The QoS 1 and 2 exchanges of one session that are in flight, in both directions, and the queue
+/// of messages that wait for room in the outbound window.
 ///
-/// One machine for all versions and both kinds (transient, stored): version and persistence are
-/// values. Pure: packets and completions in, verdicts out; it knows no socket, clock, topic table
-/// or store. Owned by a worker, in its session slab, from CONNECT until the session or its
-/// connection ends. An idle machine holds no heap memory.
+/// The type is pure: it takes packet IDs and outcomes and returns verdicts. It serves all protocol
+/// versions and both kinds of session. `SessionPhase` covers the rest of a connection's life cycle.
+/// It lives in a `Session`, and holds no heap memory while it is idle.
 ///
-/// Bounds: inbound by the receive maximum that CONNACK announced, outbound by the client's, the
-/// queue by the tenant's settings (`QueueLimits`).
+/// The inbound window is bounded by the Receive Maximum of CONNACK, the outbound window by that of
+/// the client, and the queue by the tenant's settings (`QueueLimits`).
 package struct InflightWindows: ~Copyable {
     package let version: ProtocolVersion
     /// Whether the session outlives its connection; its queue then lives in an inbox range.
@@ -21,10 +21,10 @@ package struct InflightWindows: ~Copyable {
     package var receiveMaximum: UInt16
     /// Messages in flight that a stored session holds for shared groups.
     package var leasedCount: Int16 = 0
-    package var inbound = InboundWindow()
-    package var outbound = OutboundWindow()
+    package private(set) var inbound = InboundWindow()
+    package private(set) var outbound = OutboundWindow()
     /// Messages of a transient session that wait for room in the window or in the socket.
-    package var queue = MessageQueue()
+    package private(set) var queue = MessageQueue()
     /// Stands behind the queue, whose last four bytes would be padding.
     package var pacer = SendPacer()
 
@@ -90,7 +90,43 @@ package struct InflightWindows: ~Copyable {
         inbound.release(packetID) ? .success : .packetIdentifierNotFound
     }
 
+    /// Opens an exchange without the checks of `receivePublish`, and returns its serial.
+    package mutating func openInbound(packetID: UInt16, qos: QoS) -> UInt32? {
+        inbound.open(packetID: packetID, qos: qos)
+    }
+
+    /// Takes one publish of a batch; see `InboundWindow.pass`.
+    @inline(__always)
+    package mutating func passInbound(packetID: UInt16, qos: QoS, isDone: Bool) -> Bool {
+        inbound.pass(packetID: packetID, qos: qos, isDone: isDone)
+    }
+
+    /// Records the outcome of a publish. Acknowledgements still leave in the order of publishing.
+    package mutating func completeInbound(_ serial: UInt32, _ reasonCode: ReasonCode) {
+        inbound.complete(serial, reasonCode)
+    }
+
+    /// Removes and returns the oldest publish if its outcome is known.
+    package mutating func nextAcknowledgement() -> InboundWindow.Entry? { inbound.popDone() }
+
+    /// Frees the packet ID of a QoS 2 publish. Returns false if it was not in use.
+    package mutating func releaseInbound(_ packetID: UInt16) -> Bool { inbound.release(packetID) }
+
+    /// Restores a QoS 2 packet ID of a resumed session for which no PUBREL has arrived.
+    package mutating func restoreInbound(unreleased packetID: UInt16) {
+        inbound.restore(unreleased: packetID)
+    }
+
     // MARK: From the client: acknowledging
+
+    /// Applies consecutive acknowledgements of one type; see `OutboundWindow.advance`.
+    @inline(__always)
+    package mutating func advanceOutbound(
+        _ packets: UnsafeRawBufferPointer, from phase: OutboundWindow.Phase,
+        to next: OutboundWindow.Phase
+    ) -> Int {
+        outbound.advance(packets, from: phase, to: next)
+    }
 
     /// What an acknowledgement leads to.
     package enum AckVerdict: Equatable {
@@ -183,4 +219,22 @@ package struct InflightWindows: ~Copyable {
         outbound.open(sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
         return OutboundWindow.packetID(of: sequence)
     }
+
+    /// Opens the exchange of a persistent session's message, whose inbox has chosen the sequence.
+    package mutating func openOutbound(_ sequence: UInt64, _ phase: OutboundWindow.Phase) {
+        outbound.open(sequence, phase)
+    }
+
+    /// Ends an exchange without an acknowledgement, because nothing was sent that needs one.
+    package mutating func finishOutbound(_ sequence: UInt64) { outbound.finish(sequence) }
+
+    /// Takes back the packet ID of the newest message, which could not be written.
+    package mutating func cancelNewestOutbound() { outbound.finishNewest() }
+
+    // MARK: The queue
+
+    package mutating func enqueue(_ message: QueuedMessage) { queue.append(message) }
+
+    /// The queue must not be empty.
+    package mutating func dequeue() -> QueuedMessage { queue.removeFirst() }
 }

@@ -65,7 +65,7 @@ extension Worker {
                 address, epoch, connectionToken: connectionToken(session, index))
         return GroupMembership(
             session: ref(session, index),
-            group: shared.inbox(tenantBytes(session.pointee.tenant)), name: name,
+            group: shared.inbox(tenants.name(of: session.pointee.tenant)), name: name,
             clientID: session.pointee.clientID, incarnation: incarnation, filter: filter,
             slot: slot, options: options, subscriptionID: subscriptionID)
     }
@@ -78,8 +78,8 @@ extension Worker {
         let share = ShareState()
         cold.share = share
         setPacing(tenants[session.pointee.tenant].pointee.settings, session)
-        scheduleGroupCredit()
-        memberSessions.insert(ref(session, index))
+        groupMembers.armTimer(&timers, now: now)
+        groupMembers.insert(ref(session, index))
         return share
     }
 
@@ -152,7 +152,7 @@ extension Worker {
     /// The connection ends: what the member has not finished goes to others.
     func leaveGroups(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let share = session.pointee.cold?.share else { return }
-        memberSessions.remove(ref(session, index))
+        groupMembers.remove(ref(session, index))
         announceRoom(share)
         // In the order of sending.
         var runs = share.takeRuns()
@@ -170,7 +170,7 @@ extension Worker {
         for number in share.waiting.keys.sorted() { giveBackWaiting(number, session) }
         session.pointee.cold?.stored.map { acknowledgeTransferred($0) }
         for membership in share.removeAll() {
-            if session.pointee.machine.isStored {
+            if session.pointee.windows.isStored {
                 sendGroupCredit(membership, session, index, 0)
             } else {
                 leaveWhenSettled(membership)
@@ -198,7 +198,7 @@ extension Worker {
     private func endRun(_ run: SharedRun, _ session: UnsafeMutablePointer<Session>) {
         var sequence = run.first
         func giveBack(_ message: inout Message) {
-            if session.pointee.machine.outbound.phase(of: sequence) == .awaitsPuback {
+            if session.pointee.windows.outbound.phase(of: sequence) == .awaitsPuback {
                 returnToGroup(GroupReturn(group: run.membership.group, record: message.record()))
             }
             sequence += 1
@@ -219,24 +219,15 @@ extension Worker {
 
     private func returnToGroup(_ task: GroupReturn) {
         metrics.groupReturns &+= 1
-        let queue = groupReturns[task.group] ?? GroupReturnQueue(group: task.group)
-        groupReturns[task.group] = queue
-        groupReturnBytes += task.record.count
-        queue.append(task)
-        sendReturns(queue)
+        sendReturns(groupReturns.append(task))
     }
 
     /// Sends as many as the group's inbox may take now.
     func sendReturns(_ queue: GroupReturnQueue) {
         while let task = queue.next() {
-            if !put(task) { finish(task, of: queue) }
+            if !put(task) { groupReturns.finish(task, of: queue) }
         }
-        if queue.isDone { groupReturns[queue.group] = nil }
-    }
-
-    private func finish(_ task: GroupReturn, of queue: GroupReturnQueue) {
-        groupReturnBytes -= task.record.count
-        queue.finishOne()
+        groupReturns.removeIfDone(queue)
     }
 
     /// False if nobody will answer: the message was dropped.
@@ -256,7 +247,7 @@ extension Worker {
         guard let queue = groupReturns[task.group] else { return }
         switch outcome {
         case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
-            finish(task, of: queue)
+            groupReturns.finish(task, of: queue)
         // If that is not known, it may be there: a second copy is what QoS 1 allows.
         case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
         }
@@ -265,17 +256,9 @@ extension Worker {
 
     // MARK: Credit
 
-    private func scheduleGroupCredit() {
-        guard !hasGroupCreditTimer else { return }
-        hasGroupCreditTimer = true
-        _ = timers.schedule(
-            at: now + WorkerLimits.groupCreditAgain, token: 0, kind: TimerKind.groupCredit.rawValue)
-    }
-
     /// Every member says again what it may hold: a credit may have been lost, a leader may be new.
     func regrantGroups(isTimer: Bool) {
-        // In an order that the next run has, too.
-        for ref in memberSessions.sorted(by: { $0.index < $1.index }) {
+        for ref in groupMembers.sorted {
             withSession(ref) { session, _ in
                 // Some may have expired unsent: nothing that the client finishes stands for them.
                 if isTimer, let stored = session.pointee.cold?.stored, stored.isIdle {
@@ -288,7 +271,7 @@ extension Worker {
                 }
             }
         }
-        if isTimer, !memberSessions.isEmpty { scheduleGroupCredit() }
+        if isTimer, !groupMembers.isEmpty { groupMembers.armTimer(&timers, now: now) }
     }
 
     /// A member that finishes its leases fast gets more of them before the next credit timer.
@@ -302,7 +285,7 @@ extension Worker {
     private func grantGroupCredit(
         _ membership: GroupMembership, _ session: UnsafeMutablePointer<Session>
     ) {
-        let credit = min(Int(session.pointee.machine.receiveMaximum), membership.creditMax)
+        let credit = min(Int(session.pointee.windows.receiveMaximum), membership.creditMax)
         sendGroupCredit(membership, session, membership.session.index, UInt32(credit))
     }
 
@@ -396,14 +379,14 @@ extension Worker {
         let flight = SharedFlight(
             membership: membership, sequence: 0, qos: delivery.qos, record: record)
         send(&message, delivery, flight, share, session)
-        if !session.pointee.machine.queue.isEmpty {
+        if !session.pointee.windows.queue.isEmpty {
             delayPublisherIfNearlyFull(message, session, index)
         }
         return true
     }
 
     func mayGo(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        session.pointee.machine.queue.isEmpty && session.pointee.machine.hasSendQuota
+        session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
             && !session.pointee.flags.contains(.sharesFull) && !isOutputBlocked(session)
             && session.pointee.cold?.stored?.waiting.isEmpty != false
     }
@@ -414,8 +397,8 @@ extension Worker {
     ) {
         guard mayGo(session) else {
             flight.record.retain()
-            countMemory(flight.record.count, session.pointee.tenant)
-            session.pointee.machine.queue.append(
+            tenants.countMemory(flight.record.count, session.pointee.tenant)
+            session.pointee.windows.enqueue(
                 QueuedMessage(
                     record: flight.record, qos: delivery.qos, retain: delivery.retain,
                     subscriptionIDs: delivery.subscriptionIDs, flight: share.addWaiting(flight)))
@@ -431,19 +414,19 @@ extension Worker {
         _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
         var delivery = delivery
-        if session.pointee.machine.isStored {
+        if session.pointee.windows.isStored {
             let packetID = share.nextLeasedID()
             delivery.packetID = packetID
             guard write(&message, delivery, to: session) else { return finish(flight) }
             share.leased[packetID] = flight
-            session.pointee.machine.leasedCount += 1
+            session.pointee.windows.leasedCount += 1
             if !share.hasLeasedID { session.pointee.flags.insert(.sharesFull) }
             return
         }
-        let sequence = session.pointee.machine.outbound.next
-        delivery.packetID = session.pointee.machine.openOutbound(delivery.qos)
+        let sequence = session.pointee.windows.outbound.next
+        delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
         guard write(&message, delivery, to: session) else {
-            session.pointee.machine.outbound.finishNewest()
+            session.pointee.windows.cancelNewestOutbound()
             return finish(flight)
         }
         if flight.sequence != 0 {
@@ -470,7 +453,7 @@ extension Worker {
 
     /// Lets go of what the member has acknowledged: `count` messages more.
     func endRuns(_ count: Int, _ share: ShareState, _ session: UnsafeMutablePointer<Session>) {
-        share.endRuns(before: session.pointee.machine.outbound.base, acknowledged: count)
+        share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
         if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
     }
 
@@ -482,7 +465,7 @@ extension Worker {
         let bytesMax = runBytesMax(session)
         if share.runBytes >= bytesMax {
             share.endRuns(unless: {
-                session.pointee.machine.outbound.phase(of: $0) != .finished
+                session.pointee.windows.outbound.phase(of: $0) != .finished
             })
         }
         if share.runBytes >= bytesMax || !share.hasLeasedID {
@@ -507,8 +490,8 @@ extension Worker {
             let share = session.pointee.cold?.share,
             let flight = share.leased.removeValue(forKey: packetID)
         else { return false }
-        session.pointee.machine.leasedCount -= 1
-        session.pointee.machine.recordFinished(1, now: now)
+        session.pointee.windows.leasedCount -= 1
+        session.pointee.windows.recordFinished(1, now: now)
         flight.membership.finishedCount += 1
         if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
         finish(flight)

@@ -51,7 +51,8 @@ extension Worker {
             return known.add(message.publisherHash)
         }
         let diversion = GroupDiversion(
-            key: key, name: SessionName(tenant: tenantBytes(message.tenant), clientID: groupID))
+            key: key, name: SessionName(tenant: tenants.name(of: message.tenant), clientID: groupID)
+        )
         diversion.isUrgent = group.transientCount > 0
         diversion.interval = diversion.isUrgent ? WorkerLimits.progressInterval : interval
         groupOrder.diversions[key] = diversion
@@ -119,7 +120,7 @@ extension Worker {
     }
 
     private func sendRoom(_ hasRoom: Bool, _ told: RemoteMember) {
-        guard !isLost(told.address.node) else { return }
+        guard !cluster.isLost(told.address.node) else { return }
         sendBuffer.send(.memberRoom, to: told.address) { writer in
             writer.append(bigEndian: told.token)
             writer.append(hasRoom ? 1 : 0)

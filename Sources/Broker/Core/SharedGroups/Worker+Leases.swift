@@ -43,7 +43,7 @@ extension Worker {
     private func disown(_ push: GroupPushMessage) {
         let farewell = GroupCreditMessage(
             group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
-        if case .farewell(farewell)? = retries.last { return }
+        if case .farewell(farewell)? = operations.lastRetry { return }
         retryLater(.farewell(farewell))
     }
 

@@ -33,7 +33,7 @@ extension Worker {
         guard let member else { return storeForGroup(&message, plan, group, &groups) }
         if member.isStored {
             storeForMember(&message, member, of: group, plan, origin, &groups)
-        } else if isLost(member.address.node) {
+        } else if cluster.isLost(member.address.node) {
             storeForGroup(&message, plan, group, &groups)
         } else if member.address != address {
             sendToMember(&message, member, groupID(plan, group), &groups)
@@ -100,7 +100,7 @@ extension Worker {
                     isDiverted(message.publisherHash, message.tenant, plan, group)
                         ? nil : memberInTurn(message.qos, message.tenant, plan, index).member
                 }
-            guard let member, !member.isStored, !isLost(member.address.node) else {
+            guard let member, !member.isStored, !cluster.isLost(member.address.node) else {
                 // Its turn passes all the same, or every later message would be refused for it.
                 if !group.isOrdered { _ = nextMember(message.qos, message.tenant, plan, index) }
                 return true
@@ -169,7 +169,7 @@ extension Worker {
             return false
         }
         if qos == .atMostOnce { return true }
-        return session.pointee.machine.queue.isEmpty && session.pointee.machine.hasSendQuota
+        return session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
             && !session.pointee.flags.contains(.sharesFull)
     }
 
@@ -206,7 +206,7 @@ extension Worker {
             message.qos == .atMostOnce
             ? nil
             : GroupReturn(
-                group: SessionName(tenant: tenantBytes(message.tenant), clientID: name),
+                group: SessionName(tenant: tenants.name(of: message.tenant), clientID: name),
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
         let receiver = StoredReceiver(
@@ -247,7 +247,7 @@ extension Worker {
         let returned =
             mayReturn
             ? GroupReturn(
-                group: SessionName(tenant: tenantBytes(message.tenant), clientID: groupID),
+                group: SessionName(tenant: tenants.name(of: message.tenant), clientID: groupID),
                 record: message.record()) : nil
         withUnsafePointer(to: member.token) { token in
             sendDelivery(
@@ -343,7 +343,7 @@ extension Worker {
     ) {
         guard let tenant = tenantSlot(of: message) else { return }
         message.tenant = tenant
-        let publish = trackers[pointer: tracker.index]
+        let publish = trackers[tracker]
         if nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
             publish.pointee.outcome = .refused(.quotaExceeded)
             return
@@ -355,7 +355,9 @@ extension Worker {
 
     /// The tenant that a record names.
     func tenantSlot(of message: borrowing Message) -> TenantSlot? {
-        TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)).flatMap { tenantSlot($0) }
+        TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)).flatMap {
+            tenants.register($0)
+        }
     }
 }
 

@@ -50,7 +50,7 @@ extension Worker {
         var command = InboxCommand.groupLeave(GroupLeaveCommand(group: group, member: member))
         if intent.isAddition {
             guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
-                let tenant = tenantSlot(name)
+                let tenant = tenants.register(name)
             else { return }
             let limits = queueLimits(tenant).forGroup
             command = .groupJoin(GroupJoinCommand(group: group, member: member, limits: limits))

@@ -1,6 +1,7 @@
 import Base
 import Dist
 import Inbox
+import Policy
 
 /// Routes in dist: how those of a session look, and what comes of adding or removing one.
 extension Worker {
@@ -43,7 +44,7 @@ extension Worker {
     /// False if the removal was refused for now.
     @discardableResult
     func removeRoute(_ vacated: FilterTable.Vacated) -> Bool {
-        let tenant = tenantNames[Int(vacated.tenant)]
+        let tenant = tenants.name(of: TenantSlot(Int32(vacated.tenant)))
         let route = transientRoute(tenant, vacated.filter, vacated.token)
         let accepted = changeRoute(route, .routeRemoval(vacated)) { $0.remove(route) }
         if !accepted { removeRouteLater(vacated) }

@@ -13,7 +13,7 @@ extension Worker {
             if task.isSubscribe {
                 withSession(task.session) { session, _ in grantJoined(task, session) }
             }
-            return sendAdminResponse(ticket, task)
+            return admin.respond(ticket, task)
         }
         let refused = task.refusedByGroup
         // Nobody will hear of the refusal: the session becomes a member all the same.
@@ -52,7 +52,7 @@ extension Worker {
     func respond(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        let version = session.pointee.machine.version
+        let version = session.pointee.windows.version
         let hasFailed = task.entries.contains { $0.code == .implementationSpecificError }
         if !task.isSubscribe, hasFailed, version != .v5 {
             // UNSUBACK of 3.x says nothing, and would promise what was not done.

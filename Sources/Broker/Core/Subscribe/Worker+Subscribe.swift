@@ -48,8 +48,8 @@ extension Worker {
         guard askFilters(task, session, index) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
-        setBusy(session)
-        if session.pointee.machine.isStored {
+        pauseInput(session, for: .controlPacket)
+        if session.pointee.windows.isStored {
             subscribeStored(task, session, index)
         } else {
             subscribeTransient(task, session, index)
@@ -76,7 +76,7 @@ extension Worker {
             _ = try TopicFilter.parse(bytes, filter, .protocolLimits)
             return false
         } catch {
-            guard error.isMalformed(in: session.pointee.machine.version) else { return false }
+            guard error.isMalformed(in: session.pointee.windows.version) else { return false }
             metrics.badPackets &+= 1
             let text = "malformed topic filter: \(error.what)"
             let name = String(decoding: bytes.array(filter), as: UTF8.self)
@@ -109,7 +109,7 @@ extension Worker {
         if filter.share != .none {
             let isEnabled =
                 settings.sharedSubscriptionEnabled
-                && (session.pointee.machine.version == .v5
+                && (session.pointee.windows.version == .v5
                     || settings.mqtt3SharedSubscriptionEnabled)
             if !isEnabled { return .sharedSubscriptionsNotSupported }
         }
@@ -126,8 +126,8 @@ extension Worker {
     func isInUse(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
-        session.pointee.machine.version == .v5
-            && session.pointee.machine.inbound.isOpen(packetID)
+        session.pointee.windows.version == .v5
+            && session.pointee.windows.inbound.isOpen(packetID)
             && session.pointee.cold?.stored?.resumedIDs.contains(packetID) != true
     }
 

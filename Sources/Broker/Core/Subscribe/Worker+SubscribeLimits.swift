@@ -16,7 +16,7 @@ extension Worker {
     ) {
         let tenant = session.pointee.tenant
         let rate: ResourceType =
-            session.pointee.machine.isStored
+            session.pointee.windows.isStored
             ? .totalPersistentSubscribePerSecond : .totalTransientSubscribePerSecond
         let isMatchLimited =
             settings.totalRetainMatchPerSecond | settings.totalRetainMatchBytesPerSecond != 0
@@ -51,12 +51,12 @@ extension Worker {
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         let rate: ResourceType =
-            session.pointee.machine.isStored
+            session.pointee.windows.isStored
             ? .totalPersistentUnsubscribePerSecond : .totalTransientUnsubscribePerSecond
         if take(rate, task.entries.count, session.pointee.tenant) { return true }
         task.refusedFor = rate
         reportExhausted(rate, session)
-        guard session.pointee.machine.version == .v5 else {
+        guard session.pointee.windows.version == .v5 else {
             end(session, index, .disconnect(.resourceThrottled(reason: rate.name)))
             return false
         }
@@ -83,16 +83,16 @@ extension Worker {
         }
         guard Self.isShared(filter) else { return nil }
         guard take(.totalSharedSubscriptions, 1, tenant) else {
-            giveBack(.totalTransientSubscriptions, 1, tenant)
+            tenants.giveBack(.totalTransientSubscriptions, 1, tenant)
             return .totalSharedSubscriptions
         }
         return nil
     }
 
     func giveBackSubscription(_ filter: [UInt8], _ session: UnsafeMutablePointer<Session>) {
-        giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
+        tenants.giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
         if Self.isShared(filter) {
-            giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
+            tenants.giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
         }
     }
 
@@ -127,11 +127,11 @@ extension Worker {
         for position in positions {
             if task.entries[position].isReserved {
                 task.entries[position].isReserved = false
-                giveBack(.totalPersistentSubscriptions, 1, tenant)
+                tenants.giveBack(.totalPersistentSubscriptions, 1, tenant)
             }
             if task.entries[position].isSharedReserved {
                 task.entries[position].isSharedReserved = false
-                giveBack(.totalSharedSubscriptions, 1, tenant)
+                tenants.giveBack(.totalSharedSubscriptions, 1, tenant)
             }
         }
     }

@@ -61,7 +61,7 @@ extension Worker {
                 ? filters.subscribe(tenant: tenant, filter: filter, subscriber: subscriber)
                 : filters.subscribeMember(
                     tenant: tenant, filter: filter, subscriber: subscriber,
-                    hasSmallWindow: session.pointee.machine.receiveMaximum
+                    hasSmallWindow: session.pointee.windows.receiveMaximum
                         < WorkerLimits.directWindowMin)
         }
     }
@@ -73,7 +73,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) {
         let route = transientRoute(
-            tenantBytes(session.pointee.tenant), task.entries[position].filter, token)
+            tenants.name(of: session.pointee.tenant), task.entries[position].filter, token)
         let members = UInt32(
             clamping: tenants[session.pointee.tenant].pointee.settings.sharedGroupMembersMax)
         task.waiting += 1

@@ -34,8 +34,8 @@ extension Worker {
             return
         }
         guard limitUnsubscribing(task, session, index) else { return }
-        setBusy(session)
-        if session.pointee.machine.isStored {
+        pauseInput(session, for: .controlPacket)
+        if session.pointee.windows.isStored {
             unsubscribeStored(task, session, index)
         } else {
             unsubscribeTransient(task, session, index)
@@ -54,7 +54,7 @@ extension Worker {
         let isRefused = task.entries.contains {
             $0.code == .notAuthorized || $0.code == .implementationSpecificError
         }
-        guard isRefused, session.pointee.machine.version != .v5 else { return false }
+        guard isRefused, session.pointee.windows.version != .v5 else { return false }
         end(
             session, index, .disconnect(.byServer),
             because: EventCause("UNSUBSCRIBE is not permitted", "authorisation.file"))

@@ -18,10 +18,8 @@ struct SettingsSweep {
 extension Worker {
     func refreshTenants() {
         reportChangedSettings()
-        let epoch = tenantStore.epoch
-        guard epoch != tenants.epoch else { return }
-        let changed = tenants.refresh(epoch: epoch) { tenantStore.settings(for: $0) }
-        recordDebugging()
+        guard tenants.hasStaleSettings else { return }
+        let changed = tenants.refreshSettings()
         guard !changed.isEmpty else { return }
         // Another change meanwhile: the walk begins anew, for both.
         sweep.tenants.formUnion(changed)
@@ -32,11 +30,10 @@ extension Worker {
     func sweepSettings() -> Bool {
         guard !sweep.tenants.isEmpty else { return false }
         var budget = WorkerLimits.sweptPerTurn
-        while budget > 0, Int(sweep.next) < liveGenerations.count {
+        while budget > 0, Int(sweep.next) < sessions.cellCount {
             let index = sweep.next
             budget -= 1
-            if liveGenerations[Int(index)] != 0 {
-                let session = sessions[pointer: index]
+            if let session = sessions.session(at: Int(index)) {
                 if session.pointee.phase == .live, sweep.tenants.contains(session.pointee.tenant),
                     !applySettings(session, index)
                 {
@@ -46,7 +43,7 @@ extension Worker {
             }
             sweep.next += 1
         }
-        guard Int(sweep.next) >= liveGenerations.count else { return true }
+        guard Int(sweep.next) >= sessions.cellCount else { return true }
         sweep.tenants.removeAll()
         return false
     }
@@ -64,7 +61,7 @@ extension Worker {
     @discardableResult
     func bringUpToDate(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
-        guard isEnabled(session.pointee.machine.version, settings) else {
+        guard isEnabled(session.pointee.windows.version, settings) else {
             disconnect(
                 session, index, .administrativeAction,
                 .disconnect(.kicked(kicker: "tenant settings")))
@@ -72,7 +69,7 @@ extension Worker {
         }
         guard applyQueueLimits(session) else { return false }
         refreshMeters(session, index)
-        session.pointee.machine.receiveMaximum = min(
+        session.pointee.windows.receiveMaximum = min(
             session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: settings.sendWindowMax))
         setPacing(settings, session)
         return true
@@ -88,7 +85,7 @@ extension Worker {
 
     /// Tells the inbox of a stored session what its queue may hold from now on.
     private func applyQueueLimits(_ session: UnsafeMutablePointer<Session>) -> Bool {
-        guard let stored = session.pointee.cold?.stored, session.pointee.machine.isStored else {
+        guard let stored = session.pointee.cold?.stored, session.pointee.windows.isStored else {
             return true
         }
         let limits = queueLimits(session.pointee.tenant)
@@ -111,19 +108,19 @@ extension Worker {
             | settings.pointee.settings.totalInboundBytesPerSecond
         let output = settings.pointee.settings.outboundBytesPerSecond
         let fanOut = settings.pointee.settings.totalTransientFanOutBytesPerSecond
-        set(.metersInput, input != 0 || gate.isGuarded, session)
-        set(.metersFanOut, fanOut != 0 && !session.pointee.machine.isStored, session)
+        set(.metersInput, input != 0 || tenants.hasThrottler, session)
+        set(.metersFanOut, fanOut != 0 && !session.pointee.windows.isStored, session)
         // QoS 0 messages that wait keep their place before later ones.
         set(
             .metersOutput,
             output != 0
-                || !session.pointee.machine.queue.isEmpty
+                || !session.pointee.windows.queue.isEmpty
                     && session.pointee.flags.contains(.metersOutput),
             session)
         if session.pointee.flags.contains(.metersOutput) {
             coldState(session).bandwidth.index = index
         }
-        if session.pointee.flags.contains(.inputHeld) { inputDue(session, index) }
+        if session.pointee.pause.isFor(.bandwidth) { inputDue(session, index) }
         if session.pointee.flags.contains(.outputHeld) { outputDue(session, index) }
     }
 

@@ -3,38 +3,6 @@ import Policy
 
 /// Timers: the time of CONNECT, keep alive, and what else a worker looks at again later.
 extension Worker {
-    /// What a timer of a session is for.
-    enum TimerKind: UInt32 {
-        case connect = 1
-        case keepAlive = 2
-        /// Messages of outboxes are tried again.
-        case outbox = 3
-        /// The authoriser has not answered in time.
-        case access = 4
-        /// A look at what memory is left.
-        case overload = 5
-        /// What a range did not take is tried again.
-        case retry = 6
-        /// Members of groups say again what they may hold.
-        case groupCredit = 7
-        /// Publishes that wait for a lease on the routes are refused.
-        case routeLease = 8
-        /// The bandwidth of a connection may have tokens again, in or out.
-        case input = 10
-        case output = 11
-        /// A client id that another user held is claimed again.
-        case claim = 20
-        /// The oldest acknowledgement that a clean session delays may have reached its deadline.
-        case cleanDelays = 32
-        /// The next query about a congested queue, or a deadline.
-        case storedDelays = 33
-        /// The next query about a group's queue that has messages of this worker's publishers.
-        case diversion = 34
-        /// Paused clients that owe acknowledgements are read again.
-        case readAhead = 35
-        /// A QoS 2 publish may have missed the outcome from its outbox.
-        case outboxOutcome = 36
-    }
 
     func armConnectTimer(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, at deadline: Instant
@@ -86,10 +54,10 @@ extension Worker {
         switch TimerKind(rawValue: due.kind) {
         case .outbox: retryOutboxes()
         case .access: authorizationTimedOut(due.token)
-        case .overload: lookAtMemory()
+        case .overload: overloadTimerFired()
         case .retry: retryAll()
         case .groupCredit:
-            hasGroupCreditTimer = false
+            groupMembers.timerFired()
             regrantGroups(isTimer: true)
         case .routeLease: refuseUnleased()
         case .cleanDelays: withSession(sessionRef(ofToken: due.token)) { checkDelays($0, $1) }
@@ -117,7 +85,7 @@ extension Worker {
         case .live, .closing: break
         case .awaitsConnect: end(session, index, .channel(.connectTimeout))
         case .authenticating:
-            guard session.pointee.flags.contains(.busy) else {
+            guard session.pointee.pause.isFor(.busy) else {
                 end(session, index, .channel(.connectTimeout))
                 return
             }
@@ -133,9 +101,9 @@ extension Worker {
 
     private func checkKeepAlive(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         // Keep alive does not run against a client that we do not read.
-        let isOutputBacklogged = session.pointee.flags.contains(.outputBacklogged)
-        if session.pointee.isHeld && !isOutputBacklogged
-            || session.pointee.flags.contains(.inputPaused)
+        let isOutputBacklogged = session.pointee.pause.isFor(.outputBacklog)
+        if session.pointee.pause.isPaused && !isOutputBacklogged
+            || session.pointee.pause.isFor(.openPublishes)
         {
             session.pointee.lastReceived = now
         }

@@ -26,8 +26,8 @@ extension Worker {
         load.trackers = trackers.count
         load.fanOuts = fanOuts.count
         load.operations = operations.count
-        load.queries = matches.count
-        load.parkedBytes = parkedBytes
+        load.queries = routing.openQueryCount
+        load.parkedBytes = parking.byteCount
         load.subscriptions = Int(metrics.subscriptions)
         return load
     }

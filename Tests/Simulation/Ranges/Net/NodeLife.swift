@@ -68,7 +68,7 @@ package final class NodeLife {
         consensus = ConsensusMachine(
             address: WorkerAddress(node: node.id, worker: .consensus),
             sendBuffer: consensusSendBuffer,
-            storePort: self.log, snapshots: snapshots, recovery: recovery,
+            logPort: self.log, snapshots: snapshots, recovery: recovery,
             awaited: Set(states.map(\.descriptor.id)), options: options)
         let map = RangeMap(homes: states.map(\.descriptor))
         for index in 0..<count {

@@ -9,26 +9,26 @@ import Policy
 ///
 /// Stored sessions are listed by their ranges, connected transient ones by the workers that serve
 /// them. The leader of a client id's range knows who owns it.
-extension Worker {
+extension AdminHandler {
     // MARK: Lists
 
     func listStored(_ list: AdminList, _ ticket: UInt64) {
         guard let cursor = AdminCursor(list.cursor) else {
-            return sendAdminResponse(ticket, .refused(.malformed))
+            return respond(ticket, .refused(.malformed))
         }
         let query = InboxQuery.list(
             ListQuery(
                 tenant: list.tenant.bytes, cursor: cursor.position,
                 limit: UInt32(min(list.limit, NodeRequestLimits.pageMax))))
         let task = AdminTask(ticket: ticket, step: .storedSessions(list))
-        if !ask(.inbox, cursor.position, .admin(task), query.encoded) {
-            sendAdminResponse(ticket, .refused(.busy))
+        if !worker.ask(.inbox, cursor.position, .admin(task), query.encoded) {
+            respond(ticket, .refused(.busy))
         }
     }
 
     func storedListed(_ list: AdminList, _ ticket: UInt64, _ result: RawSpan) {
         guard let response = ListResponse.decode(result.array) else {
-            return sendAdminResponse(ticket, .refused(.unavailable))
+            return respond(ticket, .refused(.unavailable))
         }
         var page = AdminSessionPage()
         for summary in response.sessions where summary.isStored {
@@ -40,31 +40,30 @@ extension Worker {
         if !response.cursor.isEmpty {
             page.cursor = AdminCursor(position: response.cursor).encoded
         }
-        sendAdminResponse(ticket, .sessionPage(page))
+        respond(ticket, .sessionPage(page))
     }
 
     /// Transient sessions of this worker, in the order of their cells.
     func listConnected(_ list: AdminList, _ ticket: UInt64) {
         var page = AdminSessionPage()
         guard let cursor = AdminWorkerCursor(list.cursor),
-            cursor.worker == address.worker || list.cursor.isEmpty
-        else { return sendAdminResponse(ticket, .refused(.malformed)) }
+            cursor.worker == worker.address.worker || list.cursor.isEmpty
+        else { return respond(ticket, .refused(.malformed)) }
         guard list.presence != .offline else {
-            return sendAdminResponse(ticket, .sessionPage(page))
+            return respond(ticket, .sessionPage(page))
         }
-        let next = WorkerIndex(address.worker.rawValue + 1)
-        if Int(next.rawValue) < host.workers {
+        let next = WorkerIndex(worker.address.worker.rawValue + 1)
+        if Int(next.rawValue) < worker.host.workers {
             page.cursor = AdminWorkerCursor(worker: next, cell: 0).bytes
         }
-        guard let tenant = tenants.slot(of: list.tenant) else {
-            return sendAdminResponse(ticket, .sessionPage(page))
+        guard let tenant = worker.tenants.slot(of: list.tenant) else {
+            return respond(ticket, .sessionPage(page))
         }
         var index = Int(cursor.cell)
-        let end = min(liveGenerations.count, index + NodeRequestLimits.scanMax)
+        let end = min(worker.sessions.cellCount, index + NodeRequestLimits.scanMax)
         while index < end, page.sessions.count < list.limit {
-            if liveGenerations[index] != 0 {
-                let session = sessions[pointer: Int32(index)]
-                if session.pointee.phase == .live, !session.pointee.machine.isStored,
+            if let session = worker.sessions.session(at: index) {
+                if session.pointee.phase == .live, !session.pointee.windows.isStored,
                     session.pointee.tenant == tenant,
                     list.admits(session.pointee.clientID, isOnline: true)
                 {
@@ -73,10 +72,11 @@ extension Worker {
             }
             index += 1
         }
-        if index < liveGenerations.count {
-            page.cursor = AdminWorkerCursor(worker: address.worker, cell: UInt32(index)).bytes
+        if index < worker.sessions.cellCount {
+            page.cursor =
+                AdminWorkerCursor(worker: worker.address.worker, cell: UInt32(index)).bytes
         }
-        sendAdminResponse(ticket, .sessionPage(page))
+        respond(ticket, .sessionPage(page))
     }
 
     private func summary(
@@ -86,11 +86,11 @@ extension Worker {
         summary.user = session.pointee.principal
         summary.isOnline = true
         summary.owner = AdminSession.Owner(
-            address: address, token: connectionToken(session, index))
+            address: worker.address, token: worker.connectionToken(session, index))
         summary.hasWill = session.pointee.cold?.will != nil
         summary.subscriptionCount = UInt32(session.pointee.filters.count)
-        summary.queuedMessages = UInt32(session.pointee.machine.queue.count)
-        summary.queuedBytes = UInt64(session.pointee.machine.queue.byteCount)
+        summary.queuedMessages = UInt32(session.pointee.windows.queue.count)
+        summary.queuedBytes = UInt64(session.pointee.windows.queue.byteCount)
         return summary
     }
 
@@ -113,21 +113,21 @@ extension Worker {
             session.owner = AdminSession.Owner(address: owner.address, token: owner.connectionToken)
             if record == nil { session.user = owner.principal }
         } else if record == nil {
-            return sendAdminResponse(ticket, .refused(.notFound))
+            return respond(ticket, .refused(.notFound))
         }
-        sendAdminResponse(ticket, .session(session))
+        respond(ticket, .session(session))
     }
 
     func subscriptionsShown(_ ticket: UInt64, _ result: RawSpan) {
         guard let response = SubscriptionsResponse.decode(result.array) else {
-            return sendAdminResponse(ticket, .refused(.notFound))
+            return respond(ticket, .refused(.notFound))
         }
         let items = response.subscriptions.map {
             AdminSubscription(
                 filter: $0.filter, options: SubscriptionOptions(rawValue: $0.options),
                 subscriptionID: $0.subscriptionID)
         }
-        sendAdminResponse(ticket, .subscriptionPage(items, hasMore: response.hasMore))
+        respond(ticket, .subscriptionPage(items, hasMore: response.hasMore))
     }
 
     // MARK: Connections
@@ -137,28 +137,28 @@ extension Worker {
         _ name: AdminConnectionName, _ ticket: UInt64,
         _ body: (UnsafeMutablePointer<Session>, Int32) -> Void
     ) {
-        let ref = sessionRef(ofToken: name.token)
-        guard let session = find(ref), session.pointee.phase == .live,
+        let ref = worker.sessionRef(ofToken: name.token)
+        guard let session = worker.find(ref), session.pointee.phase == .live,
             session.pointee.clientID == name.session.clientID,
-            tenantBytes(session.pointee.tenant) == name.session.tenant.bytes
-        else { return sendAdminResponse(ticket, .refused(.moved)) }
+            worker.tenants.name(of: session.pointee.tenant) == name.session.tenant.bytes
+        else { return respond(ticket, .refused(.moved)) }
         body(session, ref.index)
     }
 
     func describe(_ session: UnsafeMutablePointer<Session>) -> AdminConnection {
-        let outside = port.describe(
+        let outside = worker.port.describe(
             session.pointee.connection, listener: session.pointee.listener)
         var connection = AdminConnection()
         connection.peer = session.pointee.cold?.peer?.text ?? outside.peer
         connection.listener = outside.listener
         connection.isWebSocket = outside.isWebSocket
-        connection.version = session.pointee.machine.version
+        connection.version = session.pointee.windows.version
         connection.keepAlive = session.pointee.keepAlive
         connection.connectedAt = UInt64(session.pointee.connectedAtSeconds) * 1_000
-        connection.inFlight = UInt32(session.pointee.machine.outbound.inFlight)
-        connection.queuedMessages = UInt32(session.pointee.machine.queue.count)
+        connection.inFlight = UInt32(session.pointee.windows.outbound.inFlight)
+        connection.queuedMessages = UInt32(session.pointee.windows.queue.count)
         connection.subscriptionCount = UInt32(session.pointee.filters.count)
-        connection.receiveMaximum = session.pointee.machine.receiveMaximum
+        connection.receiveMaximum = session.pointee.windows.receiveMaximum
         return connection
     }
 
@@ -168,8 +168,8 @@ extension Worker {
         let total = session.pointee.filters.count
         let slots = session.pointee.filters.page(from: skip, limit: NodeRequestLimits.pageMax)
         let items = slots.compactMap { slot -> AdminSubscription? in
-            guard let filter = filters.filter(slot: slot),
-                let subscriber = filters.subscriber(session: index, slot: slot)
+            guard let filter = worker.filters.filter(slot: slot),
+                let subscriber = worker.filters.subscriber(session: index, slot: slot)
             else { return nil }
             return AdminSubscription(
                 filter: [UInt8](filter.filter),
@@ -191,8 +191,8 @@ extension Worker {
         let command = InboxCommand.terminate(
             TerminateCommand(session: name.inboxName, publishesWill: publishesWill))
         let key = InboxKeys.routingKey(name.inboxName)
-        if !propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
-            sendAdminResponse(ticket, .refused(.busy))
+        if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+            respond(ticket, .refused(.busy))
         }
     }
 
@@ -205,10 +205,10 @@ extension Worker {
             let message = OwnerEvictMessage(
                 session: name.inboxName, ownerEpoch: owner.ownerEpoch,
                 connectionToken: owner.connectionToken, reason: .terminated)
-            sendBuffer.send(.ownerEvict, to: owner.address) { message.encode(into: &$0) }
+            worker.sendBuffer.send(.ownerEvict, to: owner.address) { message.encode(into: &$0) }
         }
         let isDone = owner != nil || InboxResult.status(of: result.array) == .ok
-        sendAdminResponse(ticket, isDone ? .done : .refused(.notFound))
+        respond(ticket, isDone ? .done : .refused(.notFound))
     }
 }
 

@@ -5,13 +5,13 @@ import Policy
 import Retain
 
 /// Retained messages through the door.
-extension Worker {
+extension AdminHandler {
     func listRetained(_ list: AdminList, _ ticket: UInt64) {
         guard let isWildcard = Self.hasWildcard(list.pattern) else {
-            return sendAdminResponse(ticket, .refused(.filterInvalid))
+            return respond(ticket, .refused(.filterInvalid))
         }
         guard var position = list.cursor.withRawSpan({ RetainPosition($0) }) else {
-            return sendAdminResponse(ticket, .refused(.malformed))
+            return respond(ticket, .refused(.malformed))
         }
         if !isWildcard {
             position = RetainPosition(
@@ -22,8 +22,8 @@ extension Worker {
             tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
             messagesMax: UInt32(min(list.limit, NodeRequestLimits.pageMax)), into: &query)
         let task = AdminTask(ticket: ticket, step: .retainedList(position, isWildcard: isWildcard))
-        if !ask(.retain, position.key, .admin(task), query.array) {
-            sendAdminResponse(ticket, .refused(.busy))
+        if !worker.ask(.retain, position.key, .admin(task), query.array) {
+            respond(ticket, .refused(.busy))
         }
     }
 
@@ -40,9 +40,9 @@ extension Worker {
         _ asked: RetainPosition, isWildcard: Bool, _ ticket: UInt64, _ result: RawSpan
     ) {
         guard let response = RetainResponse(result) else {
-            return sendAdminResponse(ticket, .refused(.unavailable))
+            return respond(ticket, .refused(.unavailable))
         }
-        if response.isBusy { return sendAdminResponse(ticket, .refused(.busy)) }
+        if response.isBusy { return respond(ticket, .refused(.busy)) }
         var page = AdminRetainedPage()
         page.items = response.items.map {
             AdminRetainedPage.Item(
@@ -54,7 +54,7 @@ extension Worker {
         if isWildcard, position.advance(to: cursor, rangeEnd: response.rangeEnd) {
             page.cursor = position.encoded
         }
-        sendAdminResponse(ticket, .retainedPage(page))
+        respond(ticket, .retainedPage(page))
     }
 
     /// 0 for never.
@@ -64,50 +64,50 @@ extension Worker {
 
     func showRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
         guard Self.hasWildcard(topic) == false else {
-            return sendAdminResponse(ticket, .refused(.topicInvalid))
+            return respond(ticket, .refused(.topicInvalid))
         }
         var query = ByteWriter(capacity: 64)
         RetainQuery.writeMatch(
             tenant: tenant.bytes, filter: topic, messagesMax: 1, into: &query)
         let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
         let task = AdminTask(ticket: ticket, step: .retainedShow)
-        if !ask(.retain, key, .admin(task), query.array) {
-            sendAdminResponse(ticket, .refused(.busy))
+        if !worker.ask(.retain, key, .admin(task), query.array) {
+            respond(ticket, .refused(.busy))
         }
     }
 
     func retainedShown(_ ticket: UInt64, _ result: RawSpan) {
         guard let response = RetainResponse(result) else {
-            return sendAdminResponse(ticket, .refused(.unavailable))
+            return respond(ticket, .refused(.unavailable))
         }
-        if response.isBusy { return sendAdminResponse(ticket, .refused(.busy)) }
+        if response.isBusy { return respond(ticket, .refused(.busy)) }
         guard let item = response.items.first else {
-            return sendAdminResponse(ticket, .refused(.notFound))
+            return respond(ticket, .refused(.notFound))
         }
         guard let message = AdminMessage(record: result.extracting(item.record.range)) else {
-            return sendAdminResponse(ticket, .refused(.unavailable))
+            return respond(ticket, .refused(.unavailable))
         }
-        sendAdminResponse(ticket, .message(message, expiresAt: Self.milliseconds(item.expiry)))
+        respond(ticket, .message(message, expiresAt: Self.milliseconds(item.expiry)))
     }
 
     /// Forgets a retained message; subscribers hear nothing of it.
     func clearRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
         guard Self.hasWildcard(topic) == false else {
-            return sendAdminResponse(ticket, .refused(.topicInvalid))
+            return respond(ticket, .refused(.topicInvalid))
         }
         var command = RetainCommandEncoder()
         command.clear(tenant: tenant.bytes, topic: topic)
         let bytes = command.writer.array
         let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
         let task = AdminTask(ticket: ticket, step: .retainedClear)
-        if !propose(.retain, key, .admin(task), { $0.append(bytes) }) {
-            sendAdminResponse(ticket, .refused(.busy))
+        if !worker.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
+            respond(ticket, .refused(.busy))
         }
     }
 
     func retainedCleared(_ ticket: UInt64, _ result: RawSpan) {
         let code = RetainResultDecoder.results(result)?.first?.code ?? .malformed
-        sendAdminResponse(
+        respond(
             ticket,
             code == .cleared ? .done : .refused(code == .absent ? .notFound : .unavailable))
     }

@@ -54,7 +54,7 @@ struct AdminStoredChange {
 /// Subscribing and unsubscribing on behalf of a session. The tenant's limits hold. The client's
 /// access rules are not asked about the filter, but may hold back messages that they deny it.
 /// Retained messages are not sent.
-extension Worker {
+extension AdminHandler {
     // MARK: Stored sessions
 
     /// The inbox records the change and the intent, dist gets the route, the intent is completed:
@@ -70,15 +70,15 @@ extension Worker {
             case .remove(let filter): filter
             }
         guard SharedName(filter) == nil else {
-            return sendAdminResponse(ticket, .refused(.sharesNotSupported))
+            return respond(ticket, .refused(.sharesNotSupported))
         }
-        let settings = tenantStore.settings(for: name.tenant)
+        let settings = worker.tenants.settings(for: name.tenant)
         var kind = kind
         let command: InboxCommand
         switch kind {
         case .add(var subscription):
             switch Self.granted(subscription, settings) {
-            case .failure(let refusal): return sendAdminResponse(ticket, .refused(refusal))
+            case .failure(let refusal): return respond(ticket, .refused(refusal))
             case .success(let options): subscription.options = options
             }
             kind = .add(subscription)
@@ -93,21 +93,21 @@ extension Worker {
                         StoredSubscription(
                             filter: subscription.filter, options: subscription.options.rawValue,
                             subscriptionID: subscription.subscriptionID)
-                    ], carrier: IntentCarrier(node: address.node, epoch: epoch)))
+                    ], carrier: IntentCarrier(node: worker.address.node, epoch: worker.epoch)))
         case .remove(let filter):
             command = .unsubscribe(
                 UnsubscribeCommand(
                     session: name.inboxName, ownerEpoch: .none, filters: [filter],
-                    carrier: IntentCarrier(node: address.node, epoch: epoch)))
+                    carrier: IntentCarrier(node: worker.address.node, epoch: worker.epoch)))
         }
         let change = AdminStoredChange(
             ticket: ticket, name: name, kind: kind,
             membersMax: UInt32(clamping: settings.sharedGroupMembersMax),
-            deadline: deadline ?? now + NodeRequestLimits.changeWaitsMax)
+            deadline: deadline ?? worker.now + NodeRequestLimits.changeWaitsMax)
         let task = AdminTask(ticket: ticket, step: .subscribe(change))
         let key = InboxKeys.routingKey(name.inboxName)
-        if !propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
-            sendAdminResponse(ticket, .refused(.busy))
+        if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+            respond(ticket, .refused(.busy))
         }
     }
 
@@ -143,7 +143,7 @@ extension Worker {
         guard let response = SubscriptionResult.decode(bytes), let item = response.items.first
         else {
             let isAbsent = InboxResult.status(of: bytes) == .noSession
-            return sendAdminResponse(change.ticket, .refused(isAbsent ? .notFound : .unavailable))
+            return respond(change.ticket, .refused(isAbsent ? .notFound : .unavailable))
         }
         var change = change
         change.incarnation = response.incarnation
@@ -151,11 +151,11 @@ extension Worker {
         switch item.outcome {
         case .changed: break
         case .replaced: change.isNew = false
-        case .quotaExceeded: return sendAdminResponse(change.ticket, .refused(.sessionFiltersFull))
-        case .absent: return sendAdminResponse(change.ticket, .refused(.notFound))
+        case .quotaExceeded: return respond(change.ticket, .refused(.sessionFiltersFull))
+        case .absent: return respond(change.ticket, .refused(.notFound))
         case .busy:
-            if now >= change.deadline || !isRetried(.storedChange(change)) {
-                sendAdminResponse(change.ticket, .refused(.busy))
+            if worker.now >= change.deadline || !worker.isRetried(.storedChange(change)) {
+                respond(change.ticket, .refused(.busy))
             }
             return
         }
@@ -168,40 +168,40 @@ extension Worker {
         let accepted: Bool
         switch change.kind {
         case .add(let subscription):
-            let route = storedRoute(
+            let route = worker.storedRoute(
                 change.name.inboxName, change.incarnation, subscription.filter,
                 subscription.options.rawValue, subscription.subscriptionID)
-            accepted = changeRoute(route, .admin(task)) {
+            accepted = worker.changeRoute(route, .admin(task)) {
                 $0.add(route, membersMax: change.membersMax)
             }
         case .remove(let filter):
-            let route = storedRoute(change.name.inboxName, change.incarnation, filter, 0, 0)
-            accepted = changeRoute(route, .admin(task)) { $0.remove(route) }
+            let route = worker.storedRoute(change.name.inboxName, change.incarnation, filter, 0, 0)
+            accepted = worker.changeRoute(route, .admin(task)) { $0.remove(route) }
         }
         if !accepted {
-            carryOutLater(change.intents)
-            sendAdminResponse(change.ticket, .refused(.unknown))
+            worker.carryOutLater(change.intents)
+            respond(change.ticket, .refused(.unknown))
         }
     }
 
     func storedRouteChanged(_ change: AdminStoredChange, _ result: RawSpan) {
         let code = RouteResultDecoder.codes(result)?.first
         guard code?.isDone == true else {
-            carryOutLater(change.intents)
-            return sendAdminResponse(
+            worker.carryOutLater(change.intents)
+            return respond(
                 change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
         }
-        complete(IntentTask(change.intents, isOwn: true))
+        worker.complete(IntentTask(change.intents, isOwn: true))
         respondToChanged(change)
     }
 
     private func respondToChanged(_ change: AdminStoredChange) {
         switch change.kind {
         case .add(let subscription):
-            sendAdminResponse(
+            respond(
                 change.ticket,
                 .subscribed(maximumQoS: subscription.options.maximumQoS, isNew: change.isNew))
-        case .remove: sendAdminResponse(change.ticket, .done)
+        case .remove: respond(change.ticket, .done)
         }
     }
 
@@ -211,15 +211,15 @@ extension Worker {
         _ name: AdminConnectionName, _ subscription: AdminSubscription, _ ticket: UInt64
     ) {
         withConnection(name, ticket) { session, index in
-            let settings = tenants[session.pointee.tenant].pointee.settings
-            guard !session.pointee.machine.isStored else {
-                return sendAdminResponse(ticket, .refused(.moved))
+            let settings = worker.tenants[session.pointee.tenant].pointee.settings
+            guard !session.pointee.windows.isStored else {
+                return respond(ticket, .refused(.moved))
             }
             switch Self.granted(subscription, settings) {
-            case .failure(let refusal): sendAdminResponse(ticket, .refused(refusal))
+            case .failure(let refusal): respond(ticket, .refused(refusal))
             case .success(let options):
                 let task = SubscribeTask(
-                    session: ref(session, index), packetID: 0, isSubscribe: true,
+                    session: worker.ref(session, index), packetID: 0, isSubscribe: true,
                     subscriptionID: subscription.subscriptionID)
                 task.admin = ticket
                 task.entries = [
@@ -227,7 +227,7 @@ extension Worker {
                         filter: subscription.filter, options: options,
                         code: .granted(options.maximumQoS))
                 ]
-                subscribeTransient(task, session, index)
+                worker.subscribeTransient(task, session, index)
             }
         }
     }
@@ -236,21 +236,21 @@ extension Worker {
         _ name: AdminConnectionName, _ filter: [UInt8], _ ticket: UInt64
     ) {
         withConnection(name, ticket) { session, index in
-            guard !session.pointee.machine.isStored else {
-                return sendAdminResponse(ticket, .refused(.moved))
+            guard !session.pointee.windows.isStored else {
+                return respond(ticket, .refused(.moved))
             }
             guard isFilter(filter) else {
-                return sendAdminResponse(ticket, .refused(.filterInvalid))
+                return respond(ticket, .refused(.filterInvalid))
             }
             let task = SubscribeTask(
-                session: ref(session, index), packetID: 0, isSubscribe: false)
+                session: worker.ref(session, index), packetID: 0, isSubscribe: false)
             task.admin = ticket
             task.entries = [
                 SubscribeTask.Entry(
                     filter: filter, options: SubscriptionOptions(rawValue: 0), code: .success)
             ]
-            cancelReplays(of: [filter], session)
-            unsubscribeTransient(task, session, index)
+            worker.cancelReplays(of: [filter], session)
+            worker.unsubscribeTransient(task, session, index)
         }
     }
 
@@ -261,24 +261,24 @@ extension Worker {
     }
 
     /// The routes of a task that an administrator began are there, or were refused.
-    func sendAdminResponse(_ ticket: UInt64, _ task: SubscribeTask) {
+    func respond(_ ticket: UInt64, _ task: SubscribeTask) {
         guard let entry = task.entries.first else { return }
         if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
             let qos = QoS(rawValue: entry.code.rawValue & 3) ?? .atMostOnce
-            sendAdminResponse(
+            respond(
                 ticket,
                 task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
         } else if entry.code == .quotaExceeded {
-            let isFull = find(task.session).map {
+            let isFull = worker.find(task.session).map {
                 $0.pointee.filters.count
-                    >= tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
+                    >= worker.tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
             }
-            sendAdminResponse(
+            respond(
                 ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
         } else if entry.code == .noSubscriptionExisted {
-            sendAdminResponse(ticket, .refused(.notFound))
+            respond(ticket, .refused(.notFound))
         } else {
-            sendAdminResponse(ticket, .refused(.unavailable))
+            respond(ticket, .refused(.unavailable))
         }
     }
 }

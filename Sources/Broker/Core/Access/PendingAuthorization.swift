@@ -1,0 +1,36 @@
+import Base
+import Policy
+
+/// Actions of one client that were passed to the authoriser together, and their verdicts so far.
+final class PendingAuthorization {
+    /// The step that waits for the verdicts.
+    enum Purpose {
+        /// The CONNECT is accepted or refused.
+        case connect
+        /// The packet at the head of the connection's input is handled again.
+        case packet
+        /// The rules have changed under a live session. Its input is not paused.
+        case standing
+    }
+
+    let session: SessionRef
+    let purpose: Purpose
+    let actions: [AccessAction]
+    /// One entry per action; nil until its verdict arrives.
+    var verdicts: [AccessVerdict?]
+    /// The number of verdicts that have not arrived.
+    var waiting = 0
+    var timer = TimerID.none
+
+    init(_ session: SessionRef, _ purpose: Purpose, _ actions: [AccessAction]) {
+        self.session = session
+        self.purpose = purpose
+        self.actions = actions
+        verdicts = Array(repeating: nil, count: actions.count)
+    }
+
+    func failRemaining(_ reason: String) {
+        verdicts = verdicts.map { $0 ?? .failed(reason: reason) }
+        waiting = 0
+    }
+}

@@ -1,0 +1,66 @@
+import Base
+import KV
+
+/// What is asked of another node: a worker of this one passes the letter on, and the answer back.
+///
+/// ```
+///  adminRequest:  the letter
+///  adminResponse: ticket u64 | response
+/// ```
+/// If the other node's process ends, its answer is that what was asked for has gone.
+extension AdminHandler {
+    func passOn(_ bytes: UnsafeRawBufferPointer, _ letter: NodeRequest.Letter) {
+        let node = letter.address.node
+        guard node != worker.address.node, worker.host.nodeRegistry[node]?.isOver == false,
+            !worker.cluster.isLost(node)
+        else {
+            return respond(letter.ticket, .refused(.moved))
+        }
+        guard forwarded.add(letter.ticket, to: node, now: worker.now) else {
+            return respond(letter.ticket, .refused(.busy))
+        }
+        worker.sendBuffer.send(.adminRequest, to: letter.address) { $0.append(bytes) }
+    }
+
+    /// A node's process has ended, with what it was asked.
+    func peerLost(_ node: NodeID) {
+        for ticket in forwarded.removeAll(to: node) {
+            respond(ticket, .refused(.moved))
+        }
+    }
+
+    func receiveRequest(_ body: RawSpan, from sender: WorkerAddress) {
+        guard let letter = NodeRequest.decode(letter: body) else {
+            worker.metrics.damagedFrames &+= 1
+            return
+        }
+        worker.metrics.adminRequests &+= 1
+        let requester = RemoteRequestTable.Requester(address: sender, ticket: letter.ticket)
+        guard let request = letter.request, letter.address == worker.address else {
+            return sendResponse(.refused(.malformed), to: requester)
+        }
+        guard let ticket = remoteRequests.add(requester) else {
+            return sendResponse(.refused(.busy), to: requester)
+        }
+        carryOut(request, ticket)
+    }
+
+    func sendResponse(_ response: AdminResponse, to requester: RemoteRequestTable.Requester) {
+        let bytes = response.encoded
+        worker.sendBuffer.send(.adminResponse, to: requester.address) {
+            $0.append(bigEndian: requester.ticket)
+            $0.append(bytes)
+        }
+    }
+
+    func receiveResponse(_ body: RawSpan) {
+        var reader = ByteReader(body)
+        guard let ticket = try? reader.readUInt64(body) else {
+            worker.metrics.damagedFrames &+= 1
+            return
+        }
+        guard forwarded.remove(ticket) else { return }
+        worker.port.sendAdminResponse(
+            ticket, body.withUnsafeBytes { [UInt8]($0[reader.offset...]) })
+    }
+}

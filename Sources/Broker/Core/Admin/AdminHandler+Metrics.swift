@@ -1,0 +1,134 @@
+import Base
+import Dist
+import Inbox
+import KV
+import Policy
+import Retain
+
+/// Health and metrics of the worker. They are computed on request, not kept up to date.
+extension AdminHandler {
+    var health: WorkerHealth {
+        var health = WorkerHealth(worker: worker.address.worker)
+        health.isDraining =
+            worker.isDraining || worker.host.nodeRegistry[worker.address.node]?.isLeaving == true
+        health.isOutOfService = worker.draining.isOutOfService
+        health.toleratedFailures = toleratedFailures
+        health.isLate = worker.overload.isLate(at: worker.now)
+        health.isShortOfMemory = worker.nodeLoad.pressure != .none
+        health.leaderless = worker.leaderless.prefix(100).map { $0 }
+        health.obstacles = worker.obstacles
+        return health
+    }
+
+    var snapshot: MetricsSnapshot {
+        var snapshot = MetricsSnapshot(worker: worker.address.worker)
+        fillWork(&snapshot)
+        fillRanges(&snapshot)
+        fillMemory(&snapshot)
+        worker.port.fill(&snapshot)
+        fillTenants(&snapshot)
+        return snapshot
+    }
+
+    private func fillWork(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.connectionsAccepted] = worker.metrics.connectionsAccepted
+        snapshot[.connectionsClosed] = worker.metrics.connectionsClosed
+        snapshot[.connectionsOpen] = UInt64(worker.sessions.count)
+        snapshot[.sessionsLive] = worker.metrics.sessionsLive
+        snapshot[.storedSessionsAttached] = worker.metrics.storedLive
+        snapshot[.subscriptions] = worker.metrics.subscriptions
+        snapshot[.packetsIn] = worker.metrics.packetsIn
+        snapshot[.packetsOut] = worker.metrics.packetsOut
+        snapshot[.badPackets] = worker.metrics.badPackets
+        snapshot[.publishesIn] = worker.metrics.publishesIn
+        snapshot[.publishesOut] = worker.metrics.publishesOut
+        snapshot[.publishBytesOut] = worker.metrics.bytesOut
+        snapshot[.unmatched] = worker.metrics.unmatched
+        snapshot[.queued] = worker.metrics.queued
+        snapshot[.parked] = worker.metrics.parked
+        snapshot[.parkedBytes] = UInt64(worker.parking.byteCount)
+        snapshot[.strayAcknowledgements] = worker.metrics.strayAcknowledgements
+        snapshot[.deliveriesSent] = worker.metrics.deliveriesSent
+        snapshot[.deliveriesReceived] = worker.metrics.deliveriesReceived
+        snapshot[.deliveriesLost] = worker.metrics.deliveriesLost &+ worker.host.metrics.overtaken
+        snapshot[.publishesStale] = worker.metrics.publishesStale
+        snapshot[.groupPushes] = worker.metrics.groupPushes
+        snapshot[.staleRoutes] = worker.metrics.staleRoutes
+        snapshot[.insertsRefused] = worker.metrics.insertsRefused
+        snapshot[.routesLeftBehind] = worker.metrics.routesLeftBehind
+        snapshot[.outcomesUnknown] = worker.metrics.outcomesUnknown
+        snapshot[.damagedFrames] = worker.metrics.damagedFrames
+        snapshot[.retainedSet] = worker.metrics.retainedSet
+        snapshot[.publishesOpen] = UInt64(worker.trackers.count)
+        snapshot[.operationsOpen] = UInt64(worker.operations.count)
+        snapshot[.routeQueriesOpen] = UInt64(worker.routing.openQueryCount)
+        snapshot[.eventsOverflowed] = UInt64(worker.events.discardedCount)
+        snapshot[.adminRequests] = worker.metrics.adminRequests
+        snapshot[.connectsShed] = worker.metrics.connectsShed
+        snapshot[.clientsShed] = worker.metrics.clientsShed
+        snapshot[.lateTurns] = worker.metrics.lateTurns
+    }
+
+    private func fillRanges(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.rangesWithoutLeader] = UInt64(worker.leaderless.count)
+        snapshot[.toleratedFailures] = UInt64(toleratedFailures)
+        worker.host.forEachMachine { descriptor, machine in
+            if descriptor.leader == worker.address { snapshot[.rangesLed] += 1 }
+            snapshot[.rangeTerms] &+= descriptor.leaderTerm
+            if let inbox = machine as? InboxMachine {
+                snapshot[.storedSessions] += inbox.storedSessions
+                snapshot[.storedSubscriptions] += inbox.subscriptionTotal
+                snapshot[.storedMessages] += inbox.queueTotals.messages
+                snapshot[.storedMessageBytes] += inbox.queueTotals.bytes
+            } else if let retain = machine as? RetainMachine {
+                snapshot[.retainedTopics] += UInt64(retain.topicCount)
+                snapshot[.retainedBytes] += UInt64(retain.byteCount)
+            }
+        }
+    }
+
+    private func fillTenants(_ snapshot: inout MetricsSnapshot) {
+        let totals = worker.events.totals(of: worker.tenants)
+        for index in 0..<Int32(worker.tenants.count) {
+            let record = worker.tenants[TenantSlot(index)]
+            var tenant = MetricsSnapshot.Tenant(name: record.pointee.name.text)
+            tenant.connections = UInt64(record.pointee.account.used(.totalConnections))
+            if let row = totals.tenants[record.pointee.name] {
+                tenant.events = Self.counted(row.events)
+                tenant.drops = Self.counted(row.drops)
+            }
+            if snapshot.tenants.count < NodeRequestLimits.tenantsInMetrics {
+                snapshot.tenants.append(tenant)
+            } else {
+                snapshot.hide(tenant)
+            }
+        }
+    }
+
+    private static func counted(_ values: [UInt64]) -> [UInt8: UInt64] {
+        var counts: [UInt8: UInt64] = [:]
+        for (index, value) in values.enumerated() where value > 0 { counts[UInt8(index)] = value }
+        return counts
+    }
+
+    private func fillMemory(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.memorySessions] = UInt64(worker.sessions.byteCount)
+        snapshot[.memoryNames] = UInt64(clamping: worker.sessions.nameBytes)
+        snapshot[.memoryColdStates] = UInt64(clamping: worker.sessions.coldStateBytes)
+        snapshot[.memoryTimers] = UInt64(worker.timers.byteCount)
+        snapshot[.memorySubscriptions] = UInt64(worker.filters.byteCount)
+        snapshot[.memoryRouteCache] = UInt64(worker.routing.cacheBytes)
+        snapshot[.memoryPublishes] = UInt64(
+            worker.trackers.byteCount + worker.operations.byteCount + worker.parking.byteCount)
+        worker.host.forEachMachine { _, machine in
+            if let inbox = machine as? InboxMachine {
+                snapshot[.memoryOwners] += UInt64(inbox.ownerBytes)
+                snapshot[.memoryStoredSessions] += UInt64(inbox.recordBytes)
+            } else if let retain = machine as? RetainMachine {
+                snapshot[.memoryRetained] += UInt64(retain.byteCount)
+            } else if let dist = machine as? DistMachine {
+                snapshot[.memoryRoutes] += UInt64(dist.byteCount)
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+import Base
+import KV
+
+/// Lists the nodes of the cluster, and proposes changes of membership.
+extension AdminHandler {
+    /// The nodes of the cluster as this one knows them; a node alone knows itself.
+    var nodeList: [AdminNode] {
+        // The disk of a node alone may know of a time when it was not.
+        var nodeRegistry =
+            worker.host.isClustered
+            ? worker.host.nodeRegistry.nodes.filter { $0.value.standing != .gone } : [:]
+        if nodeRegistry.isEmpty {
+            var own = NodeRegistry.Node()
+            own.epoch = worker.epoch
+            own.isOver = false
+            nodeRegistry[worker.address.node] = own
+        }
+        let ranges = worker.client.map.all
+        var itself = worker.options.peerDirectory[worker.address.node] ?? .init()
+        itself.clients = UInt32(clamping: worker.nodeLoad.clients)
+        return nodeRegistry.sorted { $0.key < $1.key }.map { node, known in
+            AdminNode(
+                node: node, address: known.address?.description ?? "", epoch: known.epoch,
+                state: known.isOver ? .down : known.isLeaving ? .leaving : .up,
+                isAnswering: node == worker.address.node, isDrained: known.isDrained,
+                isReachable: isReachable(node),
+                rangesLed: UInt32(ranges.count { $0.leader?.node == node }),
+                rangesVoted: UInt32(ranges.count { $0.voters.contains(node) }),
+                rangesFollowed: UInt32(ranges.count { $0.learners.contains(node) }),
+                itself: node == worker.address.node
+                    ? itself : worker.options.peerDirectory[node] ?? .init())
+        }
+    }
+
+    func changeNode(_ command: NodeRegistryCommand, _ ticket: UInt64) {
+        guard worker.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
+        if !worker.change(command, .admin(ticket)) { respond(ticket, .refused(.busy)) }
+    }
+
+    /// What only a dead node has is given up by force alone: it may come back.
+    func removeNode(_ node: NodeID, isForced: Bool, _ ticket: UInt64) {
+        if worker.host.isClustered, let known = worker.host.nodeRegistry[node],
+            known.standing != .gone
+        {
+            // Not left to the log: it might die on the way there, and be needed.
+            guard known.isOver else { return respond(ticket, .refused(.nodeAlive)) }
+            if !isForced, isNeeded(node) { return respond(ticket, .refused(.nodeNeeded)) }
+        }
+        changeNode(.remove(node), ticket)
+    }
+
+    /// Whether a range has no majority without a dead node, as far as this one knows.
+    private func isNeeded(_ node: NodeID) -> Bool {
+        worker.client.map.all.contains { range in
+            let alive = range.voters.count { worker.host.nodeRegistry[$0]?.isOver == false }
+            return range.voters.contains(node) && 2 * alive <= range.voters.count
+        }
+    }
+
+    func recover(_ request: RecoveryRequest, _ ticket: UInt64) {
+        guard worker.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
+        worker.sendBuffer.send(
+            .recovery, to: WorkerAddress(node: worker.address.node, worker: .consensus)
+        ) {
+            RecoveryMessage.request(ticket, request).encode(into: &$0)
+        }
+    }
+
+    static func response(
+        to response: NodeRegistryResponse?, _ status: CompletionStatus
+    ) -> AdminResponse {
+        switch response {
+        case .done: .done
+        case .unknown, .gone: .refused(.notFound)
+        case .alive: .refused(.nodeAlive)
+        case .dead: .refused(.nodeDead)
+        case .last: .refused(.nodeLast)
+        case .full, .malformed: .refused(.malformed)
+        case nil: .refused(status == .unavailable ? .unavailable : .unknown)
+        }
+    }
+}

@@ -1,0 +1,61 @@
+import Base
+import MQTT
+import Policy
+
+/// Messages that are published through the HTTP API.
+extension AdminHandler {
+    func publish(_ publish: AdminPublish, _ ticket: UInt64) {
+        guard worker.tenants.admits(publish.tenant) else {
+            return respond(ticket, .refused(.tenantUnknown))
+        }
+        guard !worker.isDraining else { return respond(ticket, .refused(.stopped)) }
+        guard worker.nodeLoad.pressure != .over,
+            let tenant = worker.tenants.register(publish.tenant)
+        else {
+            return respond(ticket, .refused(.busy))
+        }
+        let settings = worker.tenants[tenant].pointee.settings
+        if let fault = publish.message.fault(settings, isSystem: publish.isSystem) {
+            return respond(ticket, .refused(fault))
+        }
+        withMessage(publish.message, tenant) { message in
+            worker.publish(&message, .admin(ticket))
+        }
+    }
+
+    private func withMessage(
+        _ source: AdminMessage, _ tenant: TenantSlot, _ body: (inout Message) -> Void
+    ) {
+        var topic = ByteWriter(capacity: source.topic.count + 2)
+        topic.append(lengthPrefixed16: source.topic)
+        let hash = MessageRecord.publisherHash(
+            tenant: worker.tenants.name(of: tenant), clientID: source.publisher)
+        source.properties.encoded.withUnsafeBytes { properties in
+            source.payload.withUnsafeBytes { payload in
+                worker.tenants.name(of: tenant).withUnsafeBytes { tenantName in
+                    source.publisher.withUnsafeBytes { publisher in
+                        var message = Message(
+                            topic: topic.bytes, forwarded: properties, payload: payload,
+                            qos: source.qos, retain: source.retain, tenant: tenant,
+                            publisherHash: hash, publishedAt: worker.messageTime,
+                            expirySeconds: source.expirySeconds, tenantName: tenantName,
+                            publisher: publisher)
+                        body(&message)
+                    }
+                }
+            }
+        }
+    }
+
+    func publishFinished(_ ticket: UInt64, _ outcome: PublishOutcome) {
+        switch outcome {
+        case .success: respond(ticket, .published(.delivered))
+        case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))
+        case .refused(.quotaExceeded) where worker.nodeLoad.isDiskFull:
+            respond(ticket, .refused(.storageFull))
+        case .refused, .queueFull:
+            respond(ticket, .published(.refused(outcome.reasonCode)))
+        case .unknown: respond(ticket, .refused(.unknown))
+        }
+    }
+}

@@ -1,0 +1,140 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+import Retain
+
+/// Carries out the admin requests that reach one worker, and sends exactly one response to each.
+///
+/// A request becomes queries, proposals or a publish, as a client's packet does. It always gets a
+/// response, because a range always completes a request, if necessary as `unavailable` or
+/// `unknown`.
+///
+/// Owned by the worker, and confined to its loop. It is not on the message path, so it is a class
+/// that may call the worker. `AdminGateway` bounds the requests of this node.
+final class AdminHandler<Port: WorkerPort> {
+    private var owner: Unmanaged<Worker<Port>>?
+    var remoteRequests = RemoteRequestTable()
+    var forwarded = ForwardedRequestTable()
+
+    var worker: Worker<Port> {
+        guard let owner else { invariantFailed("the admin handler has no worker") }
+        return owner.takeUnretainedValue()
+    }
+
+    func attach(to worker: Worker<Port>) { owner = .passUnretained(worker) }
+
+    /// A letter of a thread outside the loops. An empty one is only a reason to take a turn.
+    func receiveLocal(_ bytes: UnsafeRawBufferPointer) {
+        guard !bytes.isEmpty else { return }
+        guard let letter = NodeRequest.decode(letter: RawSpan(_unsafeBytes: bytes)) else {
+            worker.metrics.damagedFrames &+= 1
+            return
+        }
+        worker.metrics.adminRequests &+= 1
+        if letter.address != worker.address { return passOn(bytes, letter) }
+        guard let request = letter.request else {
+            return respond(letter.ticket, .refused(.malformed))
+        }
+        carryOut(request, letter.ticket)
+    }
+
+    func respond(_ ticket: UInt64, _ response: AdminResponse) {
+        if let requester = remoteRequests.take(ticket) {
+            return sendResponse(response, to: requester)
+        }
+        worker.port.sendAdminResponse(ticket, response.encoded)
+    }
+
+    func carryOut(_ request: NodeRequest, _ ticket: UInt64) {
+        switch request {
+        case .publish(let publish): self.publish(publish, ticket)
+        case .retainedList(let list): listRetained(list, ticket)
+        case .retainedShow(let tenant, let topic): showRetained(tenant, topic, ticket)
+        case .retainedClear(let tenant, let topic): clearRetained(tenant, topic, ticket)
+        case .storedSessions(let list): listStored(list, ticket)
+        case .connectedSessions(let list): listConnected(list, ticket)
+        case .session(let name):
+            askInbox(.show(name.inboxName), name, AdminTask(ticket: ticket, step: .record(name)))
+        case .connection(let name):
+            withConnection(name, ticket) { session, index in
+                respond(ticket, .connection(describe(session)))
+            }
+        case .subscriptions(let name, let skip):
+            askInbox(
+                .subscriptions(name.inboxName, skip: skip), name,
+                AdminTask(ticket: ticket, step: .subscriptions))
+        case .connectionSubscriptions(let name, let skip):
+            withConnection(name, ticket) { session, index in
+                respond(ticket, subscriptionPage(session, index, skip: Int(skip)))
+            }
+        case .disconnect(let name):
+            withConnection(name, ticket) { session, index in
+                worker.disconnect(
+                    session, index, .administrativeAction,
+                    .disconnect(.kicked(kicker: "administrator")))
+                respond(ticket, .done)
+            }
+        case .terminate(let name, let publishesWill):
+            askInbox(
+                .owner(name.inboxName), name,
+                AdminTask(
+                    ticket: ticket, step: .terminateOwner(name, publishesWill: publishesWill)))
+        case .subscribe(let name, let subscription):
+            changeStored(name, .add(subscription), ticket)
+        case .unsubscribe(let name, let filter): changeStored(name, .remove(filter), ticket)
+        case .subscribeConnection(let name, let subscription):
+            subscribeConnection(name, subscription, ticket)
+        case .unsubscribeConnection(let name, let filter):
+            unsubscribeConnection(name, filter, ticket)
+        case .recover(let request): recover(request, ticket)
+        case .snapshot: respond(ticket, .snapshot(snapshot))
+        case .health: respond(ticket, .health(health))
+        case .nodes: respond(ticket, .nodes(nodeList))
+        case .ranges: respond(ticket, .ranges(rangeList))
+        case .clusterInit: respond(ticket, .refused(.clusterExists))
+        case .nodeDrain(let node, let flag): changeNode(.drain(node, isDrained: flag), ticket)
+        case .nodeLeave(let node): changeNode(.leave(node), ticket)
+        case .nodeRemove(let node, let isForced): removeNode(node, isForced: isForced, ticket)
+        }
+    }
+
+    // MARK: Ranges
+
+    func askInbox(_ query: InboxQuery, _ name: AdminSessionName, _ task: AdminTask) {
+        let key = InboxKeys.routingKey(name.inboxName)
+        if !worker.ask(.inbox, key, .admin(task), query.encoded) {
+            respond(task.ticket, .refused(.busy))
+        }
+    }
+
+    /// A range has answered a request's question or command.
+    func rangeResponded(_ task: AdminTask, _ completion: Completion, _ result: RawSpan) {
+        if completion.status != .done, case .route(let change) = task.step {
+            worker.carryOutLater(change.intents)
+        }
+        switch completion.status {
+        case .done: break
+        case .unavailable: return respond(task.ticket, .refused(.unavailable))
+        case .unknown: return respond(task.ticket, .refused(.unknown))
+        }
+        let ticket = task.ticket
+        switch task.step {
+        case .retainedList(let position, let isWildcard):
+            retainedListed(position, isWildcard: isWildcard, ticket, result)
+        case .retainedShow: retainedShown(ticket, result)
+        case .retainedClear: retainedCleared(ticket, result)
+        case .storedSessions(let list): storedListed(list, ticket, result)
+        case .record(let name): recordShown(name, ticket, result)
+        case .owner(let record, let clientID): ownerShown(record, clientID, ticket, result)
+        case .subscriptions: subscriptionsShown(ticket, result)
+        case .terminateOwner(let name, let publishesWill):
+            ownerToEnd(name, publishesWill, ticket, result)
+        case .terminate(let name, let owner): terminated(name, owner, ticket, result)
+        case .subscribe(let change): storedChanged(change, result)
+        case .route(let change): storedRouteChanged(change, result)
+        }
+    }
+
+}

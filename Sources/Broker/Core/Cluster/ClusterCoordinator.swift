@@ -1,0 +1,70 @@
+import Base
+import KV
+
+/// A worker's view of the other nodes, and of the cluster operations that this node takes part in.
+///
+/// Owned by one worker. It has one entry per node and one per inbox range, and is empty on a node
+/// that belongs to no cluster.
+struct ClusterCoordinator {
+    /// The newest epoch of each other node that a link or the node registry has reported.
+    private var peerEpochs: [NodeID: LivenessEpoch] = [:]
+    /// Nodes whose newest known epoch has ended.
+    private var lostPeers: Set<NodeID> = []
+    /// The last leader of each inbox range that requested an owner resync.
+    private var resyncLeaders: [RangeID: (term: UInt64, leader: WorkerAddress)] = [:]
+    /// A proposal to register this node's address is in flight.
+    private(set) var isRegistering = false
+    /// Ranges that lost their quorum are being recovered. The node restarts afterwards.
+    private(set) var isRecovering = false
+
+    // MARK: Peers
+
+    func epoch(of node: NodeID) -> LivenessEpoch? { peerEpochs[node] }
+
+    /// Whether the node's process has ended and no later one is known.
+    @inline(__always)
+    func isLost(_ node: NodeID) -> Bool { !lostPeers.isEmpty && lostPeers.contains(node) }
+
+    /// Records a node's current epoch. Returns true if that ends an epoch which counted as alive.
+    ///
+    /// A first contact ends nothing, because mail sent before it is still on its way to the node.
+    mutating func peerStarted(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool {
+        let wasLost = lostPeers.remove(node) != nil
+        guard let old = peerEpochs.updateValue(epoch, forKey: node) else { return false }
+        return old != epoch && !wasLost
+    }
+
+    /// `epoch` is nil if the epoch that ended is not known.
+    mutating func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
+        if let epoch { peerEpochs[node] = max(epoch, peerEpochs[node] ?? epoch) }
+        lostPeers.insert(node)
+    }
+
+    // MARK: Owner resync
+
+    /// Records a leader's request. Returns false if a leader of a later term has already sent one.
+    mutating func accept(_ request: OwnerResyncRequest, _ client: RangeClient) -> Bool {
+        if let known = resyncLeaders[request.range] {
+            guard known.term <= request.term else { return false }
+        } else {
+            // A new range is the occasion to forget those that no longer exist.
+            resyncLeaders = resyncLeaders.filter { client.map.descriptor($0.key) != nil }
+        }
+        resyncLeaders[request.range] = (request.term, request.leader)
+        return true
+    }
+
+    /// Returns the last leader that requested a resync for the inbox range of `key`.
+    func resyncLeader(at key: [UInt8], _ client: RangeClient) -> WorkerAddress? {
+        guard !resyncLeaders.isEmpty, let range = client.map.descriptor(.inbox, at: key) else {
+            return nil
+        }
+        return resyncLeaders[range.id]?.leader
+    }
+
+    // MARK: This node
+
+    mutating func beginRegistering() { isRegistering = true }
+    mutating func endRegistering() { isRegistering = false }
+    mutating func beginRecovery() { isRecovering = true }
+}

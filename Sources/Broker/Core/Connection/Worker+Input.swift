@@ -1,0 +1,63 @@
+import Base
+
+/// Pauses and resumes reading from connections.
+extension Worker {
+    func pauseInput(_ session: UnsafeMutablePointer<Session>, for reason: PauseReasons) {
+        withPort { InputScheduler.pause(session, for: reason, $0) }
+    }
+
+    /// Does nothing unless the connection is paused for `reason`.
+    @inline(__always)
+    func resumeInput(_ session: UnsafeMutablePointer<Session>, from reason: PauseReasons) {
+        if session.pointee.pause.isFor(reason) { removePause(reason, session) }
+    }
+
+    private func removePause(_ reason: PauseReasons, _ session: UnsafeMutablePointer<Session>) {
+        withPort { port in
+            InputScheduler.resume(session, from: reason, port) {
+                replays.releaseIfIdle(session)
+                // The pause does not count towards the keep-alive timeout.
+                session.pointee.lastReceived = now
+            }
+        }
+    }
+
+    // MARK: Yielding
+
+    /// Pauses a live connection for `yield`. Returns false if it is not live or has yielded
+    /// already.
+    func beginYield(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        guard session.pointee.phase == .live, !session.pointee.pause.isFor(.yield) else {
+            return false
+        }
+        pauseInput(session, for: .yield)
+        return true
+    }
+
+    /// Leaves the rest of the connection's input for the next turn.
+    @inline(never)
+    func yieldInput(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        if beginYield(session) { input.waitForTurn(ref(session, index)) }
+    }
+
+    /// Leaves the rest of the connection's input until fewer publishes wait for route lookups.
+    func yieldToRoutes(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        if beginYield(session) { input.waitForRoutes(ref(session, index)) }
+    }
+
+    /// Whether connections wait for route lookups although there is room again.
+    var hasRoutesAgain: Bool { input.hasWaitingForRoutes && !isAheadOfRoutes }
+
+    /// Resumes the connections whose yield is over. Called at the end of each turn.
+    func resumeYielded() {
+        input.adaptQuantum(deliveriesCaused: metrics.deliveriesCaused)
+        if hasRoutesAgain { input.releaseWaitingForRoutes() }
+        if !backpressure.crowdedRanges.isEmpty { resumeUncrowded() }
+        guard input.hasWaitingForTurn else { return }
+        let waiting = input.takeWaitingForTurn()
+        metrics.inputsYielded &+= UInt64(waiting.count)
+        for publisher in waiting {
+            withSession(publisher) { session, _ in resumeInput(session, from: .yield) }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+import Base
+
+/// Chooses the connections that a stopping or drained node closes next, and where to redirect them.
+///
+/// Owned by one worker. It scans the session table once, at the rate that all workers of the node
+/// share (`NodeLimits.drainRate`).
+struct DrainController {
+    /// The process is shutting down. This never becomes false again.
+    private(set) var isStopping = false
+    /// An operator has drained the node: it redirects its clients and keeps running.
+    private(set) var isOutOfService = false
+    /// When `nextSession` is to be called again.
+    private(set) var nextDeadline = Instant.distantFuture
+    /// The next cell of the session table to visit.
+    private var cursor = 0
+    /// The client addresses of the other nodes. They are cached, because their source takes a lock.
+    private var servers: [String] = []
+    private var serversExpireAt = Instant.zero
+
+    var isActive: Bool { isStopping || isOutOfService }
+
+    /// A stopping node leaves the gossip and learns no new addresses, so `servers` is final.
+    mutating func beginShutdown(redirectingTo servers: [String]) {
+        isStopping = true
+        cursor = 0
+        self.servers = servers
+    }
+
+    /// To be called whenever the node registry changes.
+    mutating func setOutOfService(_ isWanted: Bool, now: Instant) {
+        serversExpireAt = .zero
+        guard isWanted != isOutOfService else { return }
+        isOutOfService = isWanted
+        cursor = 0
+        nextDeadline = now
+    }
+
+    /// Returns the Server Reference for a client, or nil if no other node advertises an address.
+    /// `turn` spreads clients over the nodes. `findServers` is called when the cache has expired.
+    mutating func serverReference(
+        turn: Int, now: Instant, findServers: () -> [String]
+    ) -> String? {
+        if !isStopping, now >= serversExpireAt {
+            servers = findServers()
+            serversExpireAt = now + .seconds(1)
+        }
+        return servers.isEmpty ? nil : PeerDirectory.reference(servers, client: turn)
+    }
+
+    /// Returns the index of the next session to close, or nil if none is due now.
+    @inline(__always)
+    mutating func nextSession(
+        in sessions: borrowing LocalSessionTable, _ overload: borrowing OverloadController,
+        now: Instant
+    ) -> Int32? {
+        nextDeadline = .distantFuture
+        guard isActive else { return nil }
+        while cursor < sessions.cellCount {
+            guard let session = sessions.session(at: cursor), mustClose(session.pointee.phase)
+            else {
+                cursor += 1
+                continue
+            }
+            guard overload.nodeLoad.leavers.take(1, overload.limits.drainRate, now: now) else {
+                nextDeadline = now + .milliseconds(10)
+                return nil
+            }
+            cursor += 1
+            return Int32(cursor - 1)
+        }
+        return nil
+    }
+
+    /// A node that keeps running waits for the CONNECT of a new connection, to redirect it.
+    private func mustClose(_ phase: SessionPhase) -> Bool {
+        phase != .closing && (isStopping || phase != .awaitsConnect)
+    }
+}

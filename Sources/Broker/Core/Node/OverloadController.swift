@@ -1,0 +1,133 @@
+import Base
+import Policy
+
+/// Tracks whether the node is short of memory or this loop is lagging, and decides on admission.
+///
+/// Owned by one worker. It keeps a copy of the node's limits and memory pressure, which `refresh`
+/// renews once per turn, so that a publish reads no shared memory. `slowed` has at most one entry
+/// per connection, and at most one timer is set.
+struct OverloadController {
+    /// The decision about a new client.
+    enum Admission {
+        /// The client now counts towards `limits.connections`.
+        case admitted
+        case shortOfMemory
+        case loopLate
+        case connectionLimit
+    }
+
+    /// Shared by all workers of the node.
+    let nodeLoad: NodeLoad
+    private(set) var limits: NodeLimits
+    private(set) var pressure = MemoryPressure.none
+    /// True while memory is short or the loop lags. Publishes are checked only then.
+    private(set) var isShedding = false
+    private let limitStore: NodeLimitStore
+    private var limitsEpoch: UInt64
+    /// The length from which a turn is too long, in nanoseconds.
+    private var turnLengthMax: UInt64
+    private let loopName: String
+    /// The loop counts as lagging until this instant.
+    private var lateUntil = Instant.zero
+    /// Whether the start of a lag has been reported, and its end not yet.
+    private var isLagReported = false
+    /// Publishers that are paused until the timer fires.
+    private var slowed: [SessionRef] = []
+    private var hasTimer = false
+
+    init(_ options: WorkerOptions) {
+        nodeLoad = options.load
+        limitStore = options.limits
+        limitsEpoch = options.limits.epoch
+        limits = options.limits.current
+        turnLengthMax = limits.loopLag.nanoseconds.magnitude
+        loopName = "loop \(options.address.worker.rawValue)"
+    }
+
+    /// Renews the limits and the pressure. Returns true if a reported lag has ended.
+    @inline(__always)
+    mutating func refresh(now: Instant, _ timers: inout TimerWheel) -> Bool {
+        let epoch = limitStore.epoch
+        if epoch != limitsEpoch {
+            limitsEpoch = epoch
+            limits = limitStore.current
+            turnLengthMax = limits.loopLag.nanoseconds.magnitude
+        }
+        pressure = nodeLoad.pressure
+        let hasLagEnded = isLagReported && now >= lateUntil
+        if hasLagEnded { isLagReported = false }
+        isShedding = pressure != .none || isLagReported
+        if pressure != .none { armTimer(&timers, now: now) }
+        return hasLagEnded
+    }
+
+    // MARK: Loop lag
+
+    var lagEndedEvent: NodeEvent { .overloadEnded(resource: loopName) }
+
+    func isLate(at now: Instant) -> Bool { now < lateUntil }
+
+    func isTooLong(turn nanoseconds: UInt64) -> Bool { nanoseconds >= turnLengthMax }
+
+    /// Marks the loop as lagging. Returns the event to report if it was not lagging before.
+    mutating func recordLateTurn(_ nanoseconds: UInt64, now: Instant) -> NodeEvent? {
+        lateUntil = now + WorkerLimits.lateTime
+        isShedding = true
+        guard !isLagReported else { return nil }
+        isLagReported = true
+        return .overloadStarted(
+            resource: loopName, value: Int(nanoseconds / 1_000_000),
+            limit: Int(limits.loopLag.nanoseconds / 1_000_000))
+    }
+
+    // MARK: Measurements
+
+    /// Takes the node's memory use in bytes. Returns an event if pressure has begun or ended.
+    func recordMemory(_ used: Int) -> NodeEvent? {
+        let wasShort = nodeLoad.measured(used, limits) != .none
+        guard wasShort != (nodeLoad.pressure != .none) else { return nil }
+        return wasShort
+            ? .overloadEnded(resource: "memory")
+            : .overloadStarted(resource: "memory", value: used, limit: limits.memory)
+    }
+
+    /// Takes the free bytes of the data disk. Returns an event if the disk has filled or recovered.
+    func recordDisk(free: UInt64) -> NodeEvent? {
+        let wasFull = nodeLoad.measuredDisk(free: free, limits)
+        guard wasFull != nodeLoad.isOwnDiskFull else { return nil }
+        return wasFull
+            ? .overloadEnded(resource: "disk")
+            : .overloadStarted(
+                resource: "disk", value: Int(clamping: free), limit: limits.diskReserve)
+    }
+
+    // MARK: Clients
+
+    /// `mayResume`: the client may have a persistent session. It is admitted under memory pressure,
+    /// because only the client can empty its queue.
+    func admit(mayResume: @autoclosure () -> Bool, now: Instant) -> Admission {
+        if nodeLoad.pressure != .none, !mayResume() { return .shortOfMemory }
+        if isLate(at: now) { return .loopLate }
+        return nodeLoad.takeSeat(limits) ? .admitted : .connectionLimit
+    }
+
+    /// Remembers a publisher that was paused for `PauseReasons.memoryPressure`.
+    mutating func slow(_ publisher: SessionRef, _ timers: inout TimerWheel, now: Instant) {
+        slowed.append(publisher)
+        armTimer(&timers, now: now)
+    }
+
+    /// Returns the publishers to resume.
+    mutating func timerFired() -> [SessionRef] {
+        hasTimer = false
+        defer { slowed = [] }
+        return slowed
+    }
+
+    mutating func armTimer(_ timers: inout TimerWheel, now: Instant) {
+        guard !hasTimer else { return }
+        hasTimer = true
+        _ = timers.schedule(
+            at: now + WorkerLimits.overloadInterval, token: 0, kind: TimerKind.overload.rawValue)
+    }
+}

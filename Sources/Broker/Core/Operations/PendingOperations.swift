@@ -1,0 +1,73 @@
+import Base
+import KV
+
+/// The proposals and queries that a worker has sent to ranges, and the work that it will retry.
+///
+/// Owned by one worker. The token that `RangeClient` carries for a request is the index of its
+/// `Operation` here. Bounded by `WorkerLimits.operationsMax` and `WorkerLimits.retriesMax`; work
+/// that must not be lost (`RetriedWork.isPromised`) may exceed the second limit.
+struct PendingOperations: ~Copyable {
+    private var slab = Slab<Operation>()
+    private var retries: [RetriedWork] = []
+    /// `RangeClient` adds results here, and `Worker.drainCompletions` removes them.
+    let completions = CompletionList()
+
+    // MARK: Requests in flight
+
+    var count: Int { slab.count }
+    var byteCount: Int { slab.byteCount }
+
+    /// Returns the token for a new request, or nil if too many are in flight.
+    @inline(__always)
+    mutating func open(_ operation: consuming Operation) -> UInt64? {
+        slab.count < WorkerLimits.operationsMax ? UInt64(slab.insert(operation)) : nil
+    }
+
+    /// Forgets a request that `RangeClient` has refused.
+    mutating func cancel(_ token: UInt64) { slab.remove(Self.index(token)) }
+
+    /// Returns the operation of a result. A query to several ranges stays open until its last one.
+    @inline(__always)
+    mutating func take(for completion: Completion) -> Operation {
+        let index = Self.index(completion.token)
+        return completion.outstanding == 0 ? slab.remove(index) : slab[pointer: index].pointee
+    }
+
+    private static func index(_ token: UInt64) -> Int32 { Int32(truncatingIfNeeded: token) }
+
+    // MARK: Commands that a range split divides
+
+    func operation(_ token: UInt64) -> Operation { slab[pointer: Self.index(token)].pointee }
+
+    mutating func replace(_ token: UInt64, with operation: Operation) {
+        slab[pointer: Self.index(token)].pointee = operation
+    }
+
+    /// Opens a further part of a command that was accepted before, so the limit does not apply.
+    mutating func openPart(_ operation: Operation) -> UInt64 { UInt64(slab.insert(operation)) }
+
+    // MARK: Retries
+
+    var lastRetry: RetriedWork? { retries.last }
+
+    /// Whether work that can be skipped may be retried. The second half of the limit is reserved
+    /// for messages and wills.
+    var hasRoomForOptionalRetry: Bool { retries.count < WorkerLimits.retriesMax / 2 }
+
+    /// Queues work for the retry timer. Returns false if the queue is full.
+    mutating func retryLater(_ work: RetriedWork, _ timers: inout TimerWheel, now: Instant) -> Bool
+    {
+        guard retries.count < WorkerLimits.retriesMax || work.isPromised else { return false }
+        if retries.isEmpty {
+            _ = timers.schedule(
+                at: now + WorkerLimits.retryAfter, token: 0, kind: TimerKind.retry.rawValue)
+        }
+        retries.append(work)
+        return true
+    }
+
+    mutating func takeRetries() -> [RetriedWork] {
+        defer { retries = [] }
+        return retries
+    }
+}

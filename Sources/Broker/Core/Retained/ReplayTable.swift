@@ -1,0 +1,162 @@
+/// The replays of retained messages that are in progress on one worker, by session.
+///
+/// Owned by the worker. The state is not in `SessionColdState`, because every SUBSCRIBE needs it
+/// briefly. Only a session with the flag `replays` has an entry. The entry outlives its replays
+/// while a control packet is in progress, because a later filter may need its `live` versions.
+struct ReplayTable {
+    private struct Entry {
+        /// All replays of the session, including those in the two lists below.
+        var active: [ReplayTask] = []
+        /// Replays that wait until the client has consumed earlier messages.
+        var waitingForClient: [ReplayTask] = []
+        /// Replays that wait because pages in flight may fill the client's window.
+        var waitingForPages: [ReplayTask] = []
+        /// The most messages that the pages in flight can contain together.
+        var requestedCount = 0
+        /// The newest retained message of each topic that was delivered live meanwhile, by topic
+        /// hash. Replays skip it and older ones. Bounded by `WorkerLimits.liveNotesMax`.
+        var live: [UInt64: LiveNote] = [:]
+    }
+
+    /// By session generation.
+    private var entries: [UInt32: Entry] = [:]
+    /// Replays from a range on this worker. Each reads one page at the end of the turn.
+    private var local: [ReplayTask] = []
+
+    // MARK: Start and end
+
+    mutating func start(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+        session.pointee.flags.insert(.replays)
+        entries[session.pointee.generation, default: Entry()].active.append(task)
+    }
+
+    mutating func finish(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+        guard var entry = entries.removeValue(forKey: session.pointee.generation) else { return }
+        entry.active.removeAll { $0 === task }
+        keepIfNeeded(entry, session)
+    }
+
+    /// Cancels and returns the replays of `filters`. Returns nil if the session has no entry.
+    mutating func cancel(
+        _ filters: Set<[UInt8]>, _ session: UnsafeMutablePointer<Session>
+    ) -> [ReplayTask]? {
+        guard session.pointee.flags.contains(.replays),
+            var entry = entries.removeValue(forKey: session.pointee.generation)
+        else { return nil }
+        let cancelled = entry.active.filter { filters.contains($0.filter) }
+        for task in cancelled {
+            task.isCancelled = true
+            entry.requestedCount -= task.asked
+        }
+        entry.active.removeAll(where: \.isCancelled)
+        entry.waitingForClient.removeAll(where: \.isCancelled)
+        entry.waitingForPages.removeAll(where: \.isCancelled)
+        keepIfNeeded(entry, session)
+        return cancelled
+    }
+
+    /// Removes the session's entry if it has no replay. Called when a control packet has finished.
+    mutating func releaseIfIdle(_ session: UnsafeMutablePointer<Session>) {
+        guard session.pointee.flags.contains(.replays),
+            let entry = entries.removeValue(forKey: session.pointee.generation)
+        else { return }
+        keepIfNeeded(entry, session)
+    }
+
+    /// Removes the entry of a session that is closing.
+    mutating func remove(_ session: UnsafeMutablePointer<Session>) {
+        guard session.pointee.flags.contains(.replays) else { return }
+        session.pointee.flags.remove(.replays)
+        entries[session.pointee.generation] = nil
+    }
+
+    private mutating func keepIfNeeded(_ entry: Entry, _ session: UnsafeMutablePointer<Session>) {
+        if entry.active.isEmpty, !session.pointee.pause.isFor(.busy) {
+            session.pointee.flags.remove(.replays)
+        } else {
+            entries[session.pointee.generation] = entry
+        }
+    }
+
+    // MARK: Flow control
+
+    /// Returns the most messages that the session's pages in flight can contain.
+    func requestedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
+        entries[session.pointee.generation]?.requestedCount ?? 0
+    }
+
+    mutating func beginPage(of task: ReplayTask, messagesMax: Int) {
+        task.asked = messagesMax
+        entries[task.session.generation]?.requestedCount += messagesMax
+    }
+
+    mutating func endPage(of task: ReplayTask) {
+        entries[task.session.generation]?.requestedCount -= task.asked
+        task.asked = 0
+    }
+
+    mutating func waitForPages(_ task: ReplayTask) {
+        entries[task.session.generation]?.waitingForPages.append(task)
+    }
+
+    func hasWaitingForPages(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        entries[session.pointee.generation]?.waitingForPages.isEmpty == false
+    }
+
+    /// `hasWaitingForPages` must be true.
+    mutating func nextWaitingForPages(_ session: UnsafeMutablePointer<Session>) -> ReplayTask? {
+        entries[session.pointee.generation]?.waitingForPages.removeFirst()
+    }
+
+    mutating func waitForClient(_ task: ReplayTask) {
+        entries[task.session.generation]?.waitingForClient.append(task)
+    }
+
+    @inline(__always)
+    func hasWaitingForClient(_ session: UnsafeMutablePointer<Session>) -> Bool {
+        session.pointee.flags.contains(.replays)
+            && entries[session.pointee.generation]?.waitingForClient.isEmpty == false
+    }
+
+    mutating func takeWaitingForClient(_ session: UnsafeMutablePointer<Session>) -> [ReplayTask] {
+        defer { entries[session.pointee.generation]?.waitingForClient = [] }
+        return entries[session.pointee.generation]?.waitingForClient ?? []
+    }
+
+    // MARK: Pages from local ranges
+
+    var hasLocalPages: Bool { !local.isEmpty }
+
+    mutating func scheduleLocalPage(_ task: ReplayTask) { local.append(task) }
+
+    mutating func takeLocalPages() -> [ReplayTask] {
+        defer { local.removeAll(keepingCapacity: true) }
+        return local
+    }
+
+    // MARK: Live copies
+
+    /// Records that a retained message was delivered live while the client was subscribing.
+    mutating func recordLive(
+        _ note: LiveNote, topicHash: UInt64, _ session: UnsafeMutablePointer<Session>
+    ) {
+        session.pointee.flags.insert(.replays)
+        let generation = session.pointee.generation
+        if let known = entries[generation]?.live[topicHash] {
+            if (known.version, known.qos) >= (note.version, note.qos) { return }
+        } else if entries[generation]?.live.count ?? 0 >= WorkerLimits.liveNotesMax {
+            return
+        }
+        entries[generation, default: Entry()].live[topicHash] = note
+    }
+
+    /// The hash is computed only if the session has any live copies, which is rare.
+    func liveCopy(
+        topicHash: @autoclosure () -> UInt64, _ session: UnsafeMutablePointer<Session>
+    ) -> LiveNote? {
+        guard let live = entries[session.pointee.generation]?.live, !live.isEmpty else {
+            return nil
+        }
+        return live[topicHash()]
+    }
+}

@@ -1,0 +1,107 @@
+import Base
+
+/// The connections of one worker, each with its session.
+///
+/// Owned by the worker. A session keeps its address until it is removed. A cell is reused after
+/// that, so a stored reference carries a generation (`SessionRef`). No session has generation 0.
+/// Bounded by `WorkerLimits.connectionsMax`.
+struct LocalSessionTable: ~Copyable {
+    private var slab = Slab<Session>()
+    /// The generation of the session in each cell of the slab; 0 for a free cell.
+    private var generations: [UInt32] = []
+    private var nextGeneration: UInt32
+    /// Bytes of the client IDs and user names of all sessions.
+    private(set) var nameBytes = 0
+    private var coldStateCount = 0
+
+    /// `seed` chooses the first generation. A message for a connection of an earlier node epoch
+    /// is then unlikely to match a connection of this one.
+    init(seed: UInt64) { nextGeneration = UInt32(truncatingIfNeeded: seed) | 1 }
+
+    deinit {
+        for (index, generation) in generations.enumerated() where generation != 0 {
+            slab[pointer: Int32(index)].deinitialize(count: 1)
+        }
+    }
+
+    // MARK: Lookup
+
+    var count: Int { slab.count }
+    /// The number of cells that a scan over all sessions must visit, free ones included.
+    var cellCount: Int { generations.count }
+
+    /// The cell must be in use.
+    @inline(__always)
+    subscript(pointer index: Int32) -> UnsafeMutablePointer<Session> { slab[pointer: index] }
+
+    /// Returns 0 for a free cell.
+    @inline(__always)
+    func generation(at index: Int32) -> UInt32 { generations[Int(index)] }
+
+    /// Returns the session in a cell below `cellCount`, in any phase, or nil if the cell is free.
+    func session(at cell: Int) -> UnsafeMutablePointer<Session>? {
+        generations[cell] == 0 ? nil : slab[pointer: Int32(cell)]
+    }
+
+    /// Returns nil if the session has been removed or is closing.
+    func find(_ ref: SessionRef) -> UnsafeMutablePointer<Session>? {
+        guard ref.index >= 0, Int(ref.index) < generations.count,
+            generations[Int(ref.index)] == ref.generation
+        else { return nil }
+        let session = slab[pointer: ref.index]
+        return session.pointee.phase == .closing ? nil : session
+    }
+
+    // MARK: Changes
+
+    /// Adds the session of a new connection and returns its index, or nil if the table is full.
+    mutating func insert(_ key: ConnectionKey, listener: UInt16, now: Instant) -> Int32? {
+        guard slab.count < WorkerLimits.connectionsMax else { return nil }
+        let generation = nextGeneration
+        nextGeneration = nextGeneration == .max ? 1 : nextGeneration + 1
+        let index = slab.insert(
+            Session(connection: key, generation: generation, listener: listener, now: now))
+        while generations.count <= Int(index) { generations.append(0) }
+        generations[Int(index)] = generation
+        return index
+    }
+
+    mutating func remove(_ index: Int32) {
+        let session = slab[pointer: index]
+        generations[Int(index)] = 0
+        nameBytes -= session.pointee.names.byteCount
+        if session.pointee.cold != nil { coldStateCount -= 1 }
+        slab.remove(index)
+    }
+
+    mutating func setNames(
+        _ names: consuming SessionNames, of session: UnsafeMutablePointer<Session>
+    ) {
+        nameBytes += names.byteCount - session.pointee.names.byteCount
+        session.pointee.names = names
+    }
+
+    /// Returns the session's cold state, and allocates it on first use.
+    mutating func coldState(_ session: UnsafeMutablePointer<Session>) -> SessionColdState {
+        if let cold = session.pointee.cold { return cold }
+        let cold = SessionColdState()
+        session.pointee.cold = cold
+        coldStateCount += 1
+        return cold
+    }
+
+    /// Frees the cold state of a live clean session if it holds only default values.
+    mutating func dropColdStateIfUnused(_ session: UnsafeMutablePointer<Session>) {
+        guard session.pointee.phase == .live, !session.pointee.windows.isStored,
+            session.pointee.cold?.isUnused == true
+        else { return }
+        session.pointee.cold = nil
+        coldStateCount -= 1
+    }
+
+    // MARK: Memory
+
+    /// Bytes of the cells, without the names and the cold states.
+    var byteCount: Int { slab.byteCount + generations.capacity * MemoryLayout<UInt32>.stride }
+    var coldStateBytes: Int { coldStateCount * SessionColdState.byteCount }
+}

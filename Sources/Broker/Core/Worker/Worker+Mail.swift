@@ -1,0 +1,76 @@
+import Base
+import Cluster
+import KV
+
+/// Dispatches mail from other loops and nodes by its kind.
+extension Worker {
+    /// One block of frames from another place, or from this one a turn ago.
+    package func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
+        let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
+            handle(kind, body, from: sender)
+        }
+        if !isWhole { metrics.damagedFrames &+= 1 }
+        drainCompletions()
+    }
+
+    /// Takes an admin request from a thread outside the loops. Empty bytes only wake the worker.
+    package func receiveOutside(_ bytes: UnsafeRawBufferPointer) { admin.receiveLocal(bytes) }
+
+    private func handle(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
+        switch kind {
+        case .proposal, .query, .routePatchApplied, .inboxCredit, .ownerReleased, .inboxUnlogged,
+            .ownerAnnounce, .groupCredit, .leaseRequest, .entryCommitted,
+            .entryRefused, .leadership, .readPermit, .leaseGrant, .ownerResyncDone,
+            .checkpointRequest,
+            .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
+            host.receive(kind, body, from: sender, now: now)
+        case .proposalResponse, .queryResponse:
+            client.receive(kind, body, from: sender, now: now, completions: operations.completions)
+        case .rangeMap:
+            host.receive(kind, body, from: sender, now: now)
+            client.receive(kind, body, from: sender, now: now, completions: operations.completions)
+            hasRangeUpdates = true
+        case .rangeReport: receiveRangeReport(body)
+        case .remoteRanges: receiveRemoteRanges(body, from: sender)
+        case .routePatch: routing.applyPatch(body, from: sender)
+        case .routeLease:
+            host.receive(kind, body, from: sender, now: now)
+            receiveRouteLease(body)
+        case .nodeRegistry: receiveNodeRegistry(body, from: sender)
+        case .nodeMoved: receiveMove(body)
+        case .recovery: receiveRecovery(body, from: sender)
+        case .ownerResyncRequest: announceOwners(body)
+        case .bootstrap:
+            sendBuffer.send(.bootstrap, to: sender) {
+                BootstrapStatus.encode(.bootstrapped, into: &$0)
+            }
+        case .inboxPush: receivePush(body, from: sender)
+        case .inboxPushShared: receiveSharedPush(body, from: sender)
+        case .outboxReady: receiveOutboxReady(body)
+        case .intentReady: receiveIntentReady(body)
+        case .ownerEvict: receiveEvict(body, from: sender)
+        case .inboxDropped: receiveDropped(body)
+        case .groupPush: receiveGroupPush(body)
+        case .inboxCommand: receiveLeaderCommand(body)
+        case .memberRoom: receiveMemberRoom(body, from: sender)
+        case .outboxOutcome: receiveOutboxOutcome(body)
+        case .delivery: receiveDelivery(body, from: sender)
+        case .deliveryDone: receiveDeliveryDone(body, from: sender)
+        case .deliveryReturned: receiveDeliveryReturned(body, from: sender)
+        case .deliveryDeferred: receiveDeliveryDeferred(body, from: sender)
+        case .deliveryFinished: receiveDeliveryFinished(body, from: sender)
+        case .adminRequest: admin.receiveRequest(body, from: sender)
+        case .adminResponse: admin.receiveResponse(body)
+        case .linked, .entryProposal, .entriesCovered, .replicaOpened, .raft, .nodeAlive,
+            .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
+            .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress:
+            break
+        }
+    }
+
+    /// Whether so much is on its way to a place that QoS 0 towards it is dropped.
+    func isCrowded(_ other: WorkerAddress) -> Bool {
+        port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count
+            > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)
+    }
+}
