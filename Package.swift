@@ -1,11 +1,11 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// APUS_CORE=1 leaves out everything that needs heavy libraries (Admin, apus): codec, loops,
-// machines and broker then build and test in about a minute.
-// APUS_STRICT=1 turns warnings into errors (continuous integration).
-// APUS_TESTS="KVTests …" leaves out all but these tests and what they need; slices of fuzzing,
-// which need everything, are left out too (Tests/Mutants).
+// - APUS_CORE=1 omits the targets that need large dependencies (Admin, apus). The codec, loops,
+//   state machines and broker then build and test in about a minute.
+// - APUS_STRICT=1 turns warnings into errors, for continuous integration.
+// - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
+//   the fuzz slices, which depend on everything. Used by Tests/Mutants.
 let coreOnly = Context.environment["APUS_CORE"] == "1"
 let strict = Context.environment["APUS_STRICT"] == "1"
 let chosenTests = Context.environment["APUS_TESTS"].map {
@@ -16,8 +16,8 @@ func fuzzSlice(_ file: String) -> [String] { chosenTests == nil ? [] : [file] }
 
 let swiftSettings: [SwiftSetting] =
     [.swiftLanguageMode(.v6)] + (strict ? [.treatAllWarnings(as: .error)] : [])
-// Fields of classes are checked for overlapping access in debug builds alone: in release the checks
-// were a sixth of what a stored message costs.
+// Exclusive access to class properties is checked only in debug builds. In release builds, the
+// checks would account for a sixth of the cost of a stored message.
 let sourceSettings =
     swiftSettings
     + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
@@ -37,8 +37,8 @@ func module(_ name: String, _ imports: [String]) -> Target {
         path: "Sources/\(name)", swiftSettings: sourceSettings)
 }
 
-// The largest suites spend minutes in the optimiser and seconds in their own code: what they test
-// is optimised, they are not.
+// The largest test suites take minutes to optimize but only seconds to run their own code. They are
+// therefore built without optimization, while the code under test stays optimized.
 let unoptimised = ["BrokerTests", "Conformance"]
 
 func tests(
@@ -60,7 +60,8 @@ func tool(_ name: String, path: String, _ imports: [String]) -> Target {
 var dependencies: [Package.Dependency] = []
 var products: [Product] = []
 
-// The rows follow the floor plan in Docs/ARCHITECTURE.md: a module imports only what its row names.
+// The targets follow the layers in Docs/ARCHITECTURE.md: a module may import only the modules
+// listed for it.
 var targets: [Target] = [
     cShim("CLinux", links: ["uring"]),
     cShim("COpenSSL", links: ["ssl", "crypto"]),
@@ -179,13 +180,14 @@ if !coreOnly {
     dependencies += [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
-        // Its core alone: one HTTP/1.1 server on NIO, without TLS, router, tracing and metrics.
+        // Only the core is used: an HTTP/1.1 server on NIO, without TLS, router, tracing or
+        // metrics.
         .package(
             url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
-        // Perf alone.
+        // Used only by Perf.
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ]
     products.append(.executable(name: "apus", targets: ["apus"]))
@@ -209,8 +211,8 @@ if !coreOnly {
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", .product(name: "Yams", package: "Yams")],
             path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
-        // No test may depend on it: their own allocator, which counts, would free what jemalloc has
-        // given.
+        // No test target may depend on this one. The tests' counting allocator would free memory
+        // that jemalloc allocated.
         .executableTarget(
             name: "apus",
             dependencies: [

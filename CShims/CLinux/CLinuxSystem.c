@@ -38,7 +38,8 @@ int apus_epoll_wait(int epoll, struct apus_ready *ready, int limit, int64_t nano
         .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
     int count = epoll_pwait2(epoll, events, limit, nanoseconds < 0 ? NULL : &time, NULL);
     if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
-        // Kernels before 5.11, or a filter of system calls: whole milliseconds, rounded up.
+        // Kernels before 5.11 and some seccomp filters lack epoll_pwait2. Fall back to whole
+        // milliseconds, rounded up.
         int64_t milliseconds = nanoseconds < 0 ? -1 : (nanoseconds + 999999) / 1000000;
         if (milliseconds > INT32_MAX) milliseconds = INT32_MAX;
         count = epoll_wait(epoll, events, limit, (int)milliseconds);
@@ -288,7 +289,7 @@ int apus_reserve_descriptors(uint64_t count) {
     if (count == 0 || count > INT32_MAX) return -EINVAL;
     int first = eventfd(0, EFD_CLOEXEC);
     if (first < 0) return -errno;
-    // The table grows until it has a place for this number, and stays as large.
+    // The kernel grows the table until it can hold this descriptor number, and never shrinks it.
     int last = fcntl(first, F_DUPFD_CLOEXEC, (int)(count - 1));
     int result = last < 0 ? -errno : 0;
     if (last >= 0) close(last);
@@ -296,8 +297,9 @@ int apus_reserve_descriptors(uint64_t count) {
     return result;
 }
 
-// The broker is linked with jemalloc, tools and tests are not. It reads these words when the
-// process starts: memory that has long been free goes back to the kernel by itself.
+// The broker is linked with jemalloc, but tools and tests are not. jemalloc reads this
+// configuration at startup. It enables a background thread that returns long-unused memory to the
+// kernel.
 extern const char *malloc_conf;
 const char *malloc_conf = "background_thread:true,max_background_threads:1";
 int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
@@ -308,7 +310,7 @@ static int is_trimming = 0;
 static void *trim(void *unused) {
     (void)unused;
     if (mallctl) {
-        mallctl("arena.4096.purge", NULL, NULL, NULL, 0); // 4096: all of them
+        mallctl("arena.4096.purge", NULL, NULL, NULL, 0); // 4096 means all arenas.
     } else {
         malloc_trim(0);
     }

@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-// Since Linux 6.15; the headers of liburing 2.3 lack them.
+// Available since Linux 6.15, but missing from the liburing 2.3 headers.
 #define APUS_FEAT_NO_IOWAIT (1U << 17)
 #define APUS_ENTER_NO_IOWAIT (1U << 7)
 
@@ -60,7 +60,8 @@ void apus_uring_close(struct apus_uring *uring) {
 }
 
 void apus_uring_limit_receives(struct apus_uring *uring, uint32_t bytes) {
-    // A kernel without the limit refuses the request before it looks at the descriptor.
+    // Probe with an invalid descriptor. A kernel that does not support the limit rejects the
+    // request before it checks the descriptor.
     uring->receive_limit = bytes;
     apus_uring_receive(uring, -1, 0);
     struct apus_completion completion;

@@ -5,20 +5,21 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-// Swift's reference counting, defined in front of the runtime's: every call that compiled code
-// makes comes through here, those that the runtime's own library makes do not. (The hooks that the
-// runtime has for being watched lose the mark of objects that live for ever, and crash on them.)
+// Interposes Swift's retain and release functions. Every call from compiled code passes through
+// here, but calls within the runtime library do not. The runtime's own instrumentation hooks are
+// not usable, because they lose the marker of immortal objects and crash on them.
 
 void CMallocCount_noteReferences(uint64_t retains, uint64_t releases);
 
-// Read by every thread that counts a reference; without order, which would cost.
+// Read by every thread on each retain and release. The load is relaxed, because stronger ordering
+// would be expensive.
 static atomic_bool isCounting;
 
 static inline bool isOn(void) { return atomic_load_explicit(&isCounting, memory_order_relaxed); }
 
 bool CMallocCount_countReferences(bool wanted) { return atomic_exchange(&isCounting, wanted); }
 
-// No object, or one that lives for ever: nothing is counted up or down.
+// False for null and for immortal objects, whose reference counts never change.
 static inline bool isObject(void *object) { return (intptr_t)object > 0; }
 
 static inline void note(void *object, uint64_t retains, uint64_t releases) {
@@ -28,7 +29,8 @@ static inline void note(void *object, uint64_t retains, uint64_t releases) {
 
 static void *find(const char *name) { return dlsym(RTLD_NEXT, name); }
 
-// The runtime's function, found at the first call: libraries call before constructors run.
+// Looks up the runtime's function on the first call, because libraries make calls before
+// constructors run.
 #define NEXT(type, name)                                   \
     static type next;                                      \
     if (__builtin_expect(!next, 0)) next = (type)find(name);

@@ -53,7 +53,7 @@ static int pipe_create(BIO *bio) {
     return 1;
 }
 
-// Made once and kept for the life of the process.
+// Created once and kept for the lifetime of the process.
 static BIO_METHOD *pipe_method(void) {
     static BIO_METHOD *shared;
     BIO_METHOD *method = __atomic_load_n(&shared, __ATOMIC_ACQUIRE);
@@ -83,7 +83,7 @@ SSL *apus_tls_session(SSL_CTX *context, apus_tls_pipe *pipe) {
         return NULL;
     }
     BIO_set_data(bio, pipe);
-    // One BIO for both directions: the session takes one reference.
+    // One BIO serves both directions, so the session takes ownership of one reference.
     SSL_set_bio(session, bio, bio);
     return session;
 }

@@ -1,13 +1,14 @@
-/// What operations may cost: the table that `check` holds and `baselines` writes.
+/// The cost ceilings of the operations: the table that `check` enforces and `baselines` writes.
 ///
 /// ```
-///  # comments
-///  scenario   instructions   mallocs   bytes   retains   releases
+///   # comments
+///   scenario   instructions   mallocs   bytes   retains   releases
 /// ```
-/// A line that cannot be read, a scenario without a line and a line without a scenario are
-/// findings: a ceiling must not get lost.
+/// A line that cannot be parsed, a scenario without a line, and a line without a scenario are all
+/// errors, so that no ceiling is lost unnoticed.
 package struct Baseline: Equatable, Sendable {
-    /// Room above a ceiling: for what a neighbouring release of compiler or C library changes.
+    /// The allowed margin above a ceiling, for differences between adjacent compiler or C library
+    /// releases.
     package enum Tolerance {
         package static let instructions = (share: 0.03, plus: 2.0)
         package static let mallocs = (share: 0.01, plus: 0.01)
@@ -21,7 +22,7 @@ package struct Baseline: Equatable, Sendable {
         for (name, cost) in measured { ceilings[name] = cost }
     }
 
-    /// Reads the table; the second value says what is wrong with it.
+    /// Parses the table. `faults` lists its errors.
     package static func read(_ text: String) -> (Baseline, faults: [String]) {
         var baseline = Baseline([])
         var faults: [String] = []
@@ -40,7 +41,7 @@ package struct Baseline: Equatable, Sendable {
         return (baseline, faults)
     }
 
-    /// A dash stands for instructions that were not counted.
+    /// A dash means that instructions were not counted.
     private static func cost(_ numbers: [Double?]) -> Cost? {
         guard numbers.count == 5, let mallocs = numbers[1], let bytes = numbers[2],
             let retains = numbers[3], let releases = numbers[4]
@@ -50,7 +51,7 @@ package struct Baseline: Equatable, Sendable {
             releases: releases)
     }
 
-    /// What of `measured` stands above its ceiling, in words; empty if nothing does.
+    /// Describes each value of `measured` that exceeds its ceiling. Empty if none does.
     package func exceeded(by measured: Cost, of name: String) -> [String] {
         guard let ceiling = ceilings[name] else { return ["no ceiling; run make bench-baselines"] }
         var found: [String] = []
@@ -71,7 +72,7 @@ package struct Baseline: Equatable, Sendable {
         return found
     }
 
-    /// Whether the ceiling stands so far above that it should be lowered.
+    /// Whether the ceiling is so far above the measured cost that it should be lowered.
     package func isGenerous(to measured: Cost, of name: String) -> Bool {
         guard let ceiling = ceilings[name] else { return false }
         var strict = Baseline([(name, measured)])
@@ -79,7 +80,7 @@ package struct Baseline: Equatable, Sendable {
         return !strict.exceeded(by: ceiling, of: name).isEmpty
     }
 
-    /// Lines of the table, in the order given.
+    /// Formats the table, with its rows in the given order.
     package static func text(_ measured: [(name: String, cost: Cost)], heading: String) -> String {
         let titles = ["scenario", "instructions", "mallocs", "bytes", "retains", "releases"]
         var text = heading.split(separator: "\n").map { "# \($0)\n" }.joined()

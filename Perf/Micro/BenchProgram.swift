@@ -41,8 +41,8 @@ enum BenchProgram {
         names.compactMap { name in ScenarioTable.all.first { $0.name == name } }
     }
 
-    /// For callgrind by hand, which shows where instructions go:
-    /// `valgrind --tool=callgrind --instr-atstart=no apus-bench count NAME N`.
+    /// For running callgrind manually, to see where instructions are spent: `valgrind
+    /// --tool=callgrind --instr-atstart=no apus-bench count NAME N`.
     private static func count(_ arguments: [String]) {
         guard arguments.count == 2, let number = Int(arguments[1]),
             let scenario = named([arguments[0]]).first
@@ -95,7 +95,7 @@ enum BenchProgram {
         }
     }
 
-    /// Everything that is held, of every scenario.
+    /// Measures every cost that has a ceiling, for every scenario.
     private static func measureAll() -> [(name: String, cost: Cost)] {
         let scenarios = ScenarioTable.all
         let counted = Callgrind.instructions(scenarios)
@@ -111,7 +111,7 @@ enum BenchProgram {
 
     // MARK: Ceilings
 
-    /// True if nothing stands above its ceiling.
+    /// Returns true if no cost exceeds its ceiling.
     private static func check(_ path: String) -> Bool {
         guard let text = Program.read(path) else {
             Output.line("\(path) cannot be read: `make bench-baselines` writes it")
@@ -137,7 +137,7 @@ enum BenchProgram {
     }
 }
 
-/// Compares a whole run with the table.
+/// Compares the results of a complete run with the baseline table.
 package enum Check {
     static let heading = """
         The maximum cost of one operation. `make bench-check` enforces these ceilings.

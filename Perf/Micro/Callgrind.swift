@@ -1,17 +1,18 @@
 import CMallocCount
 import Glibc
 
-/// Instructions by callgrind, which counts them exactly and alike on every machine with the same
-/// libraries.
+/// Counts instructions with callgrind. The counts are exact, and equal on every host that has the
+/// same libraries.
 ///
 /// ```
-///  apus-bench check  --starts-->  valgrind --tool=callgrind apus-bench counted NAME …
-///     reads out.1, out.2, …  <--writes--    run N: dump "NAME single"   run 2N: dump "NAME double"
+///   apus-bench check  --starts-->  valgrind --tool=callgrind apus-bench counted NAME …
+///      reads out.1, out.2, …  <--writes--  run N: dump "NAME single"
+///                                          run 2N: dump "NAME double"
 /// ```
-/// Nothing is counted while a scenario prepares itself. Names of scenarios are counted in one
-/// process, one after the other.
+/// A scenario's setup is not counted. All named scenarios run in one process, one after the other.
 package enum Callgrind {
-    /// The child's part: runs and has each run's instructions written.
+    /// Runs in the child process. Executes the scenarios and dumps the instruction count of each
+    /// run.
     static func runCounted(_ scenarios: [Scenario]) {
         for scenario in scenarios {
             let run = scenario.make()
@@ -25,11 +26,11 @@ package enum Callgrind {
         }
     }
 
-    /// Counts are exact, so fewer operations do than where they are timed.
+    /// Counts are exact, so fewer operations are needed than for timing.
     private static func count(_ scenario: Scenario) -> Int { scenario.count / 2 }
 
-    /// Instructions per operation by scenario, heavy ones left out; nil if there is no callgrind
-    /// here, or if it fails.
+    /// Returns the instructions per operation by scenario, excluding heavy scenarios. Returns nil
+    /// if callgrind is not installed or fails.
     package static func instructions(_ scenarios: [Scenario]) -> [String: Double]? {
         let scenarios = scenarios.filter { !$0.isHeavy }
         guard let valgrind = Program.find("valgrind"), let folder = Program.temporaryFolder()
@@ -59,7 +60,8 @@ package enum Callgrind {
         return result
     }
 
-    /// The mark and the total of one dump: `desc: Trigger: Client Request: MARK` and `totals: N`.
+    /// Parses the mark and the total of one dump, from `desc: Trigger: Client Request: MARK` and
+    /// `totals: N`.
     package static func parse(_ dump: String) -> (mark: String, total: Double)? {
         let trigger = "desc: Trigger: Client Request: "
         var mark: String?

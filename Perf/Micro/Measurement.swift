@@ -1,11 +1,11 @@
 import CMallocCount
 import Glibc
 
-/// What one operation costs, but for instructions, which callgrind counts (`Callgrind`).
+/// The cost of one operation. `Callgrind` counts the instructions separately from the other values.
 package struct Cost: Equatable, Sendable {
     package var instructions: Double?
     package var mallocs: Double
-    /// Asked of malloc.
+    /// Bytes requested from malloc.
     package var bytes: Double
     package var retains: Double
     package var releases: Double
@@ -27,7 +27,8 @@ package enum Measurement {
     private static let rounds = 5
     private static let nanosecondsPerRound = 60_000_000.0
 
-    /// CPU time of one operation: the median of five rounds. For reading; nothing is held to it.
+    /// The CPU time of one operation, as the median of five rounds. For information only; it has no
+    /// ceiling.
     package static func nanoseconds(_ run: (Int) -> UInt64, _ count: Int) -> Double {
         var sink: UInt64 = 0
         let trial = time(run, count, &sink) / Double(count)
@@ -37,10 +38,11 @@ package enum Measurement {
         return times.sorted()[rounds / 2] / Double(max(count, enough))
     }
 
-    /// Allocations and reference counting of one operation: what a run of twice as many costs
-    /// more, so that what each run does once is left out.
+    /// Counts the allocations and reference counting operations of one operation. Uses the
+    /// difference between a run of `2 * count` and a run of `count`, which cancels the fixed cost
+    /// of a run.
     package static func counts(_ run: (Int) -> UInt64, _ count: Int) -> Cost {
-        // What is made at first use is not counted.
+        // Warm up first, so that lazy initialization is not counted.
         consume(run(count))
         _ = CMallocCount_countReferences(true)
         let single = delta { run(count) }
@@ -54,7 +56,8 @@ package enum Measurement {
             releases: each(\.releases))
     }
 
-    /// Instructions of one operation by the processor's counter; nil where there is none.
+    /// The instructions of one operation, from the CPU's performance counter. Nil if no counter is
+    /// available.
     package static func instructions(_ run: (Int) -> UInt64, _ count: Int) -> Double? {
         let counter = CMallocCount_openInstructions()
         guard counter >= 0 else { return nil }
@@ -67,7 +70,7 @@ package enum Measurement {
         _ = instructions(count)
         let single = instructions(count)
         let double = instructions(2 * count)
-        // An event that is never scheduled stays at zero.
+        // A perf event that is never scheduled stays at zero.
         return single == 0 ? nil : (Double(double) - Double(single)) / Double(count)
     }
 
@@ -88,7 +91,7 @@ package enum Measurement {
         return now() - start
     }
 
-    /// Makes the value look used.
+    /// Keeps the optimizer from discarding the value.
     @inline(never)
     static func consume(_ value: UInt64) {
         if value == 0x5EED_5EED_5EED_5EED { Output.line("") }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Lines on standard output.
+/// Writes lines to standard output.
 enum Output {
     static func line(_ text: String) { write(text + "\n", to: STDOUT_FILENO) }
 
@@ -25,7 +25,7 @@ enum Output {
         String(repeating: " ", count: max(1, width - text.count)) + text
     }
 
-    /// So many decimals.
+    /// Formats a value with a fixed number of decimals.
     static func plain(_ value: Double, decimals: Int = 2) -> String {
         var scale = 1
         for _ in 0..<decimals { scale *= 10 }
@@ -38,7 +38,8 @@ enum Output {
 }
 
 extension Output {
-    /// A benchmark that does not do what it measures is worse than none.
+    /// Prints the error and exits. A benchmark that does not perform the work it claims to measure
+    /// is worse than none.
     static func fail(_ text: String) -> Never {
         line(text)
         exit(3)

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Files and other programs, for the way through callgrind.
+/// File and subprocess helpers for running callgrind.
 enum Program {
     static var ownPath: String {
         var buffer = [UInt8](repeating: 0, count: 4096)
@@ -8,7 +8,7 @@ enum Program {
         return String(decoding: buffer[..<max(0, count)], as: UTF8.self)
     }
 
-    /// The program of this name in PATH.
+    /// Finds a program in PATH.
     static func find(_ name: String) -> String? {
         let path = getenv("PATH").map { String(cString: $0) } ?? ""
         return path.split(separator: ":").map { "\($0)/\(name)" }.first { access($0, X_OK) == 0 }
@@ -57,17 +57,17 @@ enum Program {
         return close(descriptor) == 0
     }
 
-    /// A copy without what debuggers need, which older releases of valgrind cannot read; the
-    /// program itself where that cannot be made.
+    /// Returns a copy of the program without debug information, which older valgrind releases
+    /// cannot read. Returns the original path if the copy cannot be made.
     static func withoutDebugging(_ path: String, in folder: String) -> String {
         guard let strip = find("strip") else { return path }
         let copy = "\(folder)/apus-bench"
         return run([strip, "--strip-debug", "-o", copy, path]) == 0 ? copy : path
     }
 
-    /// Runs a program to its end; its exit status, or -1.
+    /// Runs a program and waits for it. Returns its exit status, or -1.
     static func run(_ words: [String]) -> Int32 {
-        // Tables of Swift's own then lie the same in every run.
+        // This gives Swift's hash tables the same layout in every run.
         setenv("SWIFT_DETERMINISTIC_HASHING", "1", 1)
         var arguments = words.map { strdup($0) } + [nil]
         defer { for argument in arguments { free(argument) } }

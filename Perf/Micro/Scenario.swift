@@ -1,16 +1,17 @@
-/// One thing to measure. A scenario is a row of `ScenarioTable`.
+/// One microbenchmark. Each scenario is a row of `ScenarioTable`.
 ///
-/// It says only what is done; what it may cost stands in `Perf/Baselines`.
+/// A scenario defines only the work. Its cost ceilings are in `Perf/Baselines`.
 package struct Scenario: Sendable {
     package var name: String
     package var what: String
-    /// Operations of a counted run: enough that what a run does once disappears among them, and
-    /// no more than callgrind counts in about a second.
+    /// The number of operations in a counted run. It must be large enough to make a run's fixed
+    /// cost negligible, and small enough for callgrind to count in about a second.
     package var count: Int
-    /// Its preparation takes too long under callgrind: instructions are not held.
+    /// Whether the setup is too slow under callgrind. The scenario then has no instruction ceiling.
     package var isHeavy = false
-    /// Prepares the input and returns what does the operation so many times. It gives something
-    /// that depends on all of them, so that nothing can be left out. Counts begin after it.
+    /// Prepares the input and returns a closure that performs the operation a given number of
+    /// times. The closure's result depends on every operation, so the optimizer cannot remove any.
+    /// Counting starts after `make` returns.
     package var make: @Sendable () -> (Int) -> UInt64
 
     package init(

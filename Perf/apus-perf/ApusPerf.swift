@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// The load harness: one command for each way of loading a broker.
+/// The load generator, with one subcommand for each kind of load.
 @main
 struct ApusPerf: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,7 +2,8 @@ import ArgumentParser
 import Base
 import PerfLoad
 
-/// emqtt_bench's `pub` and `sub`: one side alone, the other elsewhere or nowhere.
+/// Arguments for `pub` and `sub`, as in emqtt_bench. Each runs one side only; the other side is
+/// external or absent.
 struct ClientArguments: ParsableArguments {
     @Option(name: [.short, .long], help: "Number of clients.")
     var count = 200
@@ -45,7 +46,7 @@ struct PublishCommand: ParsableCommand {
     func run() throws {
         var options = try LoadOptions(connection, common, traffic)
         options.publishers = clients.count
-        // As emqtt_bench: one message a second of each, unless something else is said.
+        // As in emqtt_bench, each client sends one message per second by default.
         let interval = traffic.messageInterval ?? (traffic.rate > 0 ? 0 : 1000)
         if interval > 0 { options.perSecond = 1000 / interval * Double(clients.count) }
         var groups = TrafficShape.publish.groups(options)

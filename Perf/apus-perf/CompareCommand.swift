@@ -4,10 +4,10 @@ import Glibc
 import PerfReport
 import Synchronization
 
-/// Runs a scenario against several brokers in turn, and says how they stand to each other.
+/// Runs a scenario against several brokers in turn and reports how they compare.
 ///
-/// Each run is a process of this very program: whatever becomes of it, the one that watches over
-/// the brokers lives, and ends them.
+/// Each run is a child process of this same program. If a run crashes, the supervising process
+/// survives and stops the brokers.
 struct CompareCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "compare",
@@ -48,7 +48,7 @@ struct CompareCommand: ParsableCommand {
         guard let command = scenario.first, !command.hasPrefix("-") else {
             throw ValidationError("missing scenario after --; for example: -- pair -q 1")
         }
-        // A search makes many runs, and not the same ones for each broker.
+        // `autorate` performs many runs, and they differ between brokers.
         guard !["compare", "report", "autorate"].contains(command) else {
             throw ValidationError("cannot compare \(command); use a single-run command")
         }
@@ -84,7 +84,7 @@ struct CompareCommand: ParsableCommand {
         FileHandle.standardError.write(Data((text + "\n").utf8))
     }
 
-    /// At once, so that a comparison that is ended early leaves what it has.
+    /// Appends a run immediately, so that an interrupted comparison keeps its results so far.
     private static func append(
         _ record: RunRecord, _ broker: StartedBroker, to path: String
     ) throws {
@@ -104,7 +104,7 @@ struct CompareCommand: ParsableCommand {
 
 extension Comparison.Order: ExpressibleByArgument {}
 
-/// The process that loads a broker, one at a time.
+/// Runs the load generator as a child process, one run at a time.
 final class GeneratorProcess: Sendable {
     private struct State {
         var process: SpawnedProcess?
@@ -116,7 +116,7 @@ final class GeneratorProcess: Sendable {
     private let showsProgress: Bool
     private let state = Mutex(State())
     private static let endMilliseconds = 1_000
-    /// Exit status of a run in which something was wrong that must not be.
+    /// The exit status of a run that violated a delivery guarantee.
     private static let faultStatus: Int32 = 1
 
     init(_ scenario: [String], showsProgress: Bool) {
@@ -124,10 +124,10 @@ final class GeneratorProcess: Sendable {
         self.showsProgress = showsProgress
     }
 
-    /// Whether a run found a fault of a broker.
+    /// Whether any run found a fault in a broker.
     var hasFoundFault: Bool { state.withLock { $0.hasFoundFault } }
 
-    /// Loads the broker as the scenario says, and gives what was written of it.
+    /// Runs the scenario against the broker and returns the recorded run.
     func run(_ broker: StartedBroker) throws -> RunRecord {
         let path = broker.directory + "/runs.jsonl"
         try? FileManager.default.removeItem(atPath: path)
@@ -159,7 +159,7 @@ final class GeneratorProcess: Sendable {
         }
     }
 
-    /// Ends the one that runs; none is started any more.
+    /// Stops the running child process and prevents new ones from starting.
     func end() {
         let process = state.withLock { state in
             state.isEnding = true

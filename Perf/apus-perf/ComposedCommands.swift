@@ -2,7 +2,8 @@ import ArgumentParser
 import Base
 import PerfLoad
 
-/// Commands that are made of others: a mixture, a published workload, a search.
+/// The commands in this file combine other scenarios: a mixed workload, a published workload, and a
+/// rate search.
 struct MixedCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "mixed", abstract: "Mixes telemetry, commands, alarms and idle clients.")

@@ -4,7 +4,7 @@ import EventLoops
 import MQTT
 import PerfLoad
 
-/// How clients reach the broker: the letters are emqtt_bench's.
+/// Options for connecting to the broker. The short names match emqtt_bench's.
 struct ConnectionArguments: ParsableArguments {
     @Option(name: [.short, .long], help: "Broker host names or addresses, comma-separated.")
     var host = "127.0.0.1"
@@ -68,7 +68,7 @@ struct ConnectionArguments: ParsableArguments {
     @Option(name: .customLong("ws-path"), help: "URL path of the WebSocket endpoint.")
     var webSocketPath = "/mqtt"
 
-    /// Everything about the way to the broker.
+    /// Builds the connection settings from these arguments.
     func target() throws -> TargetOptions {
         let hosts = host.split(separator: ",").map(String.init)
         let addresses = try hosts.map { host -> ListenerAddress in

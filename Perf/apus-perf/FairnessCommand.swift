@@ -4,7 +4,7 @@ import Foundation
 import PerfLoad
 import PerfReport
 
-/// Whether a tenant notices what another one does.
+/// Measures whether one tenant's load affects another tenant.
 struct FairnessCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fairness",
@@ -76,7 +76,7 @@ struct FairnessCommand: ParsableCommand {
             observer.head(record.head)
             if let end = record.end { observer.write(end) }
         }
-        // The first phase is a quiet one: the base of the ratios.
+        // The first phase is quiet, so the quiet phases are the baseline of the ratios.
         let text = "\n" + RatioTable(records).text()
         if !common.quiet { FileHandle.standardOutput.write(Data(text.utf8)) }
         if let end = records.last?.end, let victim = found.victim {

@@ -3,7 +3,7 @@ import Foundation
 import PerfLoad
 import PerfReport
 
-/// Tells a terminal and a file of a run.
+/// Reports a run to the terminal and to a file.
 final class Observers: RunObserver {
     private let terminal: TerminalLines?
     private let file: FileHandle?
@@ -53,7 +53,7 @@ final class Observers: RunObserver {
         write(.end(end))
     }
 
-    /// The end of a run that has no outcome of its own.
+    /// Writes the end line of a run that has no `LoadOutcome` of its own.
     func write(_ end: RunEnd) { write(.end(end)) }
 
     private func write(_ line: RunLine) {
@@ -61,7 +61,7 @@ final class Observers: RunObserver {
         try? file.write(contentsOf: Data(text.utf8))
     }
 
-    /// Exit status 1 if something was wrong in the run that ended last.
+    /// Exits with status 1 if the most recent run was faulty.
     func finish(_ end: RunEnd) throws {
         if let outcome { try finish(end, outcome) }
     }
@@ -71,7 +71,7 @@ final class Observers: RunObserver {
     }
 }
 
-/// The run as lines for a person: one each second, and a table at the end.
+/// Prints a run for a person to read: one line per second, and a summary table at the end.
 struct TerminalLines {
     func phase(_ text: String) { line("-- " + text) }
 

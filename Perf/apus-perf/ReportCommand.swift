@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import PerfReport
 
-/// Makes one page of the runs in some files.
+/// Generates one HTML page from the runs in the given files.
 struct ReportCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "report", abstract: "Writes an HTML report for one or more runs.",
@@ -26,7 +26,7 @@ struct ReportCommand: ParsableCommand {
     }
 }
 
-/// A page on its way to a file.
+/// Writes a report page to a file.
 enum PageFile {
     static func write(_ runs: [RunRecord], title: String?, to path: String) throws {
         let now = ISO8601DateFormatter().string(from: Date())

@@ -3,7 +3,7 @@ import Base
 import MQTT
 import PerfLoad
 
-/// Commands about connections and about what waits in the broker.
+/// The commands in this file measure connections and stored messages.
 struct ConnectCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "conn", abstract: "Opens clients and holds them for --duration.")

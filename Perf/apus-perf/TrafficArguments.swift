@@ -4,7 +4,7 @@ import EventLoops
 import MQTT
 import PerfLoad
 
-/// What every command may be told about the run itself.
+/// General options that every command accepts.
 struct RunArguments: ParsableArguments {
     @Option(help: "Comma-separated process IDs of the broker, for reading its CPU time and memory.")
     var pid: String?
@@ -42,7 +42,7 @@ struct RunArguments: ParsableArguments {
 
 extension PollerKind: ExpressibleByArgument {}
 
-/// How much is published, and for how long: the letters are emqtt_bench's.
+/// Options for how much is published and for how long. The short names match emqtt_bench's.
 struct TrafficArguments: ParsableArguments {
     @Option(help: "Number of publishers.")
     var publishers: Int?
@@ -108,7 +108,7 @@ struct TrafficArguments: ParsableArguments {
 }
 
 extension LoadOptions {
-    /// The options of a command line.
+    /// Builds the options from parsed command line arguments.
     init(
         _ connection: ConnectionArguments, _ run: RunArguments, _ traffic: TrafficArguments
     ) throws {
@@ -139,7 +139,8 @@ extension LoadOptions {
         try take(traffic)
     }
 
-    /// `-I` speaks of one publisher: how many there are is known with the groups.
+    /// Converts `-I`, the interval of one publisher, to a total rate. The groups provide the number
+    /// of publishers.
     mutating func pace(_ traffic: TrafficArguments, _ groups: [ClientGroup]) {
         guard let interval = traffic.messageInterval, interval > 0 else { return }
         publish(everyMilliseconds: interval, groups)

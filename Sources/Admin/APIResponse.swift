@@ -1,13 +1,14 @@
 import Base
 import HTTPTypes
 
-/// What a request is answered: status, a few headers, and the whole body.
+/// An HTTP response: the status, a few headers and the complete body.
 struct APIResponse: Sendable {
     var status: HTTPResponse.Status
     var contentType: String?
     var headers: [(name: HTTPField.Name, value: String)] = []
     var body: [UInt8] = []
-    /// The connection ends with it: what the client still sends is not worth reading.
+    /// If true, the connection is closed after this response, without reading the rest of the
+    /// client's input.
     var endsConnection = false
 
     static func json(
@@ -23,12 +24,12 @@ struct APIResponse: Sendable {
     static let nothing = APIResponse(status: .noContent, contentType: nil)
 }
 
-/// An error in the one shape of the API: RFC 9457, `application/problem+json`.
+/// An API error, sent as `application/problem+json` (RFC 9457).
 struct Problem: Error, Sendable {
     var status: HTTPResponse.Status
-    /// Stable, for programs.
+    /// A stable, machine-readable error code.
     var code: String
-    /// For people.
+    /// A human-readable explanation.
     var detail: String
     var headers: [(name: HTTPField.Name, value: String)] = []
     var endsConnection = false

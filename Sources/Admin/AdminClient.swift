@@ -3,16 +3,16 @@ import Broker
 import NIOCore
 import Policy
 
-/// Asks a node's query door from asynchronous code, with a time limit.
+/// Sends admin requests to a node's `AdminGateway` from async code, with a timeout.
 struct AdminClient: Sendable {
     let adminGateway: AdminGateway
     let eventLoop: any EventLoop
-    /// When the request must be answered.
+    /// The deadline of the HTTP request.
     let deadline: NIODeadline
-    /// How long a worker may take to say how it is.
+    /// How long a worker may take to report its status.
     let healthTime: Duration
 
-    /// The answer; `unknown` if none came in time.
+    /// Sends a request and returns the response, which is `unknown` on a timeout.
     func ask(
         _ request: NodeRequest, _ target: AdminGateway.Target, within limit: Duration? = nil
     ) async -> AdminResponse {
@@ -33,7 +33,7 @@ struct AdminClient: Sendable {
         }
     }
 
-    /// Asks, and throws what was refused as a problem.
+    /// Sends a request, and throws a `Problem` if it is rejected.
     func demand(
         _ request: NodeRequest, _ target: AdminGateway.Target = .any(0)
     ) async throws(Problem) -> AdminResponse {
@@ -42,7 +42,7 @@ struct AdminClient: Sendable {
         return response
     }
 
-    /// Asks every worker at once how it is; answers in their order.
+    /// Sends a status request to all workers concurrently. Returns the responses in worker order.
     func askAll(_ request: NodeRequest) async -> [(address: WorkerAddress, response: AdminResponse)]
     {
         let addresses = adminGateway.addresses
@@ -58,7 +58,8 @@ struct AdminClient: Sendable {
     }
 }
 
-/// A continuation that is resumed once, by whoever comes first.
+/// A continuation that is resumed exactly once, by the response or the timeout, whichever comes
+/// first.
 private final class AdminWait: Sendable {
     private let continuation = Guarded<CheckedContinuation<AdminResponse, Never>?>(nil)
 
@@ -76,7 +77,7 @@ private final class AdminWait: Sendable {
 }
 
 extension Problem {
-    /// What a refusal of the door is in HTTP.
+    /// Maps the failure of an admin request to an HTTP error.
     init(_ refusal: AdminFailure) {
         let code = "\(refusal)"
         switch refusal {

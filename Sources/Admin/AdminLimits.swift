@@ -1,39 +1,43 @@
 import Base
 
-/// The bounds of the HTTP port: what those who reach it may make a node hold.
+/// The limits of the HTTP listener, which bound the resources that its clients can consume on a
+/// node.
 package enum AdminLimits {
-    /// Connections at once; further ones wait in the kernel's queue.
+    /// The maximum number of concurrent connections. Further ones wait in the kernel's accept
+    /// queue.
     package static let connectionsMax = 256
     package static let backlog = 256
-    /// Requests to the API being carried out at once; further ones are answered 503.
+    /// The maximum number of API requests in flight. Further ones get status 503.
     package static let requestsMax = 64
-    /// Bytes and number of header fields of one request.
+    /// The maximum total size and number of the header fields of one request.
     package static let headerBytesMax = 16 << 10
     package static let headerFieldsMax = 100
-    /// Bytes of a request's path and query, without a page cursor.
+    /// The maximum size of a request's path and query, excluding a page cursor.
     package static let targetBytesMax = 8 << 10
-    /// Bytes of a page cursor, which holds up to two topics of 64 KiB in base64.
+    /// The maximum size of a page cursor, which holds up to two topics of 64 KiB in base64.
     package static let cursorBytesMax = 176 << 10
-    /// Bytes that the HTTP decoder takes for target and header fields together.
+    /// The HTTP decoder's size limit for the target and the header fields together.
     package static let headBytesMax = targetBytesMax + cursorBytesMax + headerBytesMax
-    /// Requests with a body above `largeBodyBytes` at once; further ones are answered 503.
+    /// The maximum number of concurrent requests with a body larger than `largeBodyBytes`. Further
+    /// ones get status 503.
     package static let largeBodiesMax = 8
     package static let largeBodyBytes = 1 << 20
-    /// From the end of a request's head to the end of its answer.
+    /// The request timeout, from the end of the request head to the end of the response.
     package static let requestTime = Duration.seconds(15)
-    /// Without a complete head for so long, a connection is closed.
+    /// A connection is closed if it sends no complete request head for this long.
     package static let idleTime = Duration.seconds(10)
-    /// How long a worker may take to say that it serves.
+    /// How long a worker may take to respond to a health check.
     package static let healthTime = Duration.milliseconds(1_000)
-    /// How long a connection that is refused may read its answer.
+    /// How long a rejected connection stays open so that the client can read the response.
     package static let lingerTime = Duration.milliseconds(500)
-    /// How long connections may take to end when the port is closed.
+    /// How long connections may take to close when the listener stops.
     package static let stopTime = Duration.seconds(2)
-    /// Items in one page, asked for or not.
+    /// The default and maximum number of items in one page.
     package static let pageDefault = 100
     package static let pageMax = 1_000
-    /// Questions to workers for one page: what is not found by then is the next page's.
+    /// The maximum number of worker queries for one page. Items not found by then are left for the
+    /// next page.
     package static let queriesPerPage = 64
-    /// Nesting of a JSON document.
+    /// The maximum nesting depth of a JSON document.
     package static let jsonDepthMax = 16
 }

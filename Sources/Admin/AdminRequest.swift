@@ -3,17 +3,18 @@ import Broker
 import HTTPTypes
 import Policy
 
-/// One request on its way through an endpoint: what was asked, and the door to ask.
+/// An HTTP request as an endpoint sees it: its target and body, and the client for querying the
+/// node.
 struct AdminRequest: Sendable {
     let target: RequestTarget
-    /// Decoded segments that stand where the route's path has names.
+    /// The decoded path segments that correspond to the route's parameters.
     var parameters: [String] = []
     let body: [UInt8]
     let contentType: String?
     let client: AdminClient
     let admin: AdminState
 
-    /// The tenant that the query names, or the standard one.
+    /// Returns the tenant named in the query string, or the default tenant.
     func tenant() throws(Problem) -> TenantName {
         guard let text = query("tenant") else { return .standard }
         guard let tenant = TenantName(text) else {
@@ -43,16 +44,19 @@ struct AdminRequest: Sendable {
         return limit
     }
 
-    /// Refuses parameters that the endpoint does not know: most likely a typing error.
+    /// Rejects query parameters that the endpoint does not know, because they are most likely
+    /// typos.
     func allowQuery(_ names: String...) throws(Problem) {
         for (name, _) in target.query where !names.contains(name) {
             throw .badRequest("queryInvalid", "unknown query parameter '\(name)'")
         }
     }
 
-    /// The body as a JSON object with no members but these. A member that is null is left out.
+    /// Parses the body as a JSON object that may have only the members in `names`. Null members are
+    /// dropped.
     func object(_ names: Set<String>) throws(Problem) -> JSONValue {
-        // A browser sends this type to another origin only after asking, and is told no.
+        // This prevents cross-site requests: a browser sends this content type to another origin
+        // only after a CORS preflight, which the server rejects.
         let type = contentType?.split(separator: ";").first.map {
             $0.filter { $0 != " " }.lowercased()
         }
@@ -99,7 +103,7 @@ extension JSONValue {
         return number
     }
 
-    /// Bytes in base64.
+    /// Returns a base64-encoded member as bytes.
     func bytes(_ name: String) throws(Problem) -> [UInt8]? {
         guard let text = try text(name) else { return nil }
         guard let bytes = Base64.decode(Array(text.utf8)) else { throw .member(name, "base64") }

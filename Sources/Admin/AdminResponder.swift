@@ -4,21 +4,24 @@ import HTTPTypes
 import HummingbirdCore
 import NIOCore
 
-/// From a request's head to its answer: who asks, what for, how much and how long.
+/// Handles one HTTP request from its head to its response: authentication, routing, size limits and
+/// the timeout.
 struct AdminResponder: Sendable {
     let adminGateway: AdminGateway
     let state: AdminState
     let options: AdminOptions
     let refusals: RefusalLog
 
-    /// Without keys only this machine is served, and only under its own names.
+    /// True if no API keys are configured. Only this host is then served, and only under its
+    /// loopback names.
     private var needsNoKey: Bool { state.keyTable.isEmpty && options.address.isLocal }
 
     func respond(
         _ request: Request, _ writer: consuming ResponseWriter, _ channel: any Channel
     ) async throws {
         let deadline = NIODeadline.now() + .nanoseconds(options.requestTime.nanoseconds)
-        // Whatever hangs, a client that sends its body by the byte included, ends here.
+        // Close the connection if anything hangs past the deadline, including a client that
+        // trickles its body.
         let guillotine = channel.eventLoop.scheduleTask(
             deadline: deadline + .nanoseconds(AdminLimits.lingerTime.nanoseconds)
         ) { channel.close(promise: nil) }
@@ -44,8 +47,8 @@ struct AdminResponder: Sendable {
         if response.endsConnection { endSoon(channel) }
     }
 
-    /// Says that nothing more comes, and cuts the connection off a little later: at once, and the
-    /// client would not see the answer for the bytes it is still sending.
+    /// Closes the output side now and the whole connection a little later. With an immediate close,
+    /// a client that is still sending would not receive the response.
     private func endSoon(_ channel: any Channel) {
         channel.close(mode: .output, promise: nil)
         channel.eventLoop.scheduleTask(
@@ -125,7 +128,7 @@ struct AdminResponder: Sendable {
         ).endingConnection
     }
 
-    // MARK: Who asks
+    // MARK: Authentication
 
     private func authorise(
         _ request: Request, _ route: Route, _ origin: RequestOrigin
@@ -147,8 +150,9 @@ struct AdminResponder: Sendable {
         throw problem.endingConnection
     }
 
-    /// Without keys a page in a browser of this machine could reach the port under a name of its
-    /// own choosing that leads here, or send what needs no answer under the port's own name.
+    /// Protects a listener without API keys from web pages in a local browser. A page could reach
+    /// the port under its own host name that resolves to loopback (DNS rebinding), or send a
+    /// cross-site request whose response it does not need.
     private func checkHost(_ request: Request) throws(Problem) {
         guard needsNoKey else { return }
         if request.method != .get, request.method != .head, request.headers[.origin] != nil {
@@ -173,7 +177,7 @@ struct AdminResponder: Sendable {
         request.headers[.contentLength].flatMap { Int($0) } ?? 0
     }
 
-    /// `isLarge` is set once the request counts among `AdminLimits.largeBodiesMax`.
+    /// Reads the body. Sets `isLarge` once the request counts towards `AdminLimits.largeBodiesMax`.
     private func body(of request: Request, isLarge: inout Bool) async throws(Problem) -> [UInt8] {
         let bodyBytesMax = state.bodyBytesMax
         let tooLarge = Problem(

@@ -8,7 +8,7 @@ import NIOCore
 import NIOPosix
 import Policy
 
-/// Where and how the HTTP port is served.
+/// The address and options of the HTTP listener.
 package struct AdminOptions: Sendable {
     package var address: ListenAddress
     package var requestTime = AdminLimits.requestTime
@@ -19,7 +19,7 @@ package struct AdminOptions: Sendable {
     package var proxyProtocol = false
     /// Proxies whose PROXY header or `X-Forwarded-For` names the client.
     package var trustedNetworks: [IPNetwork] = []
-    /// Takes a log line for a request without a valid key, on any thread.
+    /// Logs a request that has no valid key. May be called on any thread.
     package var logRefusal: @Sendable (String) -> Void = { _ in }
 
     package init(address: ListenAddress) { self.address = address }
@@ -27,9 +27,9 @@ package struct AdminOptions: Sendable {
     func trusts(_ peer: IPAddress) -> Bool { trustedNetworks.contains { $0.contains(peer) } }
 }
 
-/// Why the port cannot be served.
+/// The reason why the HTTP listener cannot start.
 package enum AdminError: Error, Equatable, CustomStringConvertible {
-    /// Reachable from elsewhere, and no key would be asked for.
+    /// The address is reachable from other hosts, but no API keys are configured.
     case needsKeys(String)
     case cannotListen(String, String)
 
@@ -44,25 +44,26 @@ package enum AdminError: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// The HTTP port of a node: health, metrics and the API, on one NIO thread and Swift's pool.
+/// A node's HTTP listener, which serves health checks, metrics and the API. Runs on one NIO thread
+/// and Swift's concurrency pool.
 ///
-/// Made and stopped by the thread that starts the node. Touches no loop: everything goes through
-/// the node's query door. Bounded by `AdminLimits`.
+/// Created and stopped by the thread that starts the node. It never accesses a loop directly: all
+/// requests go through the node's `AdminGateway`. Bounded by `AdminLimits`.
 package final class AdminServer {
     /// Never shut down: requests that outlive `stop` still schedule work on it.
     private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
     private let connections: OpenConnections
     private let task: Task<Void, Never>
-    /// The server has closed what it had open.
+    /// Succeeds when the server has closed its listener and connections.
     private let ended: EventLoopPromise<Void>
-    /// Where it is bound, with the port that the kernel chose.
+    /// The bound address, including the port that the kernel chose.
     package let address: String
 
     /// The OpenAPI document.
     package static var openAPI: [UInt8] { PackageResources.openapi_json }
 
-    /// Binds and serves. Blocks until the port is open.
+    /// Binds the address and starts serving. Blocks until the port is open.
     package init(
         _ options: AdminOptions, adminGateway: AdminGateway, state: AdminState
     ) throws(AdminError) {
@@ -148,7 +149,7 @@ package final class AdminServer {
         _ connections: OpenConnections
     ) {
         task.cancel()
-        // A client that neither reads nor leaves does not hold the process up.
+        // Time out, so that a client that neither reads nor disconnects cannot delay shutdown.
         group.next().scheduleTask(in: .nanoseconds(AdminLimits.stopTime.nanoseconds)) {
             ended.succeed()
         }

@@ -2,9 +2,9 @@ import Base
 import Broker
 import Policy
 
-/// What the HTTP port knows beside the node: its keys, its version, and how much it is doing.
+/// The HTTP listener's own state: API keys, the version, request counts and cached metrics.
 ///
-/// Shared by the port's threads and by the one that reloads.
+/// Shared by the listener's threads and the thread that reloads the configuration.
 package final class AdminState: Sendable {
     private struct Counts {
         var requests = 0
@@ -17,7 +17,7 @@ package final class AdminState: Sendable {
     private let keys: Guarded<APIKeyTable>
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())
-    /// What each loop has last said of itself.
+    /// The most recent metrics that each loop reported.
     private let snapshot = Guarded<[WorkerIndex: MetricsSnapshot]>([:])
 
     package init(
@@ -29,22 +29,23 @@ package final class AdminState: Sendable {
         bodyLimit = Guarded(bodyBytesMax)
     }
 
-    /// Puts what was reloaded in force.
+    /// Applies reloaded API keys and the body size limit.
     package func reload(keys table: APIKeyTable, bodyBytesMax: Int) {
         keys.withLock { $0 = table }
         bodyLimit.withLock { $0 = bodyBytesMax }
     }
 
-    /// Bytes of a request's body.
+    /// The maximum size of a request body.
     var bodyBytesMax: Int { bodyLimit.withLock { $0 } }
 
     var keyTable: APIKeyTable { keys.withLock { $0 } }
 
-    /// Requests since the start, and those being carried out.
+    /// `requestCount` is the number of requests since the start. `openCount` is the number in
+    /// flight.
     package var requestCount: Int { counts.withLock { $0.requests } }
     package var openCount: Int { counts.withLock { $0.open } }
 
-    /// Counts a request; false if as many are open as may be.
+    /// Counts a request. Returns false if the limit of requests in flight is reached.
     func begin() -> Bool {
         counts.withLock { counts in
             counts.requests += 1
@@ -56,7 +57,7 @@ package final class AdminState: Sendable {
 
     func end() { counts.withLock { $0.open -= 1 } }
 
-    /// Counts a request whose body is large; false if as many are open as may be.
+    /// Counts a request with a large body. Returns false if the limit of such requests is reached.
     func beginLargeBody() -> Bool {
         counts.withLock { counts in
             guard counts.largeBodies < AdminLimits.largeBodiesMax else { return false }
@@ -67,8 +68,9 @@ package final class AdminState: Sendable {
 
     func endLargeBody() { counts.withLock { $0.largeBodies -= 1 } }
 
-    /// What a loop says of itself now, or has last said if it is silent: without it, sums of
-    /// counters would fall and rise again. Nil if it has never spoken.
+    /// Returns a loop's current metrics (`told`), or its last known metrics if it did not respond.
+    /// Without this fallback, summed counters would drop and then rise again. Returns nil if the
+    /// loop has never responded.
     func snapshot(of worker: WorkerIndex, told: MetricsSnapshot?) -> MetricsSnapshot? {
         snapshot.withLock { known in
             if let told { known[worker] = told }

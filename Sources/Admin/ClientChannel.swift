@@ -46,7 +46,7 @@ final class PreambleHandler: ChannelInboundHandler {
     typealias InboundOut = ByteBuffer
 
     private enum State {
-        /// The bytes so far; bounded by the limit of a PROXY header.
+        /// The header bytes received so far, bounded by the maximum size of a PROXY header.
         case proxyHeader(ByteBuffer)
         /// The last bytes of the request line so far.
         case requestLine(tail: [UInt8])

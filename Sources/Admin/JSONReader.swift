@@ -1,10 +1,11 @@
-/// What is wrong with bytes that should be JSON, and where.
+/// A JSON syntax error and its byte offset.
 package struct JSONError: Error, Equatable {
     package var problem: String
     package var offset: Int
 }
 
-/// Reads one JSON document (RFC 8259): strict, bounded in depth, without repeated names.
+/// A strict parser for one JSON document (RFC 8259). It limits nesting depth and rejects duplicate
+/// member names.
 package struct JSONReader {
     private let bytes: [UInt8]
     private var offset = 0
@@ -126,7 +127,7 @@ package struct JSONReader {
         }
     }
 
-    // MARK: Text
+    // MARK: Strings
 
     private mutating func text() throws(JSONError) -> String {
         try take("\"")
@@ -163,7 +164,7 @@ package struct JSONReader {
         }
     }
 
-    /// The scalar of `\uXXXX`, of two of them if it takes a surrogate pair.
+    /// Parses the scalar of a `\uXXXX` escape, or of two escapes that form a surrogate pair.
     private mutating func scalar() throws(JSONError) -> Unicode.Scalar {
         let first = try unit()
         if let scalar = Unicode.Scalar(first) { return scalar }

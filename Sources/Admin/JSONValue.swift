@@ -41,7 +41,7 @@ package enum JSONValue: Equatable, Sendable {
         return nil
     }
 
-    /// The document's bytes.
+    /// The value encoded as JSON.
     package var encoded: [UInt8] {
         var bytes: [UInt8] = []
         encode(into: &bytes)

@@ -1,13 +1,13 @@
 import Base
 
-/// Where a list goes on, as its caller sees it: opaque text.
+/// The position at which a paginated list continues. API clients see it as opaque text.
 ///
 /// ```
-///  0 | rest                 from the ranges
-///  1 | node u64 | rest      connected sessions of a node
+///   0 | rest                 a list that is read from the ranges
+///   1 | node u64 | rest      the connected sessions of a node
 /// ```
 struct PageCursor {
-    /// Nil: from the ranges.
+    /// The node whose connected sessions are listed, or nil if the list is read from the ranges.
     var node: NodeID?
     var inner: [UInt8] = []
 
@@ -56,7 +56,7 @@ extension Problem {
 }
 
 extension JSONValue {
-    /// A page; without a cursor it is the last.
+    /// Builds one page of a list. The last page has no cursor.
     static func page(_ items: [JSONValue], cursor: PageCursor?) -> JSONValue {
         var members = [JSONMember("items", .list(items))]
         if let cursor { members.append(JSONMember("cursor", .text(cursor.text))) }

@@ -2,7 +2,7 @@ import Base
 import Broker
 import Policy
 
-/// Errors that name what was not found, or which quota is used up.
+/// Errors that name the resource that was not found or the quota that was exceeded.
 extension Problem {
     init(_ refusal: AdminFailure, of request: NodeRequest) {
         self.init(refusal)

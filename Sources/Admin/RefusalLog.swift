@@ -1,8 +1,8 @@
 import Base
 import NIOCore
 
-/// Logs requests that lack a valid API key, with the client's address. Shared by threads. Writes at
-/// most `linesPerSecond` lines a second, and counts the rest in the next line.
+/// Logs requests that lack a valid API key, with the client's address. Thread-safe. Writes at most
+/// `linesPerSecond` lines per second, and reports the number of suppressed lines in the next line.
 final class RefusalLog: Sendable {
     private struct State {
         var windowEnd = NIODeadline.distantPast

@@ -1,22 +1,23 @@
 import Base
 import HTTPTypes
 
-/// What is known of a connection before its requests are decoded.
+/// The properties of a connection that are known before its requests are decoded.
 struct ConnectionOrigin: Sendable {
-    /// From the PROXY header, else from the socket; nil for a Unix socket.
+    /// The client's address, from the PROXY header or else from the socket. Nil for a Unix socket.
     var address: IPAddress?
     var hasProxyHeader = false
-    /// Its first request is of HTTP/1.0.
+    /// True if the connection's first request uses HTTP/1.0.
     var isHTTP10 = false
 }
 
-/// Who has sent a request, and whether a proxy has passed it on.
+/// The client that sent a request, and whether a proxy forwarded it.
 struct RequestOrigin: Sendable {
     /// Nil for a client of a Unix socket.
     let address: IPAddress?
-    /// Such a request never counts as local, whoever claims it.
+    /// True if the request shows any sign of a proxy, trusted or not. A proxied request never
+    /// counts as local.
     let isProxied: Bool
-    /// The proxy is one that the operator has configured.
+    /// True if the proxy is one that the operator configured as trusted.
     let isFromTrustedProxy: Bool
 
     init(_ connection: ConnectionOrigin, _ headers: HTTPFields, _ options: AdminOptions) {
@@ -37,16 +38,16 @@ struct RequestOrigin: Sendable {
         return name.hasPrefix("x-forwarded-") || ["forwarded", "x-real-ip", "via"].contains(name)
     }
 
-    /// A bare `proxy_pass` adds no header. It sends HTTP/1.0 with `Connection: close`, which that
-    /// version does not need.
+    /// Detects nginx with a bare `proxy_pass`, which adds no forwarding header. It sends HTTP/1.0
+    /// with `Connection: close`, which is redundant in that version.
     private static func hasDefaultsOfNginx(
         _ connection: ConnectionOrigin, _ headers: HTTPFields
     ) -> Bool {
         connection.isHTTP10 && headers[.connection]?.lowercased() == "close"
     }
 
-    /// The last address in `X-Forwarded-For` that is not a trusted proxy. The client itself may
-    /// have written everything before it.
+    /// Returns the last address in `X-Forwarded-For` that is not a trusted proxy. Earlier entries
+    /// are ignored, because the client could have forged them.
     private static func forwardedClient(
         _ headers: HTTPFields, _ options: AdminOptions
     ) -> IPAddress? {

@@ -1,9 +1,9 @@
-/// The path and query of a request, taken apart: segments are split first and decoded then, so
-/// that a slash or two dots in a client id are just that.
+/// The parsed path and query of a request. The path is split into segments before it is
+/// percent-decoded, so a slash or `..` in a client ID has no special meaning.
 struct RequestTarget: Equatable {
-    /// Decoded segments; none for `/`.
+    /// The decoded path segments. Empty for `/`.
     var segments: [String] = []
-    /// Decoded, in order.
+    /// The decoded query parameters, in order.
     var query: [(name: String, value: String)] = []
 
     static func == (left: RequestTarget, right: RequestTarget) -> Bool {
@@ -42,7 +42,7 @@ struct RequestTarget: Equatable {
         }
     }
 
-    /// A plus is a plus: topic filters have some.
+    /// Percent-decodes `text`. A `+` is not turned into a space, because topic filters contain it.
     private static func decoded(_ text: Substring) throws(Problem) -> String {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]

@@ -1,11 +1,11 @@
 import HTTPTypes
 
-/// One operation of the port.
+/// One operation of the HTTP API.
 package struct Route: Sendable {
     package let method: String
-    /// With `{names}` for what varies.
+    /// The path template, with `{name}` for each parameter.
     package let path: String
-    /// Answered without a key: they show nothing but whether the node serves.
+    /// True if the route needs no API key. Such routes reveal only whether the node is serving.
     let isOpen: Bool
     let handle: @Sendable (AdminRequest) async throws(Problem) -> APIResponse
 
@@ -19,7 +19,7 @@ package struct Route: Sendable {
         self.handle = handle
     }
 
-    /// The varying segments, if the path is this route's.
+    /// Returns the values of the path parameters, or nil if the path does not match this route.
     func parameters(of segments: [String]) -> [String]? {
         let pattern = path.split(separator: "/")
         guard pattern.count == segments.count else { return nil }
@@ -36,7 +36,8 @@ package struct Route: Sendable {
     }
 }
 
-/// Every operation of the port. `Resources/openapi.json` describes the same; a test compares them.
+/// All routes of the HTTP API. A test checks that `Resources/openapi.json` describes the same
+/// routes.
 package enum RouteTable {
     package static let routes: [Route] = [
         Route("GET", "/healthz", isOpen: true, HealthEndpoint.live),
@@ -65,10 +66,10 @@ package enum RouteTable {
         Route("DELETE", "/api/v1/cluster/nodes/{node}", ClusterEndpoint.remove),
     ]
 
-    /// What a path and method lead to.
+    /// The result of matching a method and a path.
     enum Match {
         case route(Route, parameters: [String])
-        /// The path exists, with other methods.
+        /// The path exists, but supports only these other methods.
         case otherMethods([String])
         case nothing
     }

@@ -2,10 +2,12 @@ import Base
 import Policy
 import Yams
 
-/// Reads a YAML file into the neutral form of options, with the line of every value.
+/// Parses a YAML file into a format-independent `OptionValue` tree that records the line of every
+/// value.
 package struct ConfigurationFile {
     private static let bytesMax = 16 << 20
-    /// Values after aliases are expanded. A few nested aliases can otherwise expand to billions.
+    /// The maximum number of values after alias expansion. Without it, a few nested aliases could
+    /// expand to billions.
     private static let valuesMax = 2_000_000
 
     private let path: String
@@ -24,12 +26,12 @@ package struct ConfigurationFile {
         return try parse(bytes, path: path)
     }
 
-    /// Parses the text of a file. `path` is for error messages.
+    /// Parses the text of a file. `path` is used in error messages.
     package static func parse(_ text: String, path: String) throws(OptionError) -> OptionValue {
         try parse(Array(text.utf8), path: path)
     }
 
-    /// Parses the bytes of a file. `path` is for error messages.
+    /// Parses the bytes of a file. `path` is used in error messages.
     package static func parse(_ bytes: [UInt8], path: String) throws(OptionError) -> OptionValue {
         var file = ConfigurationFile(path: path)
         let source: YAMLText
@@ -122,7 +124,7 @@ package struct ConfigurationFile {
         return merged
     }
 
-    /// YAML's spellings of null give the empty text.
+    /// Returns a scalar's text. YAML's spellings of null yield an empty string.
     private func text(of scalar: Node.Scalar, line: Int) throws(OptionError) -> String {
         try checkPasted(scalar, line: line)
         let isNull =

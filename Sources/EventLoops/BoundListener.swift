@@ -1,18 +1,20 @@
 import Base
 import CLinux
 
-/// A listener's sockets, one for each loop: bound at once, so that the port is known, and opened
-/// when connections may come.
+/// A listener's sockets, one per loop. They are bound on creation, so that the port is known early.
+/// They start listening only when `open` is called.
 ///
-/// IP: one socket per loop on the same address (SO_REUSEPORT): the kernel spreads connections.
-/// Unix: one socket whose descriptor every loop has a copy of: whoever is awake accepts.
+/// - IP: each loop has its own socket on the same address (SO_REUSEPORT), and the kernel
+///   distributes connections among them.
+/// - Unix: each loop has a duplicate of one socket's descriptor, and whichever loop is awake
+///   accepts.
 package struct BoundListener {
     let options: ListenerOptions
-    /// With the port that the kernel chose.
+    /// The bound address, including the port that the kernel chose.
     package private(set) var address: ListenerAddress
     package private(set) var descriptors: [Int32] = []
     private(set) var isOpen = false
-    /// Of the file that a Unix socket was bound to; see `System.identity`.
+    /// Identifies the file that a Unix socket was bound to. See `System.identity`.
     private var fileIdentity: [UInt64]?
 
     package init(_ options: ListenerOptions, copies: Int) throws(LoopError) {
@@ -31,7 +33,7 @@ package struct BoundListener {
 
     package func close() { for descriptor in descriptors { System.close(descriptor) } }
 
-    /// Removes the file of a Unix socket, unless another process has put its own there.
+    /// Removes the Unix socket's file, unless another process has replaced it.
     func removeFile() {
         guard let path = unixPath, let fileIdentity,
             System.identity(ofFile: path) == fileIdentity
@@ -82,8 +84,8 @@ package struct BoundListener {
         address = .ip(endpoint)
     }
 
-    /// Another process that asks for SO_REUSEPORT as we do would share the port with us, and each
-    /// would get some of the clients: so the address is tried without it first.
+    /// Checks that the address is free by binding without SO_REUSEPORT. Otherwise another process
+    /// that also sets SO_REUSEPORT would share the port and receive some of the clients.
     private func checkFree(_ endpoint: PeerAddress) throws(LoopError) {
         let descriptor = apus_socket(endpoint.address.isV4 ? AF_INET : AF_INET6)
         guard descriptor >= 0 else { throw failure("\(endpoint)", descriptor) }
@@ -104,7 +106,7 @@ package struct BoundListener {
         return PeerAddress(storage).port
     }
 
-    /// Accepted connections inherit these.
+    /// Sets the socket options that accepted connections inherit.
     private func setOptions(_ descriptor: Int32, _ endpoint: PeerAddress) throws(LoopError) {
         let tcp = Int32(IPPROTO_TCP)
         var wanted: [(level: Int32, name: Int32, value: Int)] = [
@@ -148,7 +150,8 @@ package struct BoundListener {
         }
     }
 
-    /// Removes a socket file that an ended process has left: one that refuses a connection.
+    /// Removes a socket file left behind by a process that has exited. The file is stale if
+    /// connecting to it is refused.
     private func removeStale(_ path: String) {
         let descriptor = apus_socket(AF_UNIX)
         guard descriptor >= 0 else { return }
@@ -159,7 +162,7 @@ package struct BoundListener {
         if result == -System.refused { System.removeFile(path) }
     }
 
-    /// From now on the kernel completes connections.
+    /// Starts listening. From now on the kernel completes incoming connections.
     package mutating func open() throws(LoopError) {
         for descriptor in descriptors {
             let result = apus_listen(descriptor, Int32(clamping: options.backlog))

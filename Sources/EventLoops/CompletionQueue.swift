@@ -1,12 +1,13 @@
 import Base
 
-/// Answers from threads outside the loops on their way to the loop that asked: it is woken, and
-/// takes them in its turn.
+/// Passes results from non-loop threads back to the loop that made the request. The loop is woken
+/// and collects the results in its next turn.
 ///
-/// A loop that nobody has answered pays one load. Bounded by the questions that a loop has open.
+/// Checking an empty queue costs one atomic load. The queue is bounded by the number of requests
+/// that a loop has in flight.
 package final class CompletionQueue<Response: Sendable>: Sendable {
     private let waiting: Guarded<[[(token: UInt64, response: Response)]]>
-    /// 1 for each loop for which something waits.
+    /// One flag per loop: 1 if results are waiting for that loop.
     private let flags: AtomicCells
     private let handles: Guarded<[LoopHandle]>
 
@@ -16,7 +17,8 @@ package final class CompletionQueue<Response: Sendable>: Sendable {
         handles = Guarded([])
     }
 
-    /// The loops' handles, once they run: answers before that wait for the loop's next turn.
+    /// Sets the loops' handles once the loops are running. Results that were queued earlier are
+    /// collected in each loop's next turn.
     package func connect(_ loops: [LoopHandle]) {
         handles.withLock { $0 = loops }
         for loop in loops { _ = loop.post([]) }
@@ -45,8 +47,9 @@ package final class CompletionQueue<Response: Sendable>: Sendable {
         }
     }
 
-    /// The same for whoever asks in every turn. The look is apart from the loop over the answers:
-    /// a function that names their type has it looked up by the runtime whenever it is called.
+    /// A variant of `take` for callers that poll in every turn. The flag check is kept separate
+    /// from the iteration over the results, because a function that names the generic result type
+    /// makes the runtime look that type up on every call.
     package func take(_ worker: WorkerIndex, _ body: (UInt64, Response) -> Void) {
         if flags.acquire(Int(worker.rawValue)) != 0 { takeAll(worker, body) }
     }

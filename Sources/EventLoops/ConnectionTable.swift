@@ -1,33 +1,36 @@
 import Base
 
-/// What a loop knows of a connection: one arena record, no class, no block while it is idle.
+/// A loop's state for one connection. It is a plain arena record, and an idle connection holds no
+/// memory block.
 struct ConnectionRecord {
-    /// Registration number: odd and even alike, never zero, new for every use of the place.
+    /// The registration number, which changes each time the table slot is reused. It may be odd or
+    /// even but is never zero.
     var generation: UInt32
     var descriptor: Int32
     var flags: ConnectionFlags
-    /// The handler's own index; the free list's link while the place is free.
+    /// An index that the handler assigns. While the record is free, this is the free list's link.
     var slot: Int32
     var listener: UInt16
     var stage: PipelineStage
-    /// Requests in flight in the ring (receive, send, cancel); the place is not reused before
-    /// they have ended. Always zero with epoll.
+    /// The number of io_uring requests in flight (receive, send, cancel). The record is not reused
+    /// until they have completed. Always zero with epoll.
     var operations: UInt8
     /// Index into the stage's own arena (TLS, PROXY header), or -1.
     var stageSlot: Int32
-    /// Unconsumed input that may be kept.
+    /// The maximum number of unconsumed input bytes that may be buffered.
     var inputLimit: UInt32
-    /// Kept input: `pendingCount` bytes at `pendingStart` of a pooled block; no block, no input.
+    /// Buffered input: `pendingCount` bytes at offset `pendingStart` of a pooled block. Without a
+    /// block there is no buffered input.
     var pendingCount: UInt32
     var pendingStart: UInt32
     var pendingCapacity: UInt32
     var pending: UnsafeMutableRawPointer?
-    /// The chain of output segments, first to be sent first; -1 if there is none.
+    /// The chain of output segments, in send order, or -1 if it is empty.
     var outputHead: Int32
     var outputTail: Int32
-    /// Bytes in the chain.
+    /// The number of bytes in the output chain.
     var outputCount: Int
-    /// The loop's own deadline for this connection: flushing, lingering, a handshake.
+    /// The loop's internal timer for this connection: the flush, linger or handshake timeout.
     var deadline: TimerID
 
     static var free: ConnectionRecord {
@@ -42,68 +45,69 @@ struct ConnectionRecord {
 /// States and list memberships of a connection.
 ///
 /// ```
-///  (place taken) --stages pass--> announced --doom--> doomed --closed()--> reported --> released
-///                                                             output left: flushing, then
-///                                                             lingering until the peer's end
+///   (allocated) --stages pass--> announced --close--> closing --closed()--> reported --> released
+///                                                       with unsent output: flushing, then
+///                                                       lingering until the peer closes
 /// ```
 struct ConnectionFlags: OptionSet, Sendable {
     var rawValue: UInt32
 
-    /// The place is in use.
+    /// The record is in use.
     static let live = ConnectionFlags(rawValue: 1 << 0)
-    /// `accepted` was called, so `closed` is owed.
+    /// `accepted` was called, so `closed` must be called too.
     static let announced = ConnectionFlags(rawValue: 1 << 1)
-    /// The end is decided: nothing is received or appended any more.
+    /// The connection is closing: no more input is received and no more output is appended.
     static let doomed = ConnectionFlags(rawValue: 1 << 2)
-    /// `closed` was called if it was owed: for the handler the id is dead.
+    /// `closed` was called if it was required. The id is no longer valid for the handler.
     static let reported = ConnectionFlags(rawValue: 1 << 3)
-    /// The end waits for the output that is queued.
+    /// Queued output is flushed before the connection closes.
     static let flushesFirst = ConnectionFlags(rawValue: 1 << 4)
-    /// After the flush the peer is given time to read: input is discarded until its end.
+    /// After the flush, the peer gets time to read. Input is discarded until the peer closes.
     static let lingers = ConnectionFlags(rawValue: 1 << 5)
     static let lingering = ConnectionFlags(rawValue: 1 << 6)
-    /// Torn down, waiting for requests in the ring to end.
+    /// The connection is torn down and waits for its io_uring requests to complete.
     static let tearing = ConnectionFlags(rawValue: 1 << 7)
     /// On the list of connections with output.
     static let dirty = ConnectionFlags(rawValue: 1 << 8)
-    /// On the list of connections to be read or presented without a new event.
+    /// On the list of connections whose input must be read or delivered without a new event.
     static let ready = ConnectionFlags(rawValue: 1 << 9)
-    /// The handler asked for a pause.
+    /// The handler has paused reading.
     static let paused = ConnectionFlags(rawValue: 1 << 10)
-    /// Kept input must be presented again although nothing arrived (after a pause).
+    /// Buffered input must be delivered again although no new input arrived (after a pause).
     static let presents = ConnectionFlags(rawValue: 1 << 11)
-    /// epoll: the socket may have more to read; no further edge will tell.
+    /// epoll: the socket may have more to read, and no further edge will report it.
     static let readable = ConnectionFlags(rawValue: 1 << 12)
-    /// epoll: the socket refused bytes; an edge will tell when it takes them.
+    /// epoll: the socket's send buffer is full. An edge will report when it is writable again.
     static let writeBlocked = ConnectionFlags(rawValue: 1 << 13)
     /// io_uring: the multishot receive, or a send, is in flight.
     static let receiveArmed = ConnectionFlags(rawValue: 1 << 14)
     static let sendInFlight = ConnectionFlags(rawValue: 1 << 15)
     /// Output rose above the high watermark and has not fallen to the low one.
     static let aboveHigh = ConnectionFlags(rawValue: 1 << 16)
-    /// The peer ended its side and everything before that was read.
+    /// The peer closed its side, and all input before the EOF has been read.
     static let peerEnded = ConnectionFlags(rawValue: 1 << 17)
-    /// epoll: the peer's end was reported; the bytes before it may not have been read.
+    /// epoll: the peer's hangup was reported. Input that precedes it may still be unread.
     static let hungUp = ConnectionFlags(rawValue: 1 << 19)
-    /// `arrived` let it in, so `left` is owed.
+    /// `arrived` admitted the connection, so `left` must be called.
     static let letIn = ConnectionFlags(rawValue: 1 << 20)
-    /// We opened it, or are about to.
+    /// The connection is outgoing, whether established or still connecting.
     static let outgoing = ConnectionFlags(rawValue: 1 << 21)
-    /// Room in the last output segment is being written in place.
+    /// Space in the last output segment is being written in place.
     static let claimed = ConnectionFlags(rawValue: 1 << 22)
     /// io_uring: the receive is being cancelled.
     static let receiveCancelled = ConnectionFlags(rawValue: 1 << 18)
 
-    /// The socket's errno once it is broken, else 0: output is dropped from then on, and the end
-    /// follows what the peer had sent. In the highest eight bits.
+    /// The socket's errno after a failure, otherwise 0. Stored in the highest eight bits. After a
+    /// failure, output is dropped, and the connection closes once the peer's remaining input has
+    /// been delivered.
     var failure: Int32 {
         get { Int32(rawValue >> 24) }
         set { rawValue = rawValue & 0xFF_FFFF | UInt32(UInt8(clamping: newValue)) << 24 }
     }
 }
 
-/// The connections of one loop, in chunks that never move; a freed place keeps its registration
-/// number, so that old ids and late events are recognised.
+/// The connections of one loop, stored in chunks that never move. A freed record keeps its
+/// registration number, so that stale ids and late events are detected.
 struct ConnectionTable: ~Copyable {
     private static var chunkShift: Int { 8 }
     private static var chunkSize: Int { 1 << chunkShift }
@@ -112,9 +116,9 @@ struct ConnectionTable: ~Copyable {
     private var chunkCount = 0
     private var chunkCapacity = 16
     private var freeHead: Int32 = -1
-    /// Places ever used.
+    /// The number of records that have ever been used.
     private(set) var highWater: Int32 = 0
-    /// Places in use.
+    /// The number of records in use.
     private(set) var count = 0
     let limit: Int
 
@@ -128,7 +132,7 @@ struct ConnectionTable: ~Copyable {
         chunks.deallocate()
     }
 
-    /// Bytes held, in use or not.
+    /// The allocated size in bytes, including free records.
     var byteCount: Int {
         (chunkCount << Self.chunkShift) * MemoryLayout<ConnectionRecord>.stride
     }
@@ -137,7 +141,8 @@ struct ConnectionTable: ~Copyable {
         chunks[Int(index) &>> Self.chunkShift] + (Int(index) & (Self.chunkSize &- 1))
     }
 
-    /// The record of a connection that the loop still holds, doomed or not; nil for other ids.
+    /// Returns the record of a connection that the loop still holds, even if it is closing. Returns
+    /// nil for any other id.
     func find(_ id: ConnectionID) -> UnsafeMutablePointer<ConnectionRecord>? {
         guard id.index >= 0, id.index < highWater else { return nil }
         let record = self[id.index]
@@ -150,7 +155,7 @@ struct ConnectionTable: ~Copyable {
         ConnectionID(index: index, generation: self[index].pointee.generation)
     }
 
-    /// A free place, or nil at the limit.
+    /// Allocates a record and returns its index, or nil if the table is at its limit.
     mutating func take() -> Int32? {
         guard count < limit else { return nil }
         let index: Int32
@@ -194,8 +199,8 @@ struct ConnectionTable: ~Copyable {
     }
 }
 
-/// A growing list of connections for one turn; a flag in each record keeps it free of repeats, so
-/// its limit is the number of connections.
+/// A growable list of connections to handle in a turn. A flag in each record prevents duplicates,
+/// so the number of connections bounds the list.
 struct ConnectionList: ~Copyable {
     private var base: UnsafeMutablePointer<ConnectionID>
     private var capacity = 64
@@ -221,7 +226,7 @@ struct ConnectionList: ~Copyable {
         count += 1
     }
 
-    /// Drops the first `done` entries, those handled in this turn.
+    /// Removes the first `done` entries, which were handled in this turn.
     mutating func removeFirst(_ done: Int) {
         if done < count { base.update(from: base + done, count: count - done) }
         count -= done

@@ -1,14 +1,14 @@
-/// Where the kernel keeps what the control groups of this process allow it.
+/// Locates the files that hold the resource limits of this process's control groups (cgroups).
 ///
 /// ```
-///  /proc/self/cgroup   0::/a/b          version 2: /sys/fs/cgroup/a/b/FILE
-///                      9:memory:/a/b    version 1: /sys/fs/cgroup/memory/a/b/FILE
+///   /proc/self/cgroup   0::/a/b          version 2: /sys/fs/cgroup/a/b/FILE
+///                       9:memory:/a/b    version 1: /sys/fs/cgroup/memory/a/b/FILE
 /// ```
-/// A limit of any group between the process's own and the root holds. In a container some of the
-/// paths lead nowhere, and the root is the container's own group.
+/// The limits of every group from the process's own up to the root apply. In a container, some of
+/// the paths do not exist, and the root is the container's own group.
 package enum ControlGroup {
-    /// The places of `file` from the process's own group up to the root. `groups` is the content
-    /// of /proc/self/cgroup; `controller` is empty for version 2.
+    /// Returns the paths of `file` in each group from the process's own up to the root. `groups` is
+    /// the content of /proc/self/cgroup. `controller` is empty for cgroup version 2.
     package static func paths(
         to file: String, controller: String = "", in groups: String
     ) -> [String] {

@@ -1,12 +1,12 @@
 import Base
 import CLinux
 
-/// epoll. Connections are edge-triggered and registered once for reading and writing, so that
-/// pausing, back-pressure and closing cost no call; listeners are level-triggered, because
-/// accepting is bounded per turn. The wake descriptor is edge-triggered and never read: every
-/// write to it is an edge.
+/// The epoll poller. Connections are edge-triggered and registered once for reading and writing, so
+/// pausing, backpressure and closing need no system call. Listeners are level-triggered, because
+/// accepting is bounded per turn. The wake descriptor is edge-triggered and never read: every write
+/// to it produces an edge.
 ///
-/// A plain handle on memory; owned by one loop.
+/// The struct is a handle to manually managed memory. It is owned by one loop.
 struct EpollPoller {
     private struct State {
         var descriptor: Int32
@@ -39,7 +39,7 @@ struct EpollPoller {
         add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, Poller.token(.wake, 0))
     }
 
-    /// Zero, or minus errno if the kernel has no room for another socket.
+    /// Returns zero, or a negated errno if the kernel lacks the resources to watch another socket.
     func watchListener(_ descriptor: Int32, number: Int) -> Int32 {
         let result = apus_epoll_add(
             state.pointee.descriptor, descriptor, UInt32(APUS_EPOLL_READ),
@@ -80,7 +80,7 @@ struct EpollPoller {
     }
 
     func wait(_ nanoseconds: Int64) {
-        // What the last turn did not handle is handled first: an edge is told only once.
+        // Finish the events left from the last turn first, because an edge is reported only once.
         guard state.pointee.position == state.pointee.count else { return }
         let count = apus_epoll_wait(
             state.pointee.descriptor, events, state.pointee.limit, nanoseconds)

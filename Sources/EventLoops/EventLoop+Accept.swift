@@ -1,9 +1,10 @@
 import Base
 import CLinux
 
-/// Accepting: bounded per turn, pausing when descriptors run out.
+/// Accepts connections. The number accepted per turn is bounded, and accepting pauses when file
+/// descriptors run out.
 extension EventLoop {
-    /// epoll: connections wait at a listener.
+    /// epoll: accepts up to `acceptsPerTurn` pending connections from a readable listener.
     func acceptAll(_ number: Int) {
         guard number < listeners.count, listeners[number].descriptor >= 0 else { return }
         var peer = sockaddr_storage()
@@ -17,7 +18,7 @@ extension EventLoop {
         }
     }
 
-    /// The group's listeners accept from now on.
+    /// Starts accepting on the loop group's listeners, unless the loop is draining.
     func openListeners() {
         guard !isDraining else { return }
         for number in listeners.indices where !listeners[number].isOpen {
@@ -26,7 +27,8 @@ extension EventLoop {
         }
     }
 
-    /// A listener of this loop alone, whose one copy becomes the loop's. Returns its number.
+    /// Adds a listener that only this loop serves. The loop takes ownership of the listener's
+    /// single descriptor. Returns the listener's number.
     package func open(_ listener: BoundListener) -> Int {
         listeners.append(listener.listener(forCopy: 0))
         let number = listeners.count - 1
@@ -34,15 +36,16 @@ extension EventLoop {
         return number
     }
 
-    /// Pauses the listener if the kernel cannot watch it now.
+    /// Registers the listener with the poller. Pauses the listener if the kernel lacks the
+    /// resources to watch it.
     func watchListener(_ number: Int) {
         listeners[number].isArmed = true
         let result = poller.watchListener(listeners[number].descriptor, number: number)
         if result < 0 { pause(number, for: options.acceptPause, .exhausted(errno: -result)) }
     }
 
-    /// A listener takes no more connections for so long; those that the kernel has taken for it
-    /// already still come. They wait in the listener's queue.
+    /// Stops accepting on a listener for `span`. New connections wait in the listen backlog.
+    /// Connections that the kernel has already accepted are still delivered.
     package func pauseAccepting(_ number: Int, for span: Duration) {
         guard listeners[number].descriptor >= 0, !listeners[number].isPaused else { return }
         poller.unwatchListener(listeners[number].descriptor, number: number)
@@ -57,13 +60,15 @@ extension EventLoop {
         handler?.acceptPaused(listener: number, reason: reason)
     }
 
-    /// io_uring: a connection of the multishot accept, or its end.
+    /// io_uring: handles one completion of the multishot accept, which carries a connection or
+    /// terminates the request.
     func completeAccept(_ number: Int, result: Int32, isLast: Bool) {
         if result >= 0 {
             var peer = sockaddr_storage()
             var size: UInt32 = 0
             if listeners[number].descriptor < 0 || apus_peer_address(result, &peer, &size) < 0 {
-                // Reset before it was accepted, or accepted after the listener was closed.
+                // The connection was reset before it was accepted, or accepted after the listener
+                // was closed.
                 System.close(result)
             } else {
                 take(result, listener: number, peer: PeerAddress(peer))
@@ -94,7 +99,8 @@ extension EventLoop {
         handler?.acceptResumed(listener: number)
         switch poller {
         case .epoll: watchListener(number)
-        // One that is being cancelled still reports its end, and is armed anew then.
+        // An accept that is being cancelled still reports a final completion, which re-arms the
+        // listener.
         case .uring: if !listeners[number].isArmed { watchListener(number) }
         }
     }
@@ -110,7 +116,8 @@ extension EventLoop {
         }
     }
 
-    /// A descriptor becomes a connection, or is turned away at the limit.
+    /// Creates a connection for an accepted descriptor, or closes the descriptor if the connection
+    /// table is full.
     private func take(_ descriptor: Int32, listener number: Int, peer: PeerAddress) {
         guard let index = table.take() else {
             counters.refused += 1

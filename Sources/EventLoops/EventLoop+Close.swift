@@ -1,23 +1,23 @@
 import Base
 import CLinux
 
-/// The end of connections: decided at any time, reported and carried out between callbacks, so
-/// that no record disappears while something holds it.
+/// Closes connections. A close can be requested at any time, but it is reported and performed
+/// between callbacks, so that no record is freed while a caller refers to it.
 extension EventLoop {
-    /// Ends a connection. With `afterFlush`, what was appended before is sent first, and the peer
-    /// is given time to read it; without, it is dropped. `closed` follows in this turn or the
-    /// next. Calls for a connection that is already ending do nothing.
+    /// Closes a connection. With `afterFlush`, queued output is sent first and the peer gets time
+    /// to read it. Otherwise queued output is dropped. `closed` is called in this turn or the next.
+    /// Does nothing if the connection is already closing.
     package func close(_ connection: ConnectionID, afterFlush: Bool) {
         guard table.find(connection) != nil else { return }
         if afterFlush { table[connection.index].pointee.flags.insert(.lingers) }
         doom(connection.index, .closedByUs, flush: afterFlush)
     }
 
-    /// Decides the end. With `flush`, queued output is still sent.
+    /// Marks the connection as closing. With `flush`, queued output is still sent.
     func doom(_ index: Int32, _ reason: CloseReason, flush: Bool) {
         let record = table[index]
         if record.pointee.flags.contains(.doomed) {
-            // A broken socket ends the flush of a connection that was ending in peace.
+            // A socket failure aborts the flush of a connection that was closing gracefully.
             if !flush { record.pointee.flags.remove(.flushesFirst) }
             if !flush, record.pointee.flags.contains(.reported) { tearDown(index) }
             return
@@ -27,7 +27,8 @@ extension EventLoop {
         doomed.append((table.id(of: index), reason))
     }
 
-    /// Tells the handler of the ends decided so far, then carries them out.
+    /// Notifies the handler of each connection that is marked as closing, then closes the
+    /// connection.
     func reportDoomed() {
         while !doomed.isEmpty {
             let ended = doomed
@@ -63,7 +64,7 @@ extension EventLoop {
         }
     }
 
-    /// The last byte of a connection that was to be flushed first has gone.
+    /// Called when a closing connection has flushed its last byte.
     func outputFlushed(_ index: Int32) {
         let record = table[index]
         timers.cancel(record.pointee.deadline)
@@ -78,7 +79,7 @@ extension EventLoop {
             kind: TimerKind.connection.rawValue)
         switch poller {
         case .epoll:
-            // Edges seen since the end was decided are still owed a read.
+            // Read edges that arrived while the connection was closing have not been served yet.
             record.pointee.flags.insert(.readable)
             enlistReady(record, id)
         case .uring:
@@ -86,7 +87,7 @@ extension EventLoop {
         }
     }
 
-    /// epoll: reads and forgets, until the peer's end.
+    /// epoll: reads and discards input until the peer closes.
     func discardInput(_ index: Int32) {
         let record = table[index]
         guard case .epoll = poller, !record.pointee.flags.contains(.tearing) else { return }
@@ -98,7 +99,7 @@ extension EventLoop {
         }
     }
 
-    /// A deadline of the loop itself ran out.
+    /// Handles the expiry of a connection's internal timer.
     func connectionDeadline(_ id: ConnectionID) {
         guard let record = table.find(id) else { return }
         record.pointee.deadline = .none
@@ -109,7 +110,8 @@ extension EventLoop {
         }
     }
 
-    /// Frees what the connection holds: at once, or when the ring has let go of it.
+    /// Frees the connection's resources, either immediately or once its io_uring requests have
+    /// completed.
     func tearDown(_ index: Int32) {
         let record = table[index]
         if record.pointee.flags.contains(.tearing) { return }
@@ -125,7 +127,7 @@ extension EventLoop {
         }
     }
 
-    /// io_uring: a request of this connection has ended.
+    /// io_uring: records that one of the connection's requests has completed.
     func operationEnded(_ index: Int32) {
         let record = table[index]
         invariant(record.pointee.operations > 0, "io_uring request completed twice")
@@ -145,7 +147,8 @@ extension EventLoop {
         table.release(index)
     }
 
-    /// The loop ends: every connection is reported, what can be sent at once is sent.
+    /// Shuts the loop down. Reports every connection as closed and sends whatever output can be
+    /// sent without waiting.
     package func shutDown() {
         closeListeners()
         for index in 0..<table.highWater where table[index].pointee.flags.contains(.live) {
@@ -156,7 +159,7 @@ extension EventLoop {
         for index in 0..<table.highWater where table[index].pointee.flags.contains(.live) {
             tearDown(index)
         }
-        // Requests in the ring refer to output blocks: they end before anything is freed.
+        // io_uring requests refer to output blocks, so they must complete before anything is freed.
         while table.count > 0 {
             poller.wait(10_000_000)
             while let event = poller.next() { finish(event) }
@@ -166,7 +169,8 @@ extension EventLoop {
         poller.close()
     }
 
-    /// Events after the end: only what holds records matters.
+    /// Handles an event during shutdown, when the only concern is releasing records and
+    /// descriptors.
     private func finish(_ event: PollEvent) {
         switch event {
         case .received(let id, _, _, let isLast):

@@ -1,22 +1,23 @@
 import Base
 import CLinux
 
-/// A connection that we open: from where, how long it may take, and whether it is sealed.
+/// Options for an outgoing connection: source address, timeout and TLS.
 package struct ConnectOptions: Sendable {
-    /// Our own address; with port 0 the kernel chooses a port that is free towards this peer.
+    /// The local address to bind to. With port 0, the kernel chooses a port that is free for this
+    /// peer.
     package var source: PeerAddress?
-    /// How long connecting and the TLS handshake may take together.
+    /// The combined timeout for connecting and the TLS handshake.
     package var timeout = Duration.seconds(10)
     package var noDelay = true
-    /// Seals the connection.
+    /// The TLS context that encrypts the connection, or nil for plaintext.
     package var tls: TLSContext?
-    /// What the server's certificate must bear; not read without TLS.
+    /// The name that the server's certificate must match. Ignored without TLS.
     package var serverName: String?
 
     package init() {}
 }
 
-/// Whether a connection is being opened: what comes of it is told to the handler later.
+/// Whether a connection attempt has started. The handler receives the outcome later.
 package enum ConnectResult: Equatable, Sendable {
     /// `connected` or `connectFailed` follows for this id, in a later turn.
     case started(ConnectionID)
@@ -25,20 +26,20 @@ package enum ConnectResult: Equatable, Sendable {
 
 /// Why a connection could not be opened.
 package enum ConnectFailure: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Nobody listens there.
+    /// The connection was refused: nothing is listening at the address.
     case refused
-    /// No way leads there.
+    /// There is no route to the address.
     case unreachable(errno: Int32)
     case timeout
-    /// The TLS handshake failed; in words that an operator may see.
+    /// The TLS handshake failed. The text is suitable for showing to an operator.
     case handshake(String)
-    /// No descriptor, memory or port is left here: others must close first.
+    /// This host is out of descriptors, memory or ports until other connections close.
     case exhausted(errno: Int32)
     /// The loop holds `connectionsMax` connections.
     case tableFull
     /// `close` was called, or the loop stopped.
     case closedByUs
-    /// Anything else that the system has against it.
+    /// Any other system error.
     case broken(errno: Int32)
 
     init(errno: Int32) {
@@ -77,23 +78,25 @@ package enum ConnectFailure: Error, Equatable, Sendable, CustomStringConvertible
     }
 }
 
-/// What a connection that is being opened needs for its handshake.
+/// The TLS parameters of an outgoing connection, kept until its handshake starts.
 struct Departure {
     let tls: TLSContext
     let serverName: String?
 }
 
-/// Connections that we open.
+/// Outgoing connections.
 ///
 /// ```
-///  connect -> .connecting -> (TLS: .handshake -> .sealed) or .open -> connected
-///                       failed, too late, closed by us             -> connectFailed
+///   connect -> .connecting -> (TLS: .handshake -> .sealed) or .open -> connected
+///                        failed, timed out, closed locally          -> connectFailed
 /// ```
-/// Waiting for the kernel's answer is waiting for the socket to take bytes: with epoll the flag
-/// `writeBlocked` and the edge that ends it, with io_uring a poll request of its own.
+/// The kernel signals the result of a connect by making the socket writable. With epoll, the
+/// `writeBlocked` flag is set until the write edge arrives. With io_uring, a separate poll request
+/// waits for writability.
 extension EventLoop {
-    /// Opens a connection. After `started`, exactly one of `connected` and `connectFailed` is
-    /// called, never from within this call. Output before `connected` goes nowhere.
+    /// Opens a connection. If the result is `started`, exactly one of `connected` and
+    /// `connectFailed` is called later, never from within this call. Output appended before
+    /// `connected` is discarded.
     package func connect(
         to address: ListenerAddress, _ options: ConnectOptions
     ) -> ConnectResult {
@@ -130,7 +133,7 @@ extension EventLoop {
         return .started(id)
     }
 
-    /// A socket that is connecting, or minus errno.
+    /// Returns a socket that has started connecting, or a negated errno.
     private func openSocket(to address: ListenerAddress, _ options: ConnectOptions) -> Int32 {
         let family: Int32
         switch address {
@@ -160,7 +163,8 @@ extension EventLoop {
                 _ = apus_set_option(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, 1)
             }
             if let source = options.source {
-                // The port is chosen by `connect`, so that it is taken towards this peer alone.
+                // Defer the choice of port to `connect`, so that the port is reserved for this peer
+                // only.
                 _ = apus_set_option(descriptor, Int32(IPPROTO_IP), IP_BIND_ADDRESS_NO_PORT, 1)
                 let bound = source.withKernelForm { apus_bind(descriptor, $0, $1) }
                 if bound < 0 { return bound }
@@ -169,7 +173,7 @@ extension EventLoop {
         }
     }
 
-    /// The kernel has an answer for a connection that was being opened.
+    /// Handles the kernel's result for a pending connect.
     func finishConnect(_ index: Int32) {
         let record = table[index]
         guard record.pointee.stage == .connecting, !record.pointee.flags.contains(.doomed) else {
@@ -188,7 +192,7 @@ extension EventLoop {
         }
     }
 
-    /// io_uring: the poll of a connecting socket has ended.
+    /// io_uring: handles the completion of a connecting socket's poll request.
     func completeConnect(_ id: ConnectionID) {
         guard table.find(id) != nil else { return }
         operationEnded(id.index)
@@ -197,7 +201,7 @@ extension EventLoop {
         finishConnect(id.index)
     }
 
-    /// The last stage is reached: the handler learns of the connection that it asked for.
+    /// Notifies the handler that an outgoing connection has reached the last pipeline stage.
     func announceOutgoing(_ index: Int32) {
         let record = table[index]
         timers.cancel(record.pointee.deadline)
@@ -207,7 +211,7 @@ extension EventLoop {
         handler?.connected(table.id(of: index))
     }
 
-    /// Tells of a connection that could not be opened.
+    /// Notifies the handler that an outgoing connection could not be opened.
     func reportUnopened(_ index: Int32, _ reason: CloseReason) {
         counters.openFailures += 1
         handler?.connectFailed(table.id(of: index), ConnectFailure(reason))

@@ -1,26 +1,26 @@
 import Base
 import CLinux
 
-/// A loop's sockets for datagrams: few, open as long as the loop.
+/// A loop's datagram (UDP) sockets. There are few, and they stay open for the loop's lifetime.
 ///
 /// ```
-///  socket readable -> handler.datagram for each, `datagramsPerTurn` at most -> the rest next turn
-///  sendDatagram    -> the kernel, at once; what it does not take is lost, as on the way
+///   socket readable -> handler.datagram for up to `datagramsPerTurn` -> the rest next turn
+///   sendDatagram    -> straight to the kernel; a datagram that it rejects is lost
 /// ```
-/// Nothing is queued here: the kernel's buffers are the bound, and whoever sends datagrams expects
-/// some to be lost. A datagram of more than `LoopOptions.datagramBytesMax` is dropped and counted.
-/// Both pollers tell that a socket has become readable; reading is the loop's own.
+/// The loop queues nothing. The kernel's buffers are the only bound, and senders must tolerate
+/// loss. A datagram larger than `LoopOptions.datagramBytesMax` is dropped and counted. Both pollers
+/// only report that a socket is readable, and the loop does the reading.
 extension EventLoop {
-    /// One socket, by its place in `datagramSockets`.
+    /// A datagram socket, identified by its index in `datagramSockets`.
     struct DatagramSocket {
         let descriptor: Int32
         let address: PeerAddress
-        /// Datagrams may be waiting that no event will tell of.
+        /// True if the socket may hold unread datagrams that no further event will report.
         var hasMore = false
     }
 
-    /// Opens a socket bound to `address`; the port 0 lets the kernel choose. Returns its number for
-    /// this loop, which `datagram` and `sendDatagram` name, and where it is bound.
+    /// Opens a socket bound to `address`. With port 0, the kernel chooses the port. Returns the
+    /// bound address and the socket's number in this loop, which `datagram` and `sendDatagram` use.
     package func openDatagrams(
         _ address: PeerAddress
     ) throws(LoopError) -> (socket: Int, address: PeerAddress) {
@@ -49,7 +49,8 @@ extension EventLoop {
         .cannotListen(on: "\(address) (UDP)", reason: System.describe(-result))
     }
 
-    /// False if the kernel did not take it: counted, and lost.
+    /// Sends a datagram. Returns false if the kernel rejected it, in which case it is counted and
+    /// lost.
     @discardableResult
     package func sendDatagram(
         _ bytes: UnsafeRawBufferPointer, to address: PeerAddress, on socket: Int
@@ -62,7 +63,7 @@ extension EventLoop {
         return result >= 0
     }
 
-    /// A socket has become readable.
+    /// Reads up to `datagramsPerTurn` datagrams from a readable socket.
     func readDatagrams(_ number: Int) {
         datagramSockets[number].hasMore = false
         var from = sockaddr_storage()
@@ -72,7 +73,8 @@ extension EventLoop {
                 datagramSockets[number].descriptor, readBuffer, options.datagramBytesMax,
                 from: &from, size: &size)
             if count == -Int(System.again) { return }
-            // An error that the kernel kept for the socket: what was sent did not arrive.
+            // The socket had a pending error, which means that an earlier datagram was not
+            // delivered.
             if count < 0 { continue }
             if count > options.datagramBytesMax {
                 counters.datagramsOversize += 1
@@ -87,14 +89,14 @@ extension EventLoop {
         wantsTurn = true
     }
 
-    /// What the last turn left in the sockets.
+    /// Reads the datagrams that the previous turn left in the sockets.
     func readLeftDatagrams() {
         for number in datagramSockets.indices where datagramSockets[number].hasMore {
             readDatagrams(number)
         }
     }
 
-    /// io_uring's watch of a socket may end by itself.
+    /// Re-arms the poll of a socket, because io_uring may terminate the poll request by itself.
     func watchDatagramsAgain(_ number: Int) {
         poller.watchDatagrams(datagramSockets[number].descriptor, number: number)
     }

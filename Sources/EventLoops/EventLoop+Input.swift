@@ -1,21 +1,23 @@
 import Base
 import CLinux
 
-/// Input: from sockets through the pipeline to the handler, and what the handler leaves.
+/// Reads input from sockets, passes it through the pipeline to the handler, and buffers the bytes
+/// that the handler does not consume (the tail).
 ///
 /// ```
-///  epoll:  | kept tail (small) | recv ................ |  the loop's read buffer, or recv straight
-///                                                         into the kept block when it is large
-///  uring:  | kept tail (small) | provided buffer |        in the buffer's headroom, or appended to
-///                                                         the kept block
+///   epoll:  | small tail | recv ................ |  in the loop's read buffer; with a large tail,
+///                                                   recv goes straight into the tail's block
+///   uring:  | small tail | provided buffer |        the tail goes in the buffer's headroom; with a
+///                                                   large tail, input is appended to its block
 /// ```
 extension EventLoop {
-    /// Unconsumed input that a connection may keep; beyond it, it is closed with `inputLimit`.
+    /// Sets how much unconsumed input a connection may buffer. A connection that exceeds the limit
+    /// is closed with `inputLimit`.
     package func setInputLimit(_ connection: ConnectionID, _ limit: Int) {
         table.find(connection)?.pointee.inputLimit = UInt32(clamping: limit)
     }
 
-    /// No more bytes are read or presented until `resumeReading`.
+    /// Stops reading and delivering input until `resumeReading` is called.
     package func pauseReading(_ connection: ConnectionID) {
         guard let record = table.find(connection),
             record.pointee.flags.isDisjoint(with: [.doomed, .paused])
@@ -24,7 +26,7 @@ extension EventLoop {
         if case .uring = poller { state.pointee.pausing.append(connection) }
     }
 
-    /// What was kept is presented again, in the next turn, and reading goes on.
+    /// Resumes reading. Buffered input is delivered again in the next turn.
     package func resumeReading(_ connection: ConnectionID) {
         guard let record = table.find(connection),
             record.pointee.flags.contains(.paused)
@@ -35,12 +37,12 @@ extension EventLoop {
         enlistReady(record, connection)
     }
 
-    /// Whether nothing is kept or left in the socket, and the kernel will tell when there is more.
+    /// Whether there is no input in the buffer or the socket, and the kernel will report new input.
     private func awaitsInput(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID
     ) -> Bool {
-        // What the handler leaves of the bytes that it is just looking at is not kept yet. And
-        // while something is to be presented, nothing else is read.
+        // While the handler is processing input, the bytes that it will leave are not yet buffered.
+        // Also, nothing more is read while buffered input is waiting to be delivered.
         guard record.pointee.pendingCount == 0, !record.pointee.flags.contains(.presents),
             state.pointee.presented != id.index, !hasHeardEnd(record)
         else { return false }
@@ -53,8 +55,8 @@ extension EventLoop {
         }
     }
 
-    /// End of turn: no more is received for connections that are still paused. Most wait for an
-    /// answer that this turn has brought.
+    /// At the end of a turn, cancels the receives of connections that are still paused. Cancelling
+    /// is deferred until now because most pauses wait for a response that arrives in the same turn.
     func cancelReceives() {
         guard case .uring(let poller) = poller else { return }
         let count = state.pointee.pausing.count
@@ -79,7 +81,8 @@ extension EventLoop {
         ready.append(id)
     }
 
-    /// Connections that have something to read or present although the kernel will not say so.
+    /// Serves connections that have input to read or deliver for which the kernel will report no
+    /// event.
     func handleReady() {
         let count = ready.count
         for position in 0..<count {
@@ -125,10 +128,12 @@ extension EventLoop {
             }
         }
         guard read else { return }
-        // An end that came with bytes has no edge of its own: read until it shows.
+        // An EOF that arrives together with data gets no separate edge, so read until the EOF is
+        // returned.
         if ended { record.pointee.flags.insert(.hungUp) }
         if record.pointee.flags.contains(.lingering) { return discardInput(id.index) }
-        // What was kept is presented first, or it would grow with every edge.
+        // Deliver buffered input before reading more. Otherwise the buffer would grow with every
+        // edge.
         if !record.pointee.flags.isDisjoint(with: [.doomed, .paused, .presents]) {
             record.pointee.flags.insert(.readable)
             return
@@ -136,7 +141,7 @@ extension EventLoop {
         readSocket(id.index)
     }
 
-    /// One receive; more follow in later turns if the socket had more.
+    /// Performs one receive. If the socket may hold more, reading continues in a later turn.
     private func readSocket(_ index: Int32) {
         let record = table[index]
         record.pointee.flags.remove(.readable)
@@ -201,7 +206,7 @@ extension EventLoop {
         }
     }
 
-    /// Bytes in a provided buffer, with its headroom in front.
+    /// Handles bytes received into a provided buffer, which has headroom in front of it.
     private func accept(_ index: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int) {
         let record = table[index]
         if record.pointee.flags.contains(.doomed) { return }
@@ -238,7 +243,8 @@ extension EventLoop {
         receiveDisarmed(id.index, record)
     }
 
-    /// The multishot receive is over: again, unless the connection pauses or ends.
+    /// Handles the termination of the multishot receive. Re-arms it unless the connection is paused
+    /// or closing.
     private func receiveDisarmed(
         _ index: Int32, _ record: UnsafeMutablePointer<ConnectionRecord>
     ) {
@@ -257,7 +263,7 @@ extension EventLoop {
         if table.find(id) != nil { operationEnded(id.index) }
     }
 
-    /// The peer's end, once everything before it has been presented.
+    /// Handles the peer's EOF, once all input before it has been delivered.
     private func finishPeerEnd(_ index: Int32) {
         let record = table[index]
         guard record.pointee.flags.isDisjoint(with: [.doomed, .paused, .presents]) else { return }
@@ -277,10 +283,10 @@ extension EventLoop {
         }
     }
 
-    // MARK: Presenting and keeping
+    // MARK: Delivering and buffering input
 
-    /// Presents `fresh` bytes behind the kept tail, which is copied to the `room` in front of
-    /// them; keeps what is left.
+    /// Copies the buffered tail into the `room` bytes at `start` and delivers it together with the
+    /// `fresh` bytes that follow. Buffers whatever is not consumed.
     private func presentFresh(
         _ index: Int32, start: UnsafeMutableRawPointer, room: Int, fresh: Int
     ) {
@@ -297,7 +303,7 @@ extension EventLoop {
         keep(index, UnsafeRawBufferPointer(rebasing: bytes[consumed...]))
     }
 
-    /// Presents the kept input in its own block.
+    /// Delivers the buffered input directly from its block.
     private func presentPending(_ index: Int32) {
         let record = table[index]
         let consumed = ingest(
@@ -331,7 +337,8 @@ extension EventLoop {
         checkInputLimit(index)
     }
 
-    /// A paused connection keeps what was read in one go, whatever its limit.
+    /// Closes a connection that buffers too much input. A paused connection is exempt: it keeps
+    /// what has already been read, regardless of its limit.
     private func checkInputLimit(_ index: Int32) {
         let record = table[index]
         if Int(record.pointee.pendingCount) > keptMax(record),
@@ -341,8 +348,8 @@ extension EventLoop {
         }
     }
 
-    /// Room for at least `more` bytes behind the kept ones, by moving them to the front or into a
-    /// block of twice the size.
+    /// Makes space for at least `more` bytes after the buffered input, by moving the input to the
+    /// front of its block or into a block of twice the size.
     private func makePendingRoom(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ more: Int
     ) {

@@ -1,49 +1,50 @@
 import Base
 import CLinux
 
-/// A part of a connection's output: bytes of a pooled block or of a shared one.
+/// A part of a connection's output, which refers to bytes in a pooled block or a shared block.
 ///
 /// ```
-///  chain:  pooled [start ..< end] -> shared [start ..< end] -> pooled ...
+///   chain:  pooled [start ..< end] -> shared [start ..< end] -> pooled ...
 /// ```
-/// Two pooled segments may lie in one block (what is behind a large shared payload goes on in the
-/// block in front of it): the later one then owns it, because segments end in order.
+/// Two pooled segments may use the same block, because output that follows a large shared payload
+/// continues in the block that precedes the payload. The later segment then owns the block, since
+/// segments are released in order.
 struct OutputSegment {
     var base: UnsafeMutableRawPointer
     /// Bytes still to send: `start ..< end` from `base`.
     var start: Int32
     var end: Int32
-    /// Bytes of the pooled block; 0 for shared bytes.
+    /// The size of the pooled block in bytes, or 0 for a shared block.
     var capacity: Int32
     var next: Int32
-    /// The pooled segment before this shared one in whose block there is room; -1 if none.
+    /// For a shared segment, the preceding pooled segment whose block has free space, or -1.
     var spare: Int32
     var isOwner: Bool
-    /// Bytes as the peer will see them, in a block of their own that takes no more; set apart from
-    /// bytes that TLS has not seen yet.
+    /// True if the segment holds final wire bytes, as opposed to plaintext that TLS has yet to
+    /// encrypt. Such a segment has its own block, to which nothing more is appended.
     var isSealed = false
     /// Address of the shared block, or 0.
     var shared: UInt
 
-    /// Bytes that may still be put behind its own.
+    /// The number of bytes that can still be appended to the segment.
     var room: Int { Int(capacity) &- Int(end) }
 }
 
-/// Output: appended to pooled blocks during the turn, flushed once at its end.
+/// Output is appended to pooled blocks during a turn and flushed once at the end of the turn.
 extension EventLoop {
-    /// Parts of one vectored send.
+    /// The maximum number of parts in one vectored send.
     private static var partsPerSend: Int { 64 }
-    /// Shared bytes up to this count are copied: cheaper than a part of their own.
+    /// Shared ranges of up to this many bytes are copied, which is cheaper than a separate segment.
     private static var shareMin: Int { 1024 }
-    /// The largest block that is taken before it is known to be needed.
+    /// The largest block that is allocated speculatively.
     private static var blockMax: Int { 64 * 1024 }
 
-    /// Bytes queued on a connection and not yet taken by the kernel.
+    /// The number of bytes queued on a connection that the kernel has not accepted yet.
     package func outputCount(_ connection: ConnectionID) -> Int {
         table.find(connection)?.pointee.outputCount ?? 0
     }
 
-    /// The handler's own index of a connection, -1 until it is set.
+    /// The index that the handler assigned to a connection, or -1 until it is set.
     package func slot(of connection: ConnectionID) -> Int32 {
         table.find(connection)?.pointee.slot ?? -1
     }
@@ -52,7 +53,7 @@ extension EventLoop {
         table.find(connection)?.pointee.slot = slot
     }
 
-    /// Whether the handler was told of the connection and it is not ending.
+    /// Whether the connection has been announced to the handler and is not closing.
     package func isOpen(_ connection: ConnectionID) -> Bool { findOpen(connection) != nil }
 
     func findOpen(_ id: ConnectionID) -> UnsafeMutablePointer<ConnectionRecord>? {
@@ -62,10 +63,11 @@ extension EventLoop {
         return record
     }
 
-    /// Room for at least `count` bytes of the connection's output, to be encoded in place: all that
-    /// its last block has. It is the caller's until `commitOutput`, at the latest in `turnEnding`
-    /// or in `closed`; no other call for the connection's output comes between. What is written
-    /// for a dead id goes nowhere.
+    /// Returns space for encoding at least `count` bytes of output in place. The result covers all
+    /// free space in the connection's last block. The caller owns the space until it calls
+    /// `commitOutput`, which it must do in `turnEnding` or `closed` at the latest. No other output
+    /// call for the connection is allowed in between. Bytes written for a closed connection are
+    /// discarded.
     package func claimOutput(
         _ connection: ConnectionID, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer {
@@ -79,8 +81,8 @@ extension EventLoop {
             start: segment.pointee.base + Int(segment.pointee.end), count: segment.pointee.room)
     }
 
-    /// The first `count` bytes claimed are output; the rest is given back. Of a connection whose
-    /// end is decided they still count, until `closed` has returned.
+    /// Commits the first `count` claimed bytes as output and releases the rest. On a closing
+    /// connection, a commit still takes effect until `closed` has returned.
     package func commitOutput(_ connection: ConnectionID, _ count: Int) {
         guard let record = table.find(connection), record.pointee.flags.contains(.claimed)
         else { return }
@@ -92,7 +94,7 @@ extension EventLoop {
         outputGrew(record, connection, count)
     }
 
-    /// A claim that came to nothing leaves no block with an idle connection.
+    /// Frees the block of an unused claim, so that an idle connection holds no block.
     private func dropEmptyHead(_ record: UnsafeMutablePointer<ConnectionRecord>) {
         let segment = segments[pointer: record.pointee.outputHead]
         if segment.pointee.start == segment.pointee.end, segment.pointee.next < 0 {
@@ -107,8 +109,8 @@ extension EventLoop {
         commitOutput(connection, bytes.count)
     }
 
-    /// Adds part of a shared block by reference; small parts are copied. The caller's reference
-    /// stays the caller's.
+    /// Appends part of a shared block by reference. Small parts are copied instead. The caller
+    /// keeps its own reference to the block.
     package func appendShared(
         _ connection: ConnectionID, _ block: SharedBlock, _ range: Range<Int>
     ) {
@@ -139,7 +141,7 @@ extension EventLoop {
         return segment.end < segment.capacity ? tail : -1
     }
 
-    /// A segment with room for `count` bytes at the end of the chain.
+    /// Appends a segment with space for `count` bytes to the chain.
     private func openSegment(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ count: Int
     ) {
@@ -148,7 +150,7 @@ extension EventLoop {
         if tail >= 0 {
             let last = segments[pointer: tail].pointee
             if last.spare >= 0, carve(record, from: last.spare, count) { return }
-            // Each block of a chain is of the next larger class than the one before.
+            // Each block in a chain is one size class larger than the previous block.
             size = max(count, min(Int(last.capacity) * 2, Self.blockMax))
         }
         let block = pool.take(atLeast: size)
@@ -161,8 +163,8 @@ extension EventLoop {
                 spare: -1, isOwner: true, shared: 0))
     }
 
-    /// A segment in the room that `index`, a pooled segment before shared ones, has left; false if
-    /// that is less than `count`.
+    /// Appends a segment that uses the free space of `index`, a pooled segment that precedes shared
+    /// ones. Returns false if that space is smaller than `count`.
     private func carve(
         _ record: UnsafeMutablePointer<ConnectionRecord>, from index: Int32, _ count: Int
     ) -> Bool {
@@ -209,7 +211,8 @@ extension EventLoop {
         dirty.append(id)
     }
 
-    /// Output of dead connections; what was given out before stays until the turn's end.
+    /// Returns throwaway space for output to a closed connection. Space returned earlier stays
+    /// valid until the end of the turn.
     private func scratchRoom(_ count: Int) -> UnsafeMutableRawBufferPointer {
         if scratch.count < count {
             outgrown.append(scratch)
@@ -226,7 +229,7 @@ extension EventLoop {
 
     // MARK: Flushing
 
-    /// Sends the output of every connection that got some.
+    /// Sends the output of every connection on the dirty list.
     func flushDirty() {
         let count = dirty.count
         for position in 0..<count {
@@ -247,7 +250,7 @@ extension EventLoop {
         dirty.removeFirst(count)
     }
 
-    /// epoll: sends until the socket refuses or the turn's share is used.
+    /// epoll: sends until the socket would block or the turn's budget (`writeMax`) is spent.
     private func flushNow(_ index: Int32) {
         let record = table[index]
         var budget = options.writeMax
@@ -345,7 +348,8 @@ extension EventLoop {
         }
     }
 
-    /// A peer that has gone may have said something before, such as DISCONNECT: that is read first.
+    /// Handles a send error. A peer that has disconnected may have sent data beforehand, such as a
+    /// DISCONNECT, so remaining input is read before the connection closes.
     private func sendFailed(_ index: Int32, _ error: Int32) {
         guard System.meansGone(error) else {
             return doom(index, .reset(errno: error), flush: false)
@@ -357,7 +361,8 @@ extension EventLoop {
         enlistReady(record, table.id(of: index))
     }
 
-    /// The socket is broken: nothing more is sent. A connection that was ending has ended.
+    /// Records a socket failure, after which nothing more is sent. A connection that was already
+    /// closing is closed without further flushing.
     func recordFailure(_ index: Int32, _ error: Int32) {
         let record = table[index]
         if record.pointee.flags.contains(.doomed) {
@@ -368,7 +373,7 @@ extension EventLoop {
         markDirty(record, table.id(of: index))
     }
 
-    /// Output of a broken socket, unless the ring still reads it.
+    /// Drops the output of a failed socket, unless an io_uring send is still reading it.
     private func dropOutput(_ index: Int32) {
         let record = table[index]
         if record.pointee.flags.contains(.sendInFlight) { return }
@@ -376,7 +381,7 @@ extension EventLoop {
         outputShrank(record, index)
     }
 
-    /// `count` bytes of the chain are gone.
+    /// Removes `count` sent bytes from the front of the chain.
     private func advance(_ record: UnsafeMutablePointer<ConnectionRecord>, _ count: Int) {
         var left = count
         record.pointee.outputCount -= count
@@ -403,7 +408,7 @@ extension EventLoop {
         if segment.next < 0 {
             record.pointee.outputTail = -1
         } else {
-            // Only the last segment's spare is ever asked for.
+            // Only the last segment's `spare` is ever read.
             let tail = segments[pointer: record.pointee.outputTail]
             if tail.pointee.spare == index { tail.pointee.spare = -1 }
         }
@@ -412,7 +417,8 @@ extension EventLoop {
     func freeBytes(of segment: OutputSegment) {
         if segment.shared != 0 { SharedBlock(address: segment.shared).release() }
         guard segment.isOwner else { return }
-        // A sealed segment's capacity is what it holds; its block has that size's class.
+        // An encrypted segment's `capacity` is its content size. Its block has the size class that
+        // holds that size.
         pool.give(segment.base, capacity: BlockPool.capacity(holding: Int(segment.capacity)))
     }
 
@@ -422,7 +428,8 @@ extension EventLoop {
         record.pointee.outputCount = 0
     }
 
-    /// Output fell: tells of the low watermark in the next turn, ends what waited for the flush.
+    /// Handles a decrease in queued output. Schedules `outputDrained` for the next turn if the low
+    /// watermark was reached, and continues closing a connection that was waiting for the flush.
     private func outputShrank(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ index: Int32
     ) {

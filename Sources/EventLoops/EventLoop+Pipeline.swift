@@ -1,38 +1,38 @@
 import Base
 
-/// What stands between a connection's socket and its handler.
+/// The processing stage between a connection's socket and its handler.
 ///
 /// ```
-///  socket -> raw bytes -> ingest: by stage -> handler.received
-///  socket <- raw bytes <- seal:   by stage <- append, claimOutput
+///   socket -> raw bytes -> ingest: by stage -> handler.received
+///   socket <- raw bytes <- seal:   by stage <- append, claimOutput
 /// ```
-/// A listener says in which stage its connections begin. A stage that is done moves the connection
-/// to the next one and, at the last, announces it. Stages keep what they know in arenas of their
-/// own, by the record's `stageSlot`. Each stage is one case here, and one branch in each of the
-/// functions below; nothing else in the loop knows of stages.
+/// The listener determines the stage in which its connections start. When a stage completes, the
+/// connection moves to the next one. At the last stage it is announced to the handler. Each stage
+/// keeps its state in its own arena, indexed by the record's `stageSlot`. A stage consists of one
+/// case here and one branch in each function below. The rest of the loop is unaware of stages.
 enum PipelineStage: UInt8 {
-    /// We open it, and the kernel has not answered yet.
+    /// An outgoing connection is waiting for the result of `connect`.
     case connecting
-    /// Bytes pass as they are.
+    /// Bytes pass through unchanged.
     case open
-    /// A PROXY header is awaited.
+    /// The connection is waiting for a PROXY header.
     case proxy
-    /// The TLS handshake is under way.
+    /// The TLS handshake is in progress.
     case handshake
-    /// Bytes are sealed by TLS.
+    /// Bytes are encrypted with TLS.
     case sealed
 }
 
-/// A connection that the handler does not know of yet.
+/// An incoming connection that has not been announced to the handler yet.
 struct Arrival {
-    /// As the PROXY header says, once it has come.
+    /// Replaced by the address in the PROXY header, once that has been read.
     var peer: PeerAddress
     var local: PeerAddress
     let takenAt: Instant
 }
 
 extension EventLoop {
-    /// A connection was taken: its first stage begins.
+    /// Starts the first stage of a newly accepted connection.
     func beginPipeline(_ index: Int32, peer: PeerAddress, local: PeerAddress) {
         let stage = table[index].pointee.stage
         acceptTime = now
@@ -51,7 +51,7 @@ extension EventLoop {
         }
     }
 
-    /// Asks the handler whether the connection may stay; ends it if not.
+    /// Asks the handler whether to admit the connection, and closes the connection if not.
     func letIn(_ index: Int32, peer: PeerAddress) -> Bool {
         let listener = Int(table[index].pointee.listener)
         if handler?.arrived(table.id(of: index), listener: listener, peer: peer) ?? true {
@@ -64,7 +64,8 @@ extension EventLoop {
         return false
     }
 
-    /// Raw bytes from the socket, kept ones in front. Returns how many were consumed.
+    /// Processes raw bytes from the socket, preceded by any buffered input. Returns the number of
+    /// bytes consumed.
     func ingest(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
         switch table[index].pointee.stage {
         case .open: return present(index, bytes)
@@ -74,7 +75,8 @@ extension EventLoop {
         }
     }
 
-    /// Whether a stage has heard the peer's end, which the socket need not tell.
+    /// Whether the stage has received the peer's end of stream (TLS close_notify), which the socket
+    /// itself may not report.
     func hasHeardEnd(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         switch record.pointee.stage {
         case .connecting, .open, .proxy, .handshake: false
@@ -82,7 +84,7 @@ extension EventLoop {
         }
     }
 
-    /// Unconsumed raw bytes that a connection may keep.
+    /// The maximum number of unconsumed raw bytes that the connection may buffer.
     func keptMax(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int {
         let limit = Int(record.pointee.inputLimit)
         switch record.pointee.stage {
@@ -92,8 +94,8 @@ extension EventLoop {
         }
     }
 
-    /// Called before a connection's output chain is sent: a stage that changes bytes replaces the
-    /// ones it has not seen yet.
+    /// Called before a connection's output chain is sent. A stage that transforms output replaces
+    /// the bytes that it has not processed yet.
     func seal(_ index: Int32) {
         switch table[index].pointee.stage {
         case .connecting, .open, .proxy, .handshake: break
@@ -101,7 +103,8 @@ extension EventLoop {
         }
     }
 
-    /// The end is decided and output is still to be sent: a stage adds its farewell.
+    /// Called when a closing connection is about to flush its output. The stage appends its closing
+    /// message (TLS close_notify).
     func sealEnd(_ index: Int32) {
         switch table[index].pointee.stage {
         case .connecting, .open, .proxy, .handshake: break
@@ -109,7 +112,7 @@ extension EventLoop {
         }
     }
 
-    /// The connection is being released: its stage frees what it holds.
+    /// Frees the stage's state when the connection is released.
     func endPipeline(_ index: Int32) {
         if let arrival = arrivalSlot(of: index) { arrivals.remove(arrival) }
         switch table[index].pointee.stage {
@@ -123,7 +126,7 @@ extension EventLoop {
         table[index].pointee.stageSlot = -1
     }
 
-    /// The last stage is reached: the handler learns of the connection.
+    /// Notifies the handler of a connection that has reached the last stage.
     func announce(_ index: Int32, peer: PeerAddress, local: PeerAddress) {
         table[index].pointee.flags.insert(.announced)
         counters.accepted += 1
@@ -132,7 +135,7 @@ extension EventLoop {
             local: local)
     }
 
-    /// Announces a connection whose stages are passed.
+    /// Announces a connection that has completed its PROXY and TLS stages.
     func announce(_ index: Int32, arrival slot: Int32) {
         timers.cancel(table[index].pointee.deadline)
         table[index].pointee.deadline = .none
@@ -141,7 +144,7 @@ extension EventLoop {
         announce(index, peer: arrival.peer, local: arrival.local)
     }
 
-    /// Tells of a connection that ended before it was announced.
+    /// Notifies the handler of a connection that closed before it was announced.
     func reportTurnedAway(_ index: Int32, _ reason: CloseReason) {
         if table[index].pointee.flags.contains(.outgoing) { return reportUnopened(index, reason) }
         guard let slot = arrivalSlot(of: index) else { return }
@@ -162,7 +165,7 @@ extension EventLoop {
         }
     }
 
-    /// Hands bytes to the handler, and holds it to its word about what it consumed.
+    /// Passes bytes to the handler and asserts that the consumed count it returns is in range.
     func present(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
         guard let handler else { return bytes.count }
         state.pointee.presented = index

@@ -1,8 +1,8 @@
 import CLinux
 
-/// What an owner may look at.
+/// Read-only queries for the loop's handler.
 extension EventLoop {
-    /// The other end of a connection as the socket knows it: behind a proxy, the proxy.
+    /// The socket's remote address. For a proxied connection, this is the proxy's address.
     package func peerAddress(of connection: ConnectionID) -> PeerAddress? {
         guard let record = table.find(connection) else { return nil }
         var address = sockaddr_storage()

@@ -1,18 +1,19 @@
 import Base
 import CLinux
 
-/// One loop: a thread's connections, timers and mail, and the order of things in a turn.
+/// An event loop. It holds one thread's connections, timers and mail, and defines the order of the
+/// steps in a turn.
 ///
 /// ```
-///  turn:  sleep or look -> clocks -> wishes, mail -> drained output -> events -> kept-back reads
-///         -> timers -> ended connections -> turnEnding -> push mail -> flush dirty sockets
+///   turn:  sleep or poll -> clocks -> signals, mail -> drained output -> events -> deferred reads
+///          -> timers -> closed connections -> turnEnding -> push mail -> flush dirty sockets
 /// ```
-/// Owned by and confined to one thread, on which it was made; the handler is called there only.
-/// It decides when bytes are read, presented and sent, and nothing about what they mean. Bounds:
-/// those of `LoopOptions`. In other files: input, output, accepting and ending of connections, the
-/// pipeline between sockets and handler, the pollers.
+/// The loop is confined to the thread that created it, and calls its handler only on that thread.
+/// It decides when bytes are read, delivered and sent, but does not interpret them. `LoopOptions`
+/// holds its bounds. Other files implement input, output, accepting, closing, the pipeline between
+/// sockets and handler, and the pollers.
 package final class EventLoop {
-    /// Up to this many bytes, a kept tail is copied in front of the next read.
+    /// Buffered input of up to this many bytes is copied in front of the next read.
     static let smallTailMax = 16 * 1024
 
     /// The kinds of timers in the wheel.
@@ -20,7 +21,7 @@ package final class EventLoop {
         case handler = 0
         /// A connection's own deadline; the token is its id.
         case connection = 1
-        /// Accepting goes on; the token is the listener's number.
+        /// Resumes accepting. The token is the listener's number.
         case accept = 2
         /// Client certificates are rechecked; the token is the next connection's index.
         case certificates = 3
@@ -31,18 +32,19 @@ package final class EventLoop {
         var descriptor: Int32
         var address: PeerAddress
         var isPaused: Bool
-        /// Connections may come: the loop watches it.
+        /// True once the listener accepts connections and the loop watches it.
         var isOpen: Bool
         /// See `ListenerOptions.isAlwaysOpen`.
         var isAlwaysOpen: Bool
-        /// io_uring: a multishot accept is in flight, which may be one that is being cancelled.
+        /// io_uring: a multishot accept is in flight, though it may be in the process of being
+        /// cancelled.
         var isArmed = false
         /// See `ListenerOptions.handshakeTime`.
         var handshakeTime: Duration?
         var proxy: ProxyOptions?
         var tls: TLSContextStore?
 
-        /// The stage in which its connections begin.
+        /// The pipeline stage in which the listener's connections start.
         var firstStage: PipelineStage { proxy != nil ? .proxy : tls != nil ? .handshake : .open }
     }
 
@@ -54,11 +56,13 @@ package final class EventLoop {
     let tls: TLSEngine
     /// The loop's own read buffer (epoll).
     let readBuffer: UnsafeMutableRawPointer
-    /// Everything that changes. Behind a pointer, because the run-time checks that guard stored
-    /// properties of classes cost more than the work: 55 ns an append with them, 10 without.
+    /// All mutable state. It is behind a pointer because the runtime exclusivity checks on a
+    /// class's stored properties cost more than the work itself: an append takes 55 ns with them
+    /// and 10 ns without.
     let state: UnsafeMutablePointer<LoopState>
 
-    /// On the thread that runs it. Its copies of the `listeners` become the loop's own.
+    /// Must be called on the thread that will run the loop. The loop takes ownership of its copy of
+    /// each of the `listeners`.
     package convenience init(
         worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, poller kind: PollerKind,
         listeners bound: [BoundListener]
@@ -100,43 +104,44 @@ package final class EventLoop {
     }
 
     package var pollerKind: PollerKind { poller.kind }
-    /// Connections that the loop holds, those that are still closing included.
+    /// The number of connections that the loop holds, including those that are still closing.
     package var connectionCount: Int { table.count }
-    /// Bytes of the pooled blocks that connections and mail hold now.
+    /// The total size of the pooled blocks that connections and mail currently hold.
     package var blockBytes: Int { pool.bytesInUse }
-    /// Parts of output that are queued, and the size of a connection's record.
+    /// The number of queued output segments, and the size of a connection record.
     package var outputSegmentCount: Int { segments.count }
     package static var recordSize: Int { MemoryLayout<ConnectionRecord>.stride }
-    /// Whether the loop would sleep now: nothing is left over from this turn.
+    /// Whether the loop would sleep now, because no work is left over from this turn.
     package var isIdle: Bool { !hasWork }
 
-    /// The loop does not sleep before the next turn.
+    /// Makes the loop run another turn without sleeping.
     package func requestTurn() { wantsTurn = true }
 
-    /// The loop sleeps until then at most, to the precision of the kernel's clock where a timer is
-    /// about a millisecond late. Holds for the next sleep only; the earliest request counts.
+    /// Limits the next sleep to `deadline`. This has the precision of the kernel's clock, whereas a
+    /// timer fires about a millisecond late. It applies to the next sleep only, and the earliest
+    /// requested deadline wins.
     package func requestTurn(by deadline: Instant) {
         state.pointee.turnDeadline = min(state.pointee.turnDeadline, deadline)
     }
 
-    /// The loop ends after this turn; every connection is closed and reported.
+    /// Stops the loop after this turn. Every connection is then closed and reported.
     package func stop() { isStopping = true }
 
     // MARK: Turns
 
-    /// Gives the loop its handler, and tells it so.
+    /// Sets the loop's handler and calls its `started`.
     package func attach(_ handler: any LoopHandler) {
         self.handler = handler
         handler.started(self)
     }
 
-    /// Turns until `stop`, then ends all connections.
+    /// Runs turns until `stop` is called, then closes all connections.
     func run() {
         while !isStopping { turn(waitingAtMost: nil) }
         shutDown()
     }
 
-    /// One turn. Waits for something to do, at most `limit` (nil: as long as it takes).
+    /// Runs one turn. Waits for work for at most `limit`, or indefinitely if `limit` is nil.
     package func turn(waitingAtMost limit: Duration?) {
         wait(limit)
         now = System.now
@@ -178,7 +183,8 @@ package final class EventLoop {
         handle.endSleep()
     }
 
-    /// See `Gathering`. The loop is not asleep meanwhile: nobody pays for waking it.
+    /// Pauses briefly to batch events (see `Gathering`). The loop is not marked as asleep during
+    /// the pause, so other threads do not pay to wake it.
     private func gather() {
         let pause = state.pointee.gathering.pause(now: now, connections: table.count)
         guard pause > 0 else { return }
@@ -189,10 +195,10 @@ package final class EventLoop {
         apus_pause(limit < 0 ? Int64(pause) : min(Int64(pause), limit))
     }
 
-    /// Nanoseconds until the next timer, or for ever (-1).
+    /// Returns the nanoseconds until the next deadline, or -1 to sleep indefinitely.
     private func sleepTime(_ limit: Duration?) -> Int64 {
         var time = Int64.max
-        // A full ring frees itself without telling: look again soon.
+        // A full mail ring gives no notification when it has space again, so check again soon.
         if mailbox.isBlocked { time = 1_000_000 }
         if let limit { time = min(time, limit.nanoseconds) }
         let deadline = min(timers.nextDeadline, state.pointee.turnDeadline)
@@ -227,7 +233,7 @@ package final class EventLoop {
             handle(event)
             budget -= 1
         }
-        // What is left was reported by the kernel already: it must not sleep on it.
+        // The kernel has already reported the remaining events, so the loop must not sleep.
         if budget == 0 { wantsTurn = true }
     }
 
@@ -278,10 +284,10 @@ package final class EventLoop {
         counters.poolKept = pool.bytesKept
     }
 
-    // MARK: Timers of the handler
+    // MARK: Handler timers
 
-    /// `fired(token)` is called once the time has come: not before, and about a millisecond late
-    /// at most on an idle loop.
+    /// Schedules a call to `fired(token)`. The timer never fires before `deadline`. On an idle loop
+    /// it fires at most about a millisecond late.
     package func schedule(at deadline: Instant, token: UInt64) -> TimerID {
         timers.schedule(at: deadline, token: token, kind: TimerKind.handler.rawValue)
     }
@@ -290,12 +296,12 @@ package final class EventLoop {
 
     // MARK: Mail
 
-    /// Room for `count` bytes in this turn's block of mail to `worker`; followed by `commitMail`.
+    /// Reserves `count` bytes in this turn's mail block for `worker`. Call `commitMail` next.
     package func reserveMail(_ count: Int, to worker: WorkerIndex) -> UnsafeMutableRawPointer {
         mailbox.reserve(count, to: worker, pool: &pool)
     }
 
-    /// The first `count` bytes reserved are part of the block.
+    /// Adds the first `count` reserved bytes to the mail block.
     package func commitMail(_ count: Int, to worker: WorkerIndex) {
         mailbox.commit(count, to: worker)
     }
@@ -307,12 +313,13 @@ package final class EventLoop {
         commitMail(bytes.count, to: worker)
     }
 
-    /// Bytes that a full ring keeps here: who asks `worker` for more should refuse instead.
+    /// The number of bytes held back because the ring to `worker` is full. Callers use this for
+    /// backpressure: they should reject work instead of sending `worker` more requests.
     package func mailBacklog(to worker: WorkerIndex) -> Int { mailbox.backlog(to: worker) }
 
     private func drainMail() {
         for sender in 0..<mailbox.workers {
-            // At most what a full ring holds: a busy sender cannot keep the loop here.
+            // Take at most one full ring's worth, so that a busy sender cannot starve the loop.
             var budget = options.mailRingCapacity
             while budget > 0, let block = mailbox.pop(from: sender) {
                 budget -= 1

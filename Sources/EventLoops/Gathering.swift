@@ -1,33 +1,35 @@
 import Base
 
-/// Whether a loop that has nothing to do lets events gather before it sleeps on its sockets.
+/// Decides whether an idle loop pauses briefly to batch events before it sleeps on its sockets.
 ///
-/// To wake a thread costs more than to handle a small message. Where many connections send often,
-/// the next events are near, and one wake-up serves several:
+/// Waking a thread costs more than handling a small message. When many connections send often, more
+/// events arrive soon, and one wake-up can serve several of them:
 ///
 /// ```
-///  event -> wake, turn, sleep    event -> wake, turn, sleep    ...
-///  event -> wake, turn, pause    event  event  -> turn, pause  ...    two are expected in a pause
+///   event -> wake, turn, sleep    event -> wake, turn, sleep    ...
+///   event -> wake, turn, pause    event  event  -> turn, pause  ...    two events per pause
 /// ```
-/// Up to four connections never make the loop pause, however often they send: they may be waiting
-/// for its answers. Nor does a loop that finds something to do when it looks once more. A loop that
-/// serves a fleet pauses longer: each of its events is another client's, which finds the caches
-/// cold, and the way to such clients takes far longer than any pause. Owned by one loop; the
-/// longest pause is `LoopOptions.gatherMax`, or `fleetFactor` times that.
+/// A pause is sized so that two events are expected during it. Up to four connections never make
+/// the loop pause, however often they send, because they may be waiting for its responses. The loop
+/// also skips the pause if one more poll finds work. A loop with at least `fleetMin` connections
+/// pauses longer: each event is for a different client and finds the CPU caches cold, and the
+/// network latency to such clients far exceeds any pause.
+///
+/// Owned by one loop. The longest pause is `LoopOptions.gatherMax`, or `fleetFactor` times that.
 package struct Gathering {
-    /// How often the pace is taken.
+    /// The interval, in nanoseconds, at which the event rate is measured.
     static let window = 1_000_000
     /// A shorter pause is not worth its system call.
     static let pauseMin = 20_000
-    /// Connections of a loop that make a fleet, and how many times longer its pauses are.
+    /// A loop with at least `fleetMin` connections pauses `fleetFactor` times longer.
     static let fleetMin = 1_000
     static let fleetFactor = 3
 
-    /// The longest pause, in nanoseconds like all that follows; 0 for none at all.
+    /// The longest pause, or 0 to disable pausing. All durations here are in nanoseconds.
     private let pauseMax: Int
-    /// Who was read last.
+    /// The indices of the last four distinct connections that were read.
     private var recent: (Int32, Int32, Int32, Int32) = (-1, -1, -1, -1)
-    /// Reads from others than those since `since`.
+    /// The number of reads since `since` from connections that were not in `recent`.
     private var reads = 0
     private var since: Instant
     private var pause = 0
@@ -37,7 +39,7 @@ package struct Gathering {
         self.pauseMax = Int(clamping: pauseMax.nanoseconds)
     }
 
-    /// A connection has sent something.
+    /// Records a read from a connection.
     @inline(__always)
     package mutating func note(_ connection: Int32) {
         if connection == recent.0 || connection == recent.1 || connection == recent.2
@@ -49,7 +51,8 @@ package struct Gathering {
         reads &+= 1
     }
 
-    /// How long a loop with so many connections lets events gather, 0 if not at all.
+    /// Returns how many nanoseconds a loop with this many connections should pause, or 0 for no
+    /// pause.
     package mutating func pause(now: Instant, connections: Int) -> Int {
         let passed = Int(clamping: now.nanoseconds(since: since))
         if passed >= Self.window {

@@ -1,14 +1,14 @@
 import Base
 import CLinux
 
-/// What the system knows a host's name for.
+/// Resolves host names and looks up this host's own addresses.
 package enum HostLookup {
-    /// Why a name has no addresses, in words for an operator.
+    /// Why a name could not be resolved, as text for an operator.
     package struct Failure: Error, Equatable, CustomStringConvertible {
         package let description: String
     }
 
-    /// More addresses of one name are not looked at.
+    /// The maximum number of addresses returned for one name. Further addresses are ignored.
     package static let addressesMax = 64
 
     /// Whether the kernel has IPv6; it has none after booting with `ipv6.disable=1`.
@@ -18,7 +18,7 @@ package enum HostLookup {
         return descriptor != -EAFNOSUPPORT
     }
 
-    /// An address for documentation, which only the default route leads to.
+    /// An address from the range reserved for documentation, which only the default route matches.
     package static func remoteAddress(isIPv6: Bool) -> IPAddress {
         isIPv6 ? IPAddress(high: 0x2001_0DB8 << 32, low: 1) : IPAddress(v4: 0xC000_0201)
     }
@@ -28,8 +28,8 @@ package enum HostLookup {
         sourceAddress(to: remoteAddress(isIPv6: isIPv6)) ?? (isIPv6 ? .v6Loopback : .v4Loopback)
     }
 
-    /// The address from which this machine would talk to `peer`; nil without a route. Reads the
-    /// kernel's routing table and sends nothing.
+    /// Returns the source address that this host would use to reach `peer`, or nil if there is no
+    /// route. Only consults the kernel's routing table and sends nothing.
     package static func sourceAddress(to peer: IPAddress) -> IPAddress? {
         let descriptor = apus_datagram_socket(peer.isV4 ? AF_INET : AF_INET6)
         guard descriptor >= 0 else { return nil }
@@ -41,7 +41,7 @@ package enum HostLookup {
         return PeerAddress(storage).address
     }
 
-    /// Interface addresses beyond this number are not looked at.
+    /// The maximum number of interface addresses returned. Further addresses are ignored.
     private static let interfacesMax = 4_096
 
     /// The addresses of the network interfaces that are up.
@@ -51,8 +51,8 @@ package enum HostLookup {
         return found.prefix(Int(max(count, 0))).map { PeerAddress($0).address }
     }
 
-    /// The addresses of `name`, each once. Waits for name servers: for threads of a
-    /// `BlockingPool`, never for a loop.
+    /// Resolves `name` to its distinct addresses. This blocks on DNS, so call it on a
+    /// `BlockingPool` thread and never on a loop.
     package static func addresses(of name: String) -> Result<[IPAddress], Failure> {
         if let address = IPAddress(name) { return .success([address]) }
         return withUnsafeTemporaryAllocation(of: sockaddr_storage.self, capacity: addressesMax) {

@@ -1,25 +1,26 @@
 import Base
 import CLinux
 
-/// The loops of a node: starts them on their threads, opens their listeners, ends them.
+/// Manages a node's event loops: starts their threads, opens their listeners and stops them.
 ///
-/// Made and used by the thread that starts the node; the loops own everything else. Bound: as many
-/// threads as `LoopOptions.workers`.
+/// Created and used by the thread that starts the node. The loops own all other state. The group
+/// runs `LoopOptions.workers` threads, plus one for the optional cluster loop.
 package final class LoopGroup {
-    /// The poller that serves, and why it is not the one that was wished for, if so.
+    /// The poller in use and, if the loops fell back to epoll, the reason.
     package private(set) var pollerKind: PollerKind
     package private(set) var pollerReason: String?
-    /// One per loop, for outside threads.
+    /// One handle per loop, for use by other threads.
     package var handles: [LoopHandle] { fabric.handles }
-    /// Where each listener is bound, in the order of the options (the port that the kernel chose).
+    /// The bound address of each listener, including a kernel-chosen port, in the order of the
+    /// options.
     package let addresses: [ListenerAddress]
 
     private let fabric: MailFabric
     private var threads: [UInt64] = []
     private var bound: [BoundListener]
 
-    /// Binds the listeners, opens them unless the options say later, and starts the loops.
-    /// `makeHandler` is called on each loop's thread.
+    /// Binds the listeners, opens them unless `LoopOptions.opensLater` is set, and starts the
+    /// loops. `makeHandler` is called on each loop's thread.
     package init(
         options: LoopOptions, listeners: [ListenerOptions],
         makeHandler: @escaping @Sendable (EventLoop) -> any LoopHandler
@@ -60,7 +61,7 @@ package final class LoopGroup {
         (pollerKind, pollerReason) = (.epoll, failure.description)
     }
 
-    /// From now on connections are accepted, where `LoopOptions.opensLater` is set.
+    /// Starts accepting connections. Needed only if `LoopOptions.opensLater` is set.
     package func open() throws(LoopError) {
         for number in bound.indices where !bound[number].isOpen { try bound[number].open() }
         for handle in handles { handle.requestOpen() }
@@ -69,10 +70,10 @@ package final class LoopGroup {
     /// Asks every loop to drain.
     package func drain() { for handle in handles { handle.requestDrain() } }
 
-    /// Asks every loop to end.
+    /// Asks every loop to stop.
     package func stop() { for handle in handles { handle.requestStop() } }
 
-    /// Waits until every loop has ended.
+    /// Waits until every loop's thread has exited.
     package func join() {
         for thread in threads { _ = apus_join_thread(thread) }
         threads = []
@@ -80,18 +81,18 @@ package final class LoopGroup {
         bound = []
     }
 
-    /// Processors that this process may run on.
+    /// The number of processors that this process may run on.
     package static var processorCount: Int { max(Int(apus_allowed_cpu_count()), 1) }
 
-    /// Workers for this process: the processors that it may run on, or fewer if its control group
-    /// has a quota (rounded up, at least one).
+    /// The default number of workers: the number of processors that the process may run on, capped
+    /// by its cgroup's CPU quota (rounded up, at least one).
     package static var defaultWorkerCount: Int {
         guard let quota = ProcessorQuota.ofThisProcess else { return processorCount }
         return max(min(processorCount, quota), 1)
     }
 }
 
-/// What a loop's thread needs to begin: handed over to it once.
+/// The arguments of a loop's thread, handed over once when the thread starts.
 private final class LoopStart: @unchecked Sendable {
     let worker: WorkerIndex
     let fabric: MailFabric

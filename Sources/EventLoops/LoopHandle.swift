@@ -1,25 +1,27 @@
 import Base
 import CLinux
 
-/// What threads share of one loop: how to wake it, what outside threads want of it.
+/// The part of a loop that other threads use to wake it, signal it and send it mail.
 ///
-/// The handle that others keep. Lives until the last of them lets go; its loop may end before.
+/// The handle stays valid until its last reference is released, even if the loop has already
+/// stopped.
 package final class LoopHandle: @unchecked Sendable {
-    /// Mail from outside, and its bytes in all. Limit: `outsideMax`.
+    /// Mail from non-loop threads and its total size in bytes, which `outsideMax` limits.
     private struct Letters {
         var letters: [[UInt8]] = []
         var count = 0
     }
 
     private let inbox = Guarded<Letters>(Letters())
-    /// Words that threads share, each on cache lines of its own.
+    /// The pending signals. This word and `sleeping` are shared between threads and are on separate
+    /// cache lines.
     private let pendingSignals: UnsafeMutablePointer<UInt32>
     /// 1 while the loop sleeps or is about to.
     private let sleeping: UnsafeMutablePointer<UInt32>
     private let descriptor: Int32
     package let worker: WorkerIndex
 
-    /// Bytes of mail from outside that may wait for the loop.
+    /// The maximum number of bytes of mail from non-loop threads that may be queued for the loop.
     package static let outsideMax = 64 * 1024 * 1024
 
     struct PendingSignals: OptionSet {
@@ -49,7 +51,8 @@ package final class LoopHandle: @unchecked Sendable {
 
     // MARK: Any thread
 
-    /// Hands the loop one block of mail, from `WorkerIndex.outside`. False if too much waits.
+    /// Queues one block of mail for the loop, with `WorkerIndex.outside` as the sender. Returns
+    /// false if the queue would exceed `outsideMax`.
     package func post(_ bytes: [UInt8]) -> Bool {
         let isTaken = inbox.withLock { inbox in
             guard inbox.count + bytes.count <= Self.outsideMax else { return false }
@@ -61,7 +64,7 @@ package final class LoopHandle: @unchecked Sendable {
         return isTaken
     }
 
-    /// Asks the loop to stop accepting and to tell its handler.
+    /// Asks the loop to stop accepting and to notify its handler.
     package func requestDrain() { signal(.drain) }
 
     /// Tells the loop that its listeners are open.
@@ -70,7 +73,7 @@ package final class LoopHandle: @unchecked Sendable {
     /// Asks the loop to close connections whose certificates its listeners no longer accept.
     package func requestCertificateRecheck() { signal(.recheck) }
 
-    /// Asks the loop to end: every connection is closed.
+    /// Asks the loop to stop, which closes every connection.
     package func requestStop() { signal(.stop) }
 
     private func signal(_ signal: PendingSignals) {
@@ -78,10 +81,10 @@ package final class LoopHandle: @unchecked Sendable {
         _ = wake()
     }
 
-    /// Wakes the loop if it sleeps; true if it took a system call.
+    /// Wakes the loop if it is asleep. Returns true if that required a system call.
     @discardableResult
     func wake() -> Bool {
-        // What the caller wrote before must be visible before the flag is read.
+        // The caller's earlier writes must be visible before the `sleeping` flag is read.
         apus_atomic_fence()
         guard apus_atomic_load_u32(sleeping) == 1, apus_atomic_exchange_u32(sleeping, 0) == 1
         else { return false }
@@ -93,10 +96,11 @@ package final class LoopHandle: @unchecked Sendable {
 
     var wakeDescriptor: Int32 { descriptor }
 
-    /// From now on others wake the loop: it looks once more for work after this, then sleeps.
+    /// Marks the loop as asleep, so that other threads wake it from now on. The loop must check for
+    /// work once more before it sleeps.
     func prepareToSleep() {
         _ = apus_atomic_exchange_u32(sleeping, 1)
-        // The rings are looked at after the flag is visible.
+        // The flag must be visible before the mail rings are checked.
         apus_atomic_fence()
     }
 

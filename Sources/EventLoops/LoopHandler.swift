@@ -1,10 +1,10 @@
 import Base
 
-/// A connection of one loop: its place in the loop's table and its registration number. Never
-/// used again; calls with the id of a connection that has ended do nothing.
+/// Identifies a connection within one loop by its index in the connection table and its
+/// registration number. An id is never reused. Calls with the id of a closed connection do nothing.
 @usableFromInline
 package struct ConnectionID: Hashable, Sendable {
-    /// Place in the high, registration number in the low half.
+    /// The index is in the high 32 bits and the registration number in the low 32 bits.
     @usableFromInline package var rawValue: UInt64
 
     @inlinable
@@ -15,7 +15,7 @@ package struct ConnectionID: Hashable, Sendable {
         rawValue = UInt64(UInt32(bitPattern: index)) << 32 | UInt64(generation)
     }
 
-    /// Names no connection.
+    /// An id that matches no connection.
     package static let none = ConnectionID(rawValue: 0)
 
     @inlinable
@@ -24,82 +24,85 @@ package struct ConnectionID: Hashable, Sendable {
     var generation: UInt32 { UInt32(truncatingIfNeeded: rawValue) }
 }
 
-/// Why a connection ended.
+/// Why a connection was closed.
 package enum CloseReason: Equatable, Sendable {
-    /// The peer ended its side.
+    /// The peer closed its side.
     case peerClosed
-    /// The connection broke, with the system's reason.
+    /// The connection failed with this system error.
     case reset(errno: Int32)
     /// `close` was called, or the loop stopped.
     case closedByUs
-    /// More unconsumed input than `setInputLimit` allows.
+    /// Unconsumed input exceeded the limit set by `setInputLimit`.
     case inputLimit
-    /// TLS or PROXY header, with what was wrong.
+    /// The TLS handshake failed or the PROXY header was invalid. The text gives the reason.
     case handshakeFailed(String)
-    /// A deadline of the loop ran out (handshake).
+    /// One of the loop's own timeouts, such as the handshake timeout, expired.
     case timeout
 }
 
-/// What a loop tells its owner. All calls come on the loop's thread.
+/// Receives a loop's events. All methods are called on the loop's thread.
 package protocol LoopHandler: AnyObject {
-    /// On the loop's thread, before the first turn.
+    /// Called on the loop's thread before the first turn.
     func started(_ loop: EventLoop)
-    /// A connection came and its address is known: behind the PROXY header where one is spoken,
-    /// before any handshake. False closes it at once. May call `pauseAccepting`.
+    /// Admits or rejects a new connection. Called once the peer's address is known: after the PROXY
+    /// header, if the listener uses one, and before any handshake. Returning false closes the
+    /// connection immediately. The method may call `pauseAccepting`.
     func arrived(_ connection: ConnectionID, listener: Int, peer: PeerAddress) -> Bool
-    /// A connection that `arrived` let in has given its descriptor back.
+    /// A connection that `arrived` admitted has released its descriptor.
     func left(_ connection: ConnectionID, listener: Int)
-    /// A listener accepts no more for a while, for want of descriptors or because the handler
-    /// asked for it; and goes on.
+    /// A listener has paused accepting, because descriptors ran out or the handler requested it.
+    /// `acceptResumed` is called when it resumes.
     func acceptPaused(listener: Int, reason: AcceptPause)
     func acceptResumed(listener: Int)
-    /// A connection is ready for bytes: after the PROXY header and, on TLS listeners, after the
-    /// handshake.
+    /// An incoming connection is ready for data: the PROXY header has been read and, on TLS
+    /// listeners, the handshake is complete.
     func accepted(
         _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress)
-    /// A connection that `connect` was asked for is ready for bytes: behind the TLS handshake, if
-    /// it is sealed. `received` and `closed` follow as for accepted ones.
+    /// A connection started by `connect` is ready for data, after the handshake if it uses TLS.
+    /// `received` and `closed` follow as for accepted connections.
     func connected(_ connection: ConnectionID)
-    /// A connection that `connect` was asked for could not be opened: its id is dead.
+    /// A connection started by `connect` could not be opened. Its id is no longer valid.
     func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure)
-    /// Bytes arrived: returns how many were consumed. The rest is kept by the loop and presented
-    /// again with more behind it. The bytes may be changed in place.
+    /// Delivers input and returns the number of bytes consumed. The loop buffers the rest and
+    /// delivers it again together with later input. The handler may modify the bytes in place.
     func received(
         _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
     ) -> Int
-    /// Exactly once per connection that was accepted or connected. During the call `slot(of:)`
-    /// still answers.
+    /// Called exactly once for each connection that was accepted or connected. `slot(of:)` still
+    /// works during the call.
     func closed(_ connection: ConnectionID, reason: CloseReason)
-    /// A connection ended before it was accepted: PROXY header or TLS handshake failed.
+    /// A connection closed before it was accepted, because the PROXY header or the TLS handshake
+    /// failed.
     func turnedAway(listener: Int, peer: PeerAddress, reason: CloseReason)
     /// Output fell to the low watermark after having been above the high one.
     func outputDrained(_ connection: ConnectionID)
     /// A timer of this handler is due.
     func fired(_ token: UInt64)
-    /// One block of mail from another loop, or from an outside thread (`WorkerIndex.outside`).
+    /// Delivers one block of mail from another loop, or from a non-loop thread
+    /// (`WorkerIndex.outside`).
     func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex)
-    /// A datagram has come to a socket that `openDatagrams` gave. The bytes may be changed in
+    /// A datagram arrived on a socket from `openDatagrams`. The handler may modify the bytes in
     /// place.
     func datagram(_ bytes: UnsafeMutableRawBufferPointer, from peer: PeerAddress, socket: Int)
-    /// Last chance to append output and mail in this turn; sockets are flushed after it.
+    /// The last chance to append output and mail in this turn. Sockets are flushed afterwards.
     func turnEnding()
-    /// The loop was asked to drain: its listeners are closed, its connections are the handler's to
-    /// end; it calls `stop` on the loop when it has.
+    /// The loop was asked to drain and has closed its listeners. The handler must close the
+    /// connections and then call `stop` on the loop.
     func draining()
 }
 
 extension LoopHandler {
-    /// Nothing, for owners without such listeners.
+    /// Does nothing. The default for handlers without PROXY or TLS listeners.
     package func turnedAway(listener: Int, peer: PeerAddress, reason: CloseReason) {}
 
-    /// For owners who let everyone in.
+    /// Admits every connection by default.
     package func arrived(
         _ connection: ConnectionID, listener: Int, peer: PeerAddress
     ) -> Bool { true }
-    /// Nothing, for owners who open no connections.
+    /// Does nothing. The default for handlers that open no connections.
     package func connected(_ connection: ConnectionID) {}
     package func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {}
-    /// Nothing, for owners without datagram sockets.
+    /// Does nothing. The default for handlers without datagram sockets.
     package func datagram(
         _ bytes: UnsafeMutableRawBufferPointer, from peer: PeerAddress, socket: Int
     ) {}
@@ -108,37 +111,38 @@ extension LoopHandler {
     package func acceptResumed(listener: Int) {}
 }
 
-/// Why a listener accepts no more for a while.
+/// Why a listener has paused accepting.
 package enum AcceptPause: Equatable, Sendable {
     /// Out of descriptors, or of memory for sockets.
     case exhausted(errno: Int32)
-    /// The handler asked for it.
+    /// The handler requested the pause.
     case asked
 }
 
 extension WorkerIndex {
-    /// The sender of mail that threads outside the loops post.
+    /// The sender of mail that non-loop threads post.
     package static let outside = WorkerIndex(.max)
 }
 
-/// What a loop has done since its start; read on its thread.
+/// A loop's counters since it started. Read them on the loop's thread.
 package struct LoopCounters: Equatable, Sendable {
     package var turns: UInt64 = 0
     package var accepted: UInt64 = 0
     package var closed: UInt64 = 0
-    /// Connections that we opened, and that we could not open.
+    /// Outgoing connections that were opened, and attempts that failed.
     package var opened: UInt64 = 0
     package var openFailures: UInt64 = 0
-    /// Connections turned away at `connectionsMax`.
+    /// Connections rejected because of `connectionsMax` or by the handler's `arrived`.
     package var refused: UInt64 = 0
-    /// Times that accepting paused: for want of descriptors, or for the rate.
+    /// The number of times that accepting paused, because descriptors ran out or to limit the
+    /// connection rate.
     package var acceptPauses: UInt64 = 0
     package var bytesIn: UInt64 = 0
     package var bytesOut: UInt64 = 0
-    /// Receives that brought bytes; sends asked of the kernel.
+    /// Receives that returned data, and sends submitted to the kernel.
     package var reads: UInt64 = 0
     package var sends: UInt64 = 0
-    /// Datagrams received, sent, not taken by the kernel, and dropped because they were too large.
+    /// Datagrams received, sent, rejected by the kernel, and dropped because they were too large.
     package var datagramsIn: UInt64 = 0
     package var datagramsOut: UInt64 = 0
     package var datagramsUnsent: UInt64 = 0
@@ -146,17 +150,17 @@ package struct LoopCounters: Equatable, Sendable {
     /// Times that another thread woke this loop, and that this loop woke another.
     package var wakes: UInt64 = 0
     package var wakesSent: UInt64 = 0
-    /// Times that the loop let events gather before it slept.
+    /// The number of times that the loop paused to batch events before sleeping.
     package var pauses: UInt64 = 0
     package var mailBlocksIn: UInt64 = 0
     package var mailBlocksOut: UInt64 = 0
-    /// Turns in which a full ring kept mail at the sender.
+    /// The number of times that a full ring held mail back at the sender at the end of a turn.
     package var mailDeferred: UInt64 = 0
     package var timersFired: UInt64 = 0
     /// Times that io_uring had no receive buffer left.
     package var bufferShortages: UInt64 = 0
-    /// Nanoseconds from waking to the end of the turn: the longest, the last, and the moving
-    /// average (one eighth of each new turn).
+    /// Turn durations in nanoseconds, from waking to the end of the turn: the longest, the last,
+    /// and a moving average that gives each new turn a weight of one eighth.
     package var turnLongest: UInt64 = 0
     package var turnLast: UInt64 = 0
     package var turnAverage: UInt64 = 0

@@ -1,19 +1,20 @@
-/// What a loop holds in memory, by owner, in bytes: counted when asked, from what its tables say of
-/// themselves.
+/// A loop's memory usage in bytes, by category. It is computed on demand from the sizes that the
+/// loop's tables report.
 package struct LoopMemory: Sendable, Equatable {
-    /// Records of connections, used or not, and those that are arriving or leaving.
+    /// Connection records, used or free, and the state of incoming and outgoing connections that
+    /// are still being set up.
     package var connections = 0
     package var timers = 0
-    /// Pooled blocks that input, output and mail hold, and descriptions of queued output.
+    /// Pooled blocks held by input, output and mail, plus the output segment records.
     package var blocksUsed = 0
     /// Pooled blocks kept for reuse.
     package var blocksKept = 0
-    /// Where the kernel writes what it receives: as much as may be touched.
+    /// The total size of the receive buffers that the kernel may write to.
     package var receiveBuffers = 0
 }
 
 extension EventLoop {
-    /// Walks nothing: a few sums.
+    /// Cheap to compute: it adds a few counters and iterates over nothing.
     package var memory: LoopMemory {
         var memory = LoopMemory()
         memory.connections =

@@ -1,6 +1,6 @@
 import Base
 
-/// Which of the kernel's interfaces a loop uses.
+/// The kernel I/O interface that a loop uses.
 package enum PollerKind: String, CaseIterable, Sendable {
     case epoll
     case uring
@@ -8,51 +8,55 @@ package enum PollerKind: String, CaseIterable, Sendable {
     case automatic
 }
 
-/// Everything about loops that an operator or a test may choose, with the limits of every buffer
-/// and queue in them.
+/// The loop settings that an operator or a test may choose, including the limit of every buffer and
+/// queue in a loop.
 package struct LoopOptions: Sendable {
     package var poller: PollerKind
-    /// Loops to start; see `LoopGroup.defaultWorkerCount`.
+    /// The number of worker loops to start. See `LoopGroup.defaultWorkerCount`.
     package var workers: Int
-    /// One loop more, behind the workers: without listeners, bound to no processor, so that what
-    /// must be on time does not wait behind clients.
+    /// Whether to start one extra loop, indexed after the workers. It has no listeners and is not
+    /// pinned to a processor, so that time-critical work does not queue behind clients.
     package var hasClusterLoop = false
     /// Whether listeners refuse connections until `LoopGroup.open`.
     package var opensLater = false
-    /// Whether each worker loop is bound to one processor.
+    /// Whether each worker loop is pinned to one processor.
     package var pinsThreads = true
-    /// Connections of one loop, those that are still closing included.
+    /// The maximum number of connections per loop, including those that are still closing.
     package var connectionsMax = 1_000_000
-    /// Connections accepted per listener and turn.
+    /// The maximum number of connections accepted per listener and turn.
     package var acceptsPerTurn = 64
     /// How long accepting pauses when the process is out of descriptors.
     package var acceptPause = Duration.milliseconds(100)
-    /// How long a loop with many busy connections lets events gather before it sleeps; see
-    /// `Gathering`, which lengthens it for a fleet. Zero: not at all.
+    /// The longest time for which a loop with many busy connections pauses to batch events before
+    /// it sleeps. `Gathering` extends this for loops with very many connections. Zero disables the
+    /// pause.
     package var gatherMax = Duration.microseconds(250)
-    /// Events handled per turn.
+    /// The maximum number of events handled per turn.
     package var eventsPerTurn = 512
-    /// Bytes read from one connection per turn (size of the loop's own buffer).
+    /// The maximum number of bytes read from one connection per turn. This is the size of the
+    /// loop's read buffer.
     package var readSize = 256 * 1024
-    /// Bytes written to one connection per turn.
+    /// The maximum number of bytes written to one connection per turn.
     package var writeMax = 1024 * 1024
-    /// Unconsumed input a connection may keep until the handler sets its own limit.
+    /// The default limit on a connection's unconsumed input, until the handler sets its own.
     package var inputLimit = 64 * 1024
-    /// `outputDrained` follows when output that was above `outputHigh` falls to `outputLow`.
+    /// `outputDrained` is called when output that exceeded `outputHigh` falls to `outputLow`.
     package var outputHigh = 256 * 1024
     package var outputLow = 64 * 1024
-    /// How long output may take after `close(afterFlush:)`, and the peer after that to close too.
+    /// How long flushing may take after `close(afterFlush:)`, and how long the peer then has to
+    /// close its side.
     package var flushTime = Duration.seconds(10)
     package var lingerTime = Duration.seconds(1)
-    /// How long a connection may take for PROXY header and TLS handshake together.
+    /// The combined timeout for a connection's PROXY header and TLS handshake.
     package var handshakeTime = Duration.seconds(10)
     package var tls = TLSLimits()
-    /// Blocks of mail in one ring: after that they grow at the sender.
+    /// The number of mail blocks that one ring holds. While the ring is full, mail accumulates at
+    /// the sender.
     package var mailRingCapacity = 64
-    /// Timers fired per turn; the rest follow in the next.
+    /// The maximum number of timers fired per turn. The rest fire in the next turn.
     package var timersPerTurn = 4096
-    /// Datagrams: sockets of a loop, the largest that is taken, how many are read from one socket
-    /// in a turn, and what the kernel may keep for it.
+    /// Datagram limits: the number of sockets per loop, the largest datagram accepted, the number
+    /// read from one socket per turn, and the size of the kernel's receive buffer.
     package var datagramSocketsMax = 8
     package var datagramBytesMax = 2048
     package var datagramsPerTurn = 256
@@ -67,20 +71,21 @@ package struct LoopOptions: Sendable {
         self.workers = workers
     }
 
-    /// All loops.
+    /// The total number of loops, including the cluster loop.
     package var loops: Int { workers + (hasClusterLoop ? 1 : 0) }
 
     /// Index of the cluster loop, if there is one.
     package var clusterLoop: WorkerIndex { WorkerIndex(UInt16(truncatingIfNeeded: workers)) }
 
-    /// Relations that the code relies on.
+    /// Asserts the relations between options that the code relies on.
     func check() {
         invariant(workers > 0 && workers < Int(UInt16.max), "invalid loop count \(workers)")
-        // An index must fit the 28 bits that a poller's token has for it.
+        // A connection index must fit in the 28 bits that a poller token reserves for it.
         invariant(
             connectionsMax > 0 && connectionsMax < 1 << 28,
             "invalid connection limit \(connectionsMax) per loop")
-        // A small kept tail is copied to the front of the read buffer; room must remain behind it.
+        // A small buffered tail is copied to the front of the read buffer, and space must remain
+        // after it.
         invariant(readSize >= 4 * EventLoop.smallTailMax, "read size \(readSize) is too small")
         invariant(outputLow < outputHigh, "low watermark \(outputLow) >= high \(outputHigh)")
         invariant(
@@ -89,11 +94,11 @@ package struct LoopOptions: Sendable {
     }
 }
 
-/// Where a listener waits for connections.
+/// The address that a listener binds to.
 package enum ListenerAddress: Hashable, Sendable {
-    /// IPv4 or IPv6; port 0 lets the kernel choose, the same for all loops.
+    /// An IPv4 or IPv6 address. With port 0, the kernel chooses one port, which all loops share.
     case ip(PeerAddress)
-    /// A path; a socket file that nobody serves any more is replaced.
+    /// A Unix socket path. A stale socket file at the path is replaced.
     case unix(path: String)
 }
 
@@ -105,7 +110,7 @@ extension ListenerAddress {
         }
     }
 
-    /// As an operator writes it.
+    /// The address in the form that an operator writes.
     package var text: String {
         switch self {
         case .ip(let address): address.description
@@ -114,37 +119,38 @@ extension ListenerAddress {
     }
 }
 
-/// One listener, open on every loop.
+/// The options of one listener, which is open on every loop.
 package struct ListenerOptions: Sendable {
     package var address: ListenerAddress
-    /// Connections that the kernel completes while the loop is busy.
+    /// The listen backlog: how many connections the kernel completes while the loop is busy.
     package var backlog = 4096
     package var noDelay = true
-    /// Bytes that the kernel keeps for a peer that does not take them yet. Else it would be
-    /// megabytes, before anybody noticed that the peer is slow, and all that is sent later would
-    /// wait behind them.
+    /// Limits the unsent bytes that the kernel buffers for a slow peer (TCP_NOTSENT_LOWAT). Without
+    /// it, megabytes would accumulate before the slow peer was noticed, and all later output would
+    /// queue behind them.
     package var unsentMax = 256 * 1024
-    /// Seconds of silence before the kernel probes the peer; nil for no probes.
+    /// The idle time in seconds before TCP keep-alive probes start, or nil to disable them.
     package var keepAliveSeconds: Int? = 60
     package var keepAliveProbeSeconds = 15
     package var keepAliveProbes = 4
     /// Whether an IPv6 listener refuses IPv4 peers.
     package var isIPv6Only = false
-    /// Whether it accepts before `LoopGroup.open`, where `LoopOptions.opensLater` is set, and while
-    /// its loops drain.
+    /// Whether the listener also accepts before `LoopGroup.open` (if `LoopOptions.opensLater` is
+    /// set) and while the loops drain.
     package var isAlwaysOpen = false
-    /// How long a connection of this listener may take for PROXY header and TLS handshake
-    /// together; nil for `LoopOptions.handshakeTime`.
+    /// The combined timeout for the PROXY header and the TLS handshake on this listener, or nil to
+    /// use `LoopOptions.handshakeTime`.
     package var handshakeTime: Duration?
-    /// Connections begin with a PROXY header, from these networks.
+    /// If set, connections must start with a PROXY header and come from the given networks.
     package var proxy: ProxyOptions?
-    /// Connections are sealed; behind the PROXY header, if there is one.
+    /// If set, connections use TLS, which starts after the PROXY header if there is one.
     package var tls: TLSContextStore?
 
     package init(address: ListenerAddress) { self.address = address }
 }
 
-/// Why loops could not be started: for the operator, with the remedy if there is one.
+/// Why the loops could not be started. The text is for the operator and includes the remedy if
+/// there is one.
 package enum LoopError: Error, Equatable, CustomStringConvertible {
     case cannotListen(on: String, reason: String)
     case pollerUnavailable(PollerKind, reason: String)

@@ -1,6 +1,6 @@
 import Base
 
-/// Everything of a loop that changes; see `EventLoop.state`.
+/// All of a loop's mutable state. See `EventLoop.state`.
 struct LoopState: ~Copyable {
     var now: Instant
     var wallTime: WallTime
@@ -14,9 +14,9 @@ struct LoopState: ~Copyable {
     var table: ConnectionTable
     var pool = BlockPool()
     var segments = Slab<OutputSegment>()
-    /// Connections that are not announced yet.
+    /// Incoming connections that have not been announced to the handler yet.
     var arrivals = Slab<Arrival>()
-    /// Connections that are being opened and will be sealed.
+    /// Outgoing connections that are still connecting and will use TLS.
     var departures = Slab<Departure>()
     var timers: TimerWheel
     var mailbox: Mailbox
@@ -27,11 +27,11 @@ struct LoopState: ~Copyable {
     var drained = ConnectionList()
     /// Connections that were paused in this turn. Only with io_uring.
     var pausing = ConnectionList()
-    /// The connection whose bytes the handler is looking at, or -1.
+    /// The index of the connection whose input the handler is processing, or -1.
     var presented: Int32 = -1
-    /// Connections whose end is decided and not yet reported, with the reason.
+    /// Connections that are closing and have not been reported yet, with the reason.
     var doomed: [(id: ConnectionID, reason: CloseReason)] = []
-    /// Where output to dead connections is written.
+    /// A throwaway buffer that receives output written to closed connections.
     var scratch: UnsafeMutableRawBufferPointer
     /// Scratch memory that was too small; freed at the end of the turn.
     var outgrown: [UnsafeMutableRawBufferPointer] = []
@@ -71,18 +71,19 @@ extension EventLoop {
         set { state.pointee.now = newValue }
     }
 
-    /// The boot clock, read with every call: for what may not be judged by the time at which the
-    /// turn began.
+    /// The boot clock, read on every call. Use it where the time at the start of the turn may be
+    /// too stale.
     package static var clock: Instant { System.now }
 
-    /// Wall-clock time, read once per turn. Goes on evenly when the clock is set: `SteadyClock`.
+    /// Wall-clock time, read once per turn. It advances smoothly even if the system clock is set
+    /// (see `SteadyClock`).
     package internal(set) var wallTime: WallTime {
         get { state.pointee.wallTime }
         set { state.pointee.wallTime = newValue }
     }
 
-    /// When the connection was taken that `accepted` is being called for: its deadlines count from
-    /// there, handshake included.
+    /// During a call to `accepted`, the time at which that connection's socket was accepted. The
+    /// connection's timeouts count from this instant, so they include the handshake.
     package internal(set) var acceptTime: Instant {
         get { state.pointee.acceptTime }
         set { state.pointee.acceptTime = newValue }
@@ -93,11 +94,12 @@ extension EventLoop {
         _modify { yield &state.pointee.arrivals }
     }
 
-    /// `LoopCounters.turnLast` without a copy of all the others.
+    /// Returns `LoopCounters.turnLast` without copying the other counters.
     package var turnLast: UInt64 { state.pointee.counters.turnLast }
 
     package internal(set) var counters: LoopCounters {
-        // Not `_read`: from another module its frame would be allocated with every call.
+        // Avoid `_read` here: its coroutine frame would be allocated on every call from another
+        // module.
         get { state.pointee.counters }
         _modify { yield &state.pointee.counters }
     }

@@ -1,11 +1,13 @@
 import Base
 
-/// The rings between the loops of a group: one per ordered pair, a loop with itself included.
+/// The mail rings between the loops of a group. There is one ring per ordered pair of loops,
+/// including each loop paired with itself.
 ///
 /// ```
-///  ring[from * W + to]:  block -> block -> ...      block: | count 8 | capacity 8 | mail ... |
+///   ring[from * W + to]:  block -> block -> ...      block: | count 8 | capacity 8 | mail ... |
 /// ```
-/// A block belongs to whoever popped it. Made before the loops, freed after they have ended.
+/// The loop that pops a block takes ownership of it. The fabric is created before the loops and
+/// freed after they have stopped.
 package final class MailFabric: Sendable {
     package let workers: Int
     package let handles: [LoopHandle]
@@ -34,8 +36,8 @@ package final class MailFabric: Sendable {
 /// A block of mail: a header and the bytes that one loop wrote for another in one turn.
 struct MailBlock {
     static var headerSize: Int { 16 }
-    /// Mail to one loop that the sender may keep while the ring is full. Reaching it means that
-    /// the handler does not heed `mailBacklog`.
+    /// The most mail for one loop that a sender may hold while the ring is full. Reaching this
+    /// limit means that the handler ignores `mailBacklog`.
     static var countMax: Int { 1 << 30 }
 
     var base: UnsafeMutableRawPointer
@@ -63,14 +65,14 @@ struct MailBlock {
     }
 }
 
-/// One loop's side of the mail: a block being written per target, the rings out and in.
+/// One loop's mail endpoint: a draft block for each target, plus the outbound and inbound rings.
 struct Mailbox: ~Copyable {
     /// The block being written for one target.
     struct Draft {
         var block: UnsafeMutableRawPointer?
         var count: Int
         var capacity: Int
-        /// Bytes that a full ring has kept here since an earlier turn.
+        /// The number of bytes held back since an earlier turn because the ring was full.
         var backlog: Int
         var ring: SPSCRing
     }
@@ -78,7 +80,7 @@ struct Mailbox: ~Copyable {
     private let drafts: UnsafeMutablePointer<Draft>
     private let inbound: UnsafeMutablePointer<SPSCRing>
     let workers: Int
-    /// Bytes in all drafts: something to push.
+    /// The total number of bytes in all drafts. If it is nonzero, there is mail to push.
     private(set) var draftCount = 0
     /// Whether a ring was full at the end of the last turn.
     private(set) var isBlocked = false
@@ -103,12 +105,12 @@ struct Mailbox: ~Copyable {
         inbound.deallocate()
     }
 
-    /// Nothing for a loop that there is not.
+    /// Returns zero for a loop that does not exist.
     func backlog(to worker: WorkerIndex) -> Int {
         Int(worker.rawValue) < workers ? drafts[Int(worker.rawValue)].backlog : 0
     }
 
-    /// Room for `count` more bytes to `worker`.
+    /// Reserves `count` more bytes in the draft for `worker`.
     mutating func reserve(
         _ count: Int, to worker: WorkerIndex, pool: inout BlockPool
     ) -> UnsafeMutableRawPointer {
@@ -150,7 +152,7 @@ struct Mailbox: ~Copyable {
             "more mail committed than reserved")
     }
 
-    /// Pushes each draft as one block; calls `wake` for every target that got one.
+    /// Pushes each draft as one block, and calls `wake` for every target that received a block.
     mutating func push(_ counters: inout LoopCounters, wake: (Int) -> Void) {
         isBlocked = false
         guard draftCount > 0 else { return }

@@ -1,9 +1,9 @@
 import Base
 import CLinux
 
-/// Where a connection comes from or arrived at: an IP address with its port, or a Unix socket.
+/// The remote or local address of a connection: an IP address and port, or a Unix socket.
 ///
-/// A plain value without references, so that it can lie in arena records.
+/// It holds no references, so it can be stored in arena records.
 package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
     /// `::` for Unix sockets.
     package var address: IPAddress
@@ -28,14 +28,14 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
     /// The IP address, or nil for a Unix socket.
     package var ip: IPAddress? { isUnix ? nil : address }
 
-    /// Whether a listener with this address takes connections to any address of the machine.
+    /// Whether a listener with this address accepts connections on all of the host's addresses.
     package var isWildcard: Bool {
         !isUnix && address.high == 0 && (address.low == 0 || address == IPAddress(v4: 0))
     }
 
     package var isLoopback: Bool { isUnix || address.isLoopback }
 
-    /// The address and port as people write them, or "unix".
+    /// The address and port in the usual text form, or "unix".
     package var description: String {
         if isUnix { return "unix" }
         return address.isV4 ? "\(address):\(port)" : "[\(address)]:\(port)"
@@ -58,7 +58,7 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Calls `body` with the address in the kernel's form. Not for Unix sockets.
+    /// Calls `body` with the address as a `sockaddr`. Must not be used for Unix sockets.
     func withKernelForm<R>(_ body: (UnsafePointer<sockaddr>, UInt32) -> R) -> R {
         invariant(!isUnix, "a Unix socket has no IP socket address")
         var storage = sockaddr_storage()
@@ -79,8 +79,8 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Calls `body` with a Unix socket's path in the kernel's form, or gives nil if the path does
-    /// not fit.
+    /// Calls `body` with a Unix socket's path as a `sockaddr`. Returns nil if the path is empty or
+    /// too long.
     static func withKernelForm<R>(
         unixPath path: String, _ body: (UnsafePointer<sockaddr>, UInt32) -> R
     ) -> R? {

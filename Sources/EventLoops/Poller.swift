@@ -1,44 +1,45 @@
 import Base
 import CLinux
 
-/// What the kernel reported, one thing at a time.
+/// One event reported by the kernel.
 enum PollEvent {
-    /// epoll: the socket can be read, written, or its peer has ended.
+    /// epoll: the socket is readable or writable, or its peer has closed.
     case ready(ConnectionID, read: Bool, write: Bool, ended: Bool)
-    /// epoll: connections wait at a listener.
+    /// epoll: a listener has pending connections.
     case acceptable(listener: Int)
-    /// io_uring: a connection, or minus errno; `isLast` if the multishot accept has ended.
+    /// io_uring: `result` is the new descriptor or a negated errno. `isLast` is true if the
+    /// multishot accept has terminated.
     case accepted(listener: Int, result: Int32, isLast: Bool)
-    /// io_uring: bytes in a provided buffer, which the loop returns.
+    /// io_uring: bytes were received into a provided buffer, which the loop must return.
     case received(ConnectionID, count: Int, buffer: UInt32, isLast: Bool)
-    /// io_uring: the multishot receive ended: 0 at the peer's end, else minus errno.
+    /// io_uring: the multishot receive terminated. `result` is 0 at EOF, otherwise a negated errno.
     case receiveEnded(ConnectionID, result: Int32)
-    /// io_uring: bytes sent or minus errno.
+    /// io_uring: `result` is the number of bytes sent or a negated errno.
     case sent(ConnectionID, result: Int32)
-    /// io_uring: a socket that is connecting has an answer.
+    /// io_uring: a connect has succeeded or failed.
     case connecting(ConnectionID)
-    /// Datagrams wait at a socket; `isLast` if io_uring's watch has ended.
+    /// A socket has pending datagrams. `isLast` is true if io_uring's poll request has terminated.
     case datagrams(socket: Int, isLast: Bool)
-    /// io_uring: a request to cancel has ended.
+    /// io_uring: a cancel request has completed.
     case cancelEnded(ConnectionID)
-    /// Another thread woke the loop; or nothing that concerns anyone.
+    /// `woken`: another thread woke the loop. `nothing`: an event that needs no handling.
     case woken
     case nothing
 }
 
-/// The kernel's interface for readiness or completion. Two backends: everything that differs
-/// between them is here and in their two files; the rest of the loop is shared.
+/// The kernel's readiness (epoll) or completion (io_uring) interface. The differences between the
+/// two backends are handled here and in their two files. The rest of the loop is shared.
 ///
 /// ```
-///  submit   watch..., add, send...      (io_uring: prepared, submitted by the next wait)
-///  wait     sleeps until something happens or the time is over
-///  reap     next() until nil
+///   submit   watch..., add, send...      (io_uring: prepared, submitted by the next wait)
+///   wait     sleeps until an event arrives or the timeout expires
+///   reap     next() until nil
 /// ```
 enum Poller {
     case epoll(EpollPoller)
     case uring(UringPoller)
 
-    /// Bits of a token above the id's index: who the event is for.
+    /// The kind of an event's target, stored in the token's top bits, above the connection index.
     enum Subject: UInt64 {
         case connection = 0
         case listener = 1
@@ -61,8 +62,8 @@ enum Poller {
 
     static func payload(of token: UInt64) -> UInt64 { token & (1 << 60 - 1) }
 
-    /// The kind that serves here for the wish `kind`, and, where the wish was `automatic` and
-    /// epoll is the answer, why.
+    /// Returns the poller to use for the requested `kind`. If `automatic` falls back to epoll, also
+    /// returns the reason.
     package static func resolve(
         _ kind: PollerKind
     ) throws(LoopError) -> (kind: PollerKind, reason: String?) {
@@ -79,7 +80,7 @@ enum Poller {
         }
     }
 
-    /// Opens one for the calling thread.
+    /// Opens a poller for the calling thread.
     init(_ kind: PollerKind, _ options: LoopOptions) throws(LoopError) {
         switch kind {
         case .epoll, .automatic:
@@ -102,7 +103,7 @@ enum Poller {
         }
     }
 
-    /// Zero, or minus errno if the kernel has no room for another socket.
+    /// Returns zero, or a negated errno if the kernel lacks the resources to watch another socket.
     func watchListener(_ descriptor: Int32, number: Int) -> Int32 {
         switch self {
         case .epoll(let poller): return poller.watchListener(descriptor, number: number)
@@ -119,7 +120,7 @@ enum Poller {
         }
     }
 
-    /// Tells whenever datagrams have come to a socket, until the poller closes.
+    /// Reports an event whenever datagrams arrive on the socket, until the poller is closed.
     func watchDatagrams(_ descriptor: Int32, number: Int) {
         switch self {
         case .epoll(let poller): poller.watchDatagrams(descriptor, number: number)
@@ -127,7 +128,7 @@ enum Poller {
         }
     }
 
-    /// Sleeps at most `nanoseconds` (negative: until something happens; zero: only looks).
+    /// Sleeps for at most `nanoseconds`. A negative value waits indefinitely, and zero only polls.
     func wait(_ nanoseconds: Int64) {
         switch self {
         case .epoll(let poller): poller.wait(nanoseconds)
@@ -135,7 +136,7 @@ enum Poller {
         }
     }
 
-    /// Whether `next` has something.
+    /// Whether `next` would return an event.
     var hasEvents: Bool {
         switch self {
         case .epoll(let poller): poller.hasEvents

@@ -2,9 +2,9 @@ import Base
 
 /// Makes all loops of a group use the same poller.
 ///
-/// Only a loop's own thread can open its ring, and the kernel may have memory for some rings only.
-/// So every thread opens its poller, then waits until all have tried. Shared by those threads and
-/// the one that starts them.
+/// A ring can only be opened by its loop's own thread, and the kernel may have enough memory for
+/// only some of the rings. Each thread therefore opens its poller and then waits until all threads
+/// have tried. Shared by the loop threads and the thread that starts them.
 final class PollerAgreement: Sendable {
     /// One loop's attempt to open its poller.
     private final class Attempt: @unchecked Sendable {
@@ -23,16 +23,17 @@ final class PollerAgreement: Sendable {
         attempts = (0..<options.loops).map { _ in Attempt() }
     }
 
-    /// Waits for all threads, and returns the first failure of any.
+    /// Waits until every thread has tried to open its poller, and returns the first failure.
     func awaitFailure() -> LoopError? {
         for attempt in attempts { attempt.done.wait() }
         return attempts.compactMap(\.failure).first
     }
 
-    /// Whether epoll may stand in for rings that could not be opened.
+    /// Whether the loops may fall back to epoll if a ring cannot be opened.
     var allowsFallback: Bool { kind == .uring && options.poller == .automatic }
 
-    /// Called once on each loop's thread. Nil if the group does not start.
+    /// Opens the poller. Called once on each loop's thread. Returns nil if the group fails to
+    /// start.
     func open(for worker: WorkerIndex) -> Poller? {
         let attempt = attempts[Int(worker.rawValue)]
         var poller: Poller?

@@ -1,28 +1,29 @@
 import CLinux
 
-/// What memory this process holds, and what it may hold, as the kernel says.
+/// This process's memory usage and memory limit, as reported by the kernel.
 package enum ProcessMemory {
-    /// Bytes of the process that lie in memory; nil if the kernel cannot be asked now.
+    /// The resident set size in bytes, or nil if it cannot be read at the moment.
     package static var resident: Int? {
         guard let text = System.text(ofFile: "/proc/self/statm") else { return nil }
         let fields = text.split(separator: " ")
         return fields.count > 1 ? Int(fields[1]).map { $0 * pageSize } : nil
     }
 
-    /// Bytes of the machine, or of the process's control groups if they have fewer.
+    /// The host's physical memory in bytes, or the process's cgroup limit if that is lower.
     package static var available: Int? {
         let pages = sysconf(Int32(_SC_PHYS_PAGES))
         let machine = pages > 0 ? pages * pageSize : nil
         return [machine, groupLimit { System.text(ofFile: $0) }].compactMap { $0 }.min()
     }
 
-    /// The smallest limit of the process's control groups, of either version; nil without one.
-    /// `read` gives the content of a file of the kernel.
+    /// The smallest memory limit of the process's cgroups (version 1 or 2), or nil if there is
+    /// none. `read` returns the content of a kernel file.
     package static func groupLimit(read: (String) -> String?) -> Int? {
         limits(read).map(\.bytes).min()
     }
 
-    /// Bytes of socket buffers that count against `groupLimit`; 0 without a limit of version 2.
+    /// The bytes of socket buffers that count against `groupLimit`, or 0 without a cgroup version 2
+    /// limit.
     package static var socketBuffers: Int { socketBuffers { System.text(ofFile: $0) } }
 
     package static func socketBuffers(read: (String) -> String?) -> Int {
@@ -33,8 +34,8 @@ package enum ProcessMemory {
         return Int(line.dropFirst(5)) ?? 0
     }
 
-    /// Each limit with the directory of its group. Above `memory.high` the kernel throttles the
-    /// process, which is as bad for a node as being killed.
+    /// Returns each limit with the directory of its cgroup. `memory.high` counts as a limit because
+    /// the kernel throttles a process above it, which is as harmful to a node as being killed.
     private static func limits(_ read: (String) -> String?) -> [(group: String, bytes: Int)] {
         let groups = read("/proc/self/cgroup") ?? ""
         let files = [("", "memory.max"), ("", "memory.high"), ("memory", "memory.limit_in_bytes")]
@@ -49,8 +50,8 @@ package enum ProcessMemory {
         return limits
     }
 
-    /// Gives what the process has freed back to the kernel, which the C library does not do by
-    /// itself. Takes place on another thread; loops may wait for it when they allocate.
+    /// Returns freed memory to the kernel, which the C library does not do by itself. The work runs
+    /// on another thread. A loop that allocates in the meantime may have to wait for it.
     package static func trim() { apus_trim_memory() }
 
     private static var pageSize: Int { sysconf(Int32(_SC_PAGESIZE)) }

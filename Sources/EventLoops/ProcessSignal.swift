@@ -1,17 +1,19 @@
 import Base
 import CLinux
 
-/// What an operator asks of the process by signal.
+/// A request that an operator sends to the process as a signal.
 ///
-/// The main thread calls `block` before any other thread is started, so that all inherit it, and
-/// then takes one signal after the other. Nothing runs in a signal handler.
+/// The main thread calls `block` before it starts any other thread, so that all threads inherit the
+/// signal mask. It then receives signals one at a time with `next`. No code runs in a signal
+/// handler.
 package enum ProcessSignal: Equatable, Sendable {
-    /// TERM or INT: drain and end.
+    /// SIGTERM or SIGINT: drain and exit.
     case terminate
-    /// HUP: read certificates and files again.
+    /// SIGHUP: reload certificates and files.
     case reload
 
-    /// From now on signals wait for `next`, on this thread and those that it starts.
+    /// Blocks the signals on this thread and the threads that it starts, so that they stay pending
+    /// until `next` is called.
     package static func block() {
         let result = apus_block_signals()
         invariant(result == 0, "pthread_sigmask: \(System.describe(-result))")
@@ -28,7 +30,7 @@ package enum ProcessSignal: Equatable, Sendable {
         }
     }
 
-    /// Waits for the next signal, at most so long; nil if none came.
+    /// Waits at most `span` for the next signal. Returns nil if none arrived.
     package static func next(within span: Duration) -> ProcessSignal? {
         let number = apus_next_signal_within(max(span.nanoseconds, 0))
         if number == SIGHUP { return .reload }
@@ -39,19 +41,21 @@ package enum ProcessSignal: Equatable, Sendable {
     }
 }
 
-/// The first thread of the process, which is no loop.
+/// The process's main thread, which does not run a loop.
 package enum MainThread {
-    /// Makes the calling thread like it. A program begins with the processors and the signals of
-    /// the thread that executes it, and a loop may have one processor and no signal.
+    /// Gives the calling thread the main thread's CPU affinity and signal mask. An executed program
+    /// inherits both from the thread that executes it, and a loop's thread may be pinned to one
+    /// processor and have all signals blocked.
     package static func resemble() { apus_resemble_main_thread() }
 
-    /// A process that has executed /proc/self/exe is called `exe`. Gives it back the name of
-    /// `program`, by which monitors and hooks find it. Called on the main thread.
+    /// Restores the process name to that of `program`, by which monitors and hooks find the
+    /// process. After executing /proc/self/exe, the process would otherwise be named `exe`. Call
+    /// this on the main thread.
     package static func restoreName(program: String) {
         guard System.text(ofFile: "/proc/self/comm") == "exe\n",
             let name = program.split(separator: "/").last
         else { return }
-        // The kernel keeps 15 bytes.
+        // The kernel limits the name to 15 bytes.
         apus_name_thread(String(decoding: name.utf8.prefix(15), as: UTF8.self))
     }
 }

@@ -1,14 +1,14 @@
 import Base
 
-/// How many processors a control group lets a process use.
+/// The number of processors that the process's cgroup CPU quota allows.
 ///
-/// Version 2: `cpu.max` holds "quota period" or "max period"; the smallest quota between the
-/// process's group and the root counts. Version 1: two files with the same numbers.
+/// In cgroup version 2, `cpu.max` holds "quota period" or "max period". The smallest quota from the
+/// process's group up to the root applies. Version 1 has the same two numbers in separate files.
 package enum ProcessorQuota {
-    /// Whole processors, rounded up; nil without a quota.
+    /// The quota in whole processors, rounded up, or nil if there is no quota.
     package static var ofThisProcess: Int? { groupQuota { System.text(ofFile: $0) } }
 
-    /// `read` gives the content of a file of the kernel.
+    /// `read` returns the content of a kernel file.
     package static func groupQuota(read: (String) -> String?) -> Int? {
         let groups = read("/proc/self/cgroup") ?? ""
         if let quota = smallest(in: ControlGroup.paths(to: "cpu.max", in: groups).map(read)) {

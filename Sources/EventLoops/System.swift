@@ -1,8 +1,9 @@
 import Base
 import CLinux
 
-/// Every system call of the loops. Results below zero are minus errno, read by the shim together
-/// with the call; an errno that only a fault of ours can cause stops the process here.
+/// Wraps the system calls that the loops make. A negative result is a negated errno, which the C
+/// shim reads immediately after the call. An errno that can only result from a bug in Apus stops
+/// the process here.
 enum System {
     static let again = EAGAIN
     static let interrupted = EINTR
@@ -13,18 +14,19 @@ enum System {
     static let refused = ECONNREFUSED
     static let missing = ENOENT
 
-    /// The process or the machine is out of descriptors or of memory for sockets: accepting
-    /// pauses, and is tried again.
+    /// Whether the error means that the process or host is out of descriptors or socket memory.
+    /// Accepting then pauses and is retried later.
     static func isExhaustion(_ error: Int32) -> Bool {
         error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM
     }
 
-    /// The connection is over, for reading too once what had come is read.
+    /// Whether the error means that the connection is gone. Input that was already received can
+    /// still be read.
     static func meansGone(_ error: Int32) -> Bool {
         error == EPIPE || error == ECONNRESET || error == ETIMEDOUT
     }
 
-    /// Bytes received, zero at the peer's end, or minus errno.
+    /// Returns the number of bytes received, zero at EOF, or a negated errno.
     static func receive(
         _ descriptor: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int
     ) -> Int {
@@ -59,7 +61,7 @@ enum System {
         }
     }
 
-    /// The size of one datagram, which may be more than `count`, or minus errno.
+    /// Receives one datagram. Returns its full size, which may exceed `count`, or a negated errno.
     static func receive(
         _ descriptor: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int,
         from address: inout sockaddr_storage, size: inout UInt32
@@ -69,8 +71,8 @@ enum System {
         return result
     }
 
-    /// Bytes sent or minus errno. Addresses come from outside, so that even EINVAL is no fault
-    /// here.
+    /// Returns the number of bytes sent or a negated errno. The address is external input, so even
+    /// EINVAL does not indicate a bug here.
     static func send(
         _ descriptor: Int32, _ bytes: UnsafeRawPointer, _ count: Int,
         to address: UnsafePointer<sockaddr>, size: UInt32
@@ -84,7 +86,8 @@ enum System {
         }
     }
 
-    /// A new descriptor or minus errno; connections that died in the queue are skipped.
+    /// Returns a new descriptor or a negated errno. Skips connections that failed while they were
+    /// in the backlog.
     static func accept(
         _ listener: Int32, peer: inout sockaddr_storage, size: inout UInt32
     ) -> Int32 {
@@ -103,7 +106,7 @@ enum System {
     }
 
     static func close(_ descriptor: Int32) {
-        // Linux releases the descriptor whatever close answers, so only EBADF is of interest.
+        // Linux releases the descriptor whatever `close` returns, so only EBADF matters.
         let result = apus_close(descriptor)
         invariant(result != -EBADF, "close of descriptor \(descriptor), which is not open")
     }
@@ -113,7 +116,7 @@ enum System {
         invariant(result == 0 || result == -EAGAIN, "eventfd write failed: \(-result)")
     }
 
-    /// Stops on an errno that says that our own bookkeeping is wrong.
+    /// Stops the process if the errno indicates a bug in the loop's bookkeeping.
     static func check(_ error: Int32, _ call: StaticString) {
         invariant(
             error != EBADF && error != EFAULT && error != ENOTSOCK && error != EINVAL,
@@ -125,7 +128,8 @@ enum System {
         return "\(String(cString: text)) (errno \(error))"
     }
 
-    /// The content of a small file, or nil: for the kernel's settings under /proc and /sys.
+    /// Returns the content of a small file, or nil on failure. Intended for kernel files under
+    /// /proc and /sys.
     static func text(ofFile path: String) -> String? {
         let descriptor = apus_file_open(path, O_RDONLY | O_CLOEXEC, 0)
         guard descriptor >= 0 else { return nil }
@@ -138,13 +142,14 @@ enum System {
         }
     }
 
-    /// Tells a file from a later one at its path; nil if there is none.
+    /// Returns a value that distinguishes the file from a later file at the same path, or nil if
+    /// the file does not exist.
     static func identity(ofFile path: String) -> [UInt64]? {
         var identity: [UInt64] = [0, 0, 0]
         return apus_file_identity(path, &identity) == 0 ? identity : nil
     }
 
-    /// Whether something is at the path that is not a socket. A symbolic link is not one.
+    /// Whether the path exists and is not a socket. A symbolic link does not count as a socket.
     static func isOtherThanSocket(_ path: String) -> Bool {
         var status = stat()
         return lstat(path, &status) == 0 && Int32(status.st_mode) & S_IFMT != S_IFSOCK

@@ -1,22 +1,25 @@
 import Base
 import CLinux
 
-/// io_uring: multishot accept and receive into provided buffers, sends through the ring, one
-/// submit-and-wait per turn, cancel on close. Single issuer with deferred task run: completions
-/// are made only inside this loop's own `wait`.
+/// The io_uring poller. It uses multishot accept, multishot receive into provided buffers, sends
+/// through the ring, one submit-and-wait per turn, and cancellation on close. The ring has a single
+/// issuer and deferred task running, so completions are posted only inside this loop's `wait`.
 ///
 /// ```
-///  provided buffer:  | headroom 2 KiB | received bytes ... |
+///   provided buffer:  | headroom 2 KiB | received bytes ... |
 /// ```
-/// The headroom takes a small kept tail of the same connection, so that a packet cut by a read is
-/// again in one piece without copying what follows. A plain handle on memory; owned by one loop.
+/// A connection's small buffered tail is copied into the headroom. A packet that spans two reads
+/// thus becomes contiguous without copying the new bytes. The struct is a handle to manually
+/// managed memory. It is owned by one loop.
 struct UringPoller {
     private struct State {
         var uring: apus_uring
-        /// Headers and vectors of sends that are prepared but not yet submitted.
+        /// The number of message headers and iovecs in use by sends that are prepared but not yet
+        /// submitted.
         var messageCount: Int
         var partCount: Int
-        /// Watched until the poller closes: watched again whenever its multishot poll ends.
+        /// The wake descriptor. Its multishot poll is re-armed whenever it terminates, until the
+        /// poller closes.
         var wake: Int32
     }
 
@@ -28,13 +31,13 @@ struct UringPoller {
     private let messages: UnsafeMutablePointer<msghdr>
     private let parts: UnsafeMutablePointer<iovec>
 
-    /// Why io_uring cannot serve here, or nil if it can.
+    /// Returns the reason why io_uring is unusable on this host, or nil if it works.
     static func probe() -> String? {
         var uring = apus_uring()
         let result = apus_uring_open(&uring, 4, 8, 2, 4096, 0)
         guard result == 0 else { return "io_uring: " + describeSetupFailure(-result) }
         defer { apus_uring_close(&uring) }
-        // A seccomp filter may allow the set-up and refuse this call.
+        // A seccomp filter may allow `io_uring_setup` but deny `io_uring_enter`.
         let entered = apus_uring_wait(&uring, 0)
         return entered == 0 ? nil : "io_uring_enter: " + System.describe(-entered)
     }
@@ -131,7 +134,8 @@ struct UringPoller {
         apus_uring_send(&state.pointee.uring, descriptor, bytes, UInt32(count), token)
     }
 
-    /// Room for the parts of one vectored send: filled in, then handed to `send(parts:)`.
+    /// Returns space for the parts of one vectored send. The caller fills it in and passes it to
+    /// `send(parts:)`.
     func partsForSend(max count: Int) -> UnsafeMutablePointer<iovec> {
         if state.pointee.partCount + count > Self.partsMax
             || state.pointee.messageCount == Self.messagesMax
@@ -144,7 +148,8 @@ struct UringPoller {
     func send(
         _ descriptor: Int32, _ id: ConnectionID, parts: UnsafeMutablePointer<iovec>, count: Int
     ) {
-        // Before the header is stored: making room may submit, which frees the headers.
+        // Make room before storing the header, because `makeRoom` may submit, which frees the
+        // headers.
         makeRoom()
         let message = messages + state.pointee.messageCount
         message.initialize(to: msghdr())
@@ -173,7 +178,7 @@ struct UringPoller {
     // MARK: Waiting and reaping
 
     func wait(_ nanoseconds: Int64) {
-        // Completions of the last turn are handled before anything sleeps.
+        // Do not sleep while completions from the last turn are unhandled.
         let hasMore = apus_uring_has_completion(&state.pointee.uring)
         let result = apus_uring_wait(&state.pointee.uring, hasMore ? 0 : nanoseconds)
         if result < 0 { System.check(-result, "io_uring_enter") }

@@ -1,16 +1,17 @@
 import Base
 
-/// What the header fields of a request say about the proxies that it came through.
+/// What a request's headers say about the proxies that it passed through.
 package struct Forwarding: Equatable, Sendable {
-    /// The request has a `Forwarded`, `X-Real-IP` or `X-Forwarded-*` field.
+    /// True if the request has a `Forwarded`, `X-Real-IP` or `X-Forwarded-*` header.
     package var isForwarded = false
-    /// The entries of `X-Forwarded-For`, client first; nil for one that is no address.
+    /// The entries of `X-Forwarded-For`, client first. An entry that is not an IP address is nil.
     package var hops: [IPAddress?] = []
 
     package init() {}
 
-    /// The client's address, for a request from a trusted proxy: the last entry that is not a
-    /// trusted proxy itself. The client may have written anything before it. Nil if there is none.
+    /// Returns the client's address for a request from a trusted proxy, or nil if there is none.
+    /// This is the last entry that is not itself a trusted proxy. Earlier entries are ignored
+    /// because the client can forge them.
     package func client(trusting trusted: [IPNetwork]) -> IPAddress? {
         var client: IPAddress?
         for hop in hops.reversed() {
@@ -21,16 +22,17 @@ package struct Forwarding: Equatable, Sendable {
         return client
     }
 
-    /// Whether `X-Forwarded-For` is there and names only this machine.
+    /// Whether `X-Forwarded-For` is present and lists only loopback addresses.
     package var isAllLoopback: Bool { !hops.isEmpty && hops.allSatisfy { $0?.isLoopback == true } }
 
-    /// Adds an entry: an address, perhaps with a port.
+    /// Adds an entry, which is an address with an optional port.
     mutating func addHop(_ text: String) {
         hops.append(IPAddress(text) ?? IPAddress(Authority(text).host))
     }
 }
 
-/// Host and port of a URL or a `Host` field, in lower case. IPv6 addresses lose their brackets.
+/// The host and port of a URL or a `Host` header, in lower case. Brackets are removed from IPv6
+/// addresses.
 struct Authority: Equatable {
     let host: String
     /// Empty for the default ports of HTTP and HTTPS.
@@ -47,7 +49,8 @@ struct Authority: Equatable {
         self.port = port == "80" || port == "443" ? "" : String(port)
     }
 
-    /// The authority of an `Origin` field; nil for `null` and anything else that is no URL.
+    /// Parses the authority of an `Origin` header. Returns nil for `null` and anything else that is
+    /// not a URL.
     init?(origin: String) {
         guard let colon = origin.firstIndex(of: ":"), origin[colon...].hasPrefix("://") else {
             return nil
@@ -55,7 +58,7 @@ struct Authority: Equatable {
         self.init(String(origin[colon...].dropFirst(3)))
     }
 
-    /// Whether the host can only be this machine, whatever DNS says.
+    /// Whether the host always refers to the local host, regardless of DNS.
     var isLoopback: Bool {
         host == "localhost" || host.hasSuffix(".localhost") || IPAddress(host)?.isLoopback == true
     }

@@ -1,44 +1,46 @@
 import Base
 
-/// Turns the bytes of a WebSocket client into the plain byte stream inside its binary frames, in
-/// place, without memory of its own.
+/// Decodes a WebSocket client's binary frames into the byte stream that they carry. It works in
+/// place and allocates nothing.
 ///
-/// The buffer given to `decode` is what the connection has not consumed yet. One pass drops
-/// headers and masks while it moves payload down behind what is plain already:
+/// The buffer passed to `decode` holds the connection's unconsumed input. A single pass strips the
+/// headers, unmasks the payload and moves it down to follow the plain (already decoded) bytes:
 ///
 /// ```
-///  before  | plain, kept from last time | header payload header pay...
-///  after   | plain ......................................| gap | raw
-///            for the packet decoder                     start of a header or control frame
+///   before  | plain, left from last time | header payload header pay...
+///   after   | plain ......................................| gap | raw
+///             for the packet decoder                     start of a header or control frame
 /// ```
 ///
-/// So packets may straddle frames, frames may hold many packets, and a frame is never waited
-/// for: whatever part of it has arrived is handed on. Unmasking and moving are one pass.
+/// Packets may therefore span frames, and a frame may hold many packets. The decoder never waits
+/// for a complete data frame: it passes on whatever part has arrived.
 ///
-/// A plain value that lives in the connection's record (20 bytes). Bounded by the buffer: it
-/// keeps at most `rawBytesMax` bytes that are not plain. Leaves to the caller: answering pings and
-/// closes, limiting them (`takeControlCount`), and all timing.
+/// The decoder is a 20-byte value stored in the connection's record. It leaves at most
+/// `rawBytesMax` undecoded bytes in the buffer. The caller responds to pings and closes,
+/// rate-limits them (`takeControlCount`) and handles all timing.
 package struct FrameDecoder {
-    /// Most bytes that `decode` leaves raw: a whole control frame but for its last byte.
+    /// The most bytes that `decode` leaves undecoded: a maximum-size control frame minus its last
+    /// byte.
     package static let rawBytesMax = 6 + 125 - 1
 
-    /// Where plain and raw bytes lie in the buffer.
+    /// The positions of the plain and raw bytes in the buffer.
     package internal(set) var window = PlainWindow()
-    /// Payload bytes of the open data frame still to come.
+    /// The number of payload bytes of the current data frame that have yet to arrive.
     package internal(set) var remaining: UInt32 = 0
-    /// The open frame's masking key, turned so that its first byte in memory is the next to use.
+    /// The current frame's masking key, rotated so that its first byte in memory applies to the
+    /// next payload byte.
     package internal(set) var mask: UInt32 = 0
     /// Ping and pong frames since the last `takeControlCount`, saturating.
     package internal(set) var controlCount: UInt16 = 0
     package internal(set) var phase: Phase = .betweenMessages
 
-    /// Where in the stream of frames the decoder is.
+    /// The decoder's state in the frame stream.
     package enum Phase: UInt8 {
         /// The next data frame must begin a message.
         case betweenMessages
-        /// A frame without FIN came: the next data frame must be a continuation.
+        /// The last data frame had no FIN, so the next one must be a continuation.
         case insideMessage
-        /// A close frame or a fault came: nothing more is decoded.
+        /// A close frame or a protocol error was seen. Nothing more is decoded.
         case closed
     }
 
@@ -47,11 +49,11 @@ package struct FrameDecoder {
     /// Bytes at the front of the buffer that are ready for the packet decoder.
     package var plainCount: Int { Int(window.plain) }
 
-    /// Decodes what can be decoded of the connection's unconsumed bytes.
+    /// Decodes as much of the connection's unconsumed input as possible.
     ///
-    /// Call it again with the same bytes until it returns `.exhausted`, hand `plainCount` bytes
-    /// to the packet decoder, then call `settle`. The plain bytes in front are valid after every
-    /// event, also after a fault.
+    /// Call this repeatedly with the same buffer until it returns `.exhausted`. Then pass
+    /// `plainCount` bytes to the packet decoder and call `settle`. The plain bytes at the front are
+    /// valid after every event, including a fault.
     package mutating func decode(
         _ buffer: UnsafeMutableRawBufferPointer, _ limits: FrameLimits
     ) -> FrameEvent {
@@ -72,19 +74,20 @@ package struct FrameDecoder {
                 continue
             }
             window.grow(0, dropping: header.count)
-            // A checked limit keeps the length below 2^32.
+            // The length was checked against a limit that is below 2^32.
             remaining = UInt32(truncatingIfNeeded: header.payloadCount)
             mask = header.mask
             phase = header.isFinal ? .betweenMessages : .insideMessage
         }
     }
 
-    /// The packet decoder took `consumed` plain bytes. Returns how many bytes the connection is to
-    /// drop from the front of its buffer; the rest is presented again with more behind it.
+    /// Records that the packet decoder consumed `consumed` plain bytes. Returns how many bytes the
+    /// connection must drop from the front of its buffer. The rest is delivered again with later
+    /// input.
     package mutating func settle(
         _ buffer: UnsafeMutableRawBufferPointer, consumed: Int
     ) -> Int {
-        // After a close or a fault what lies behind the plain bytes is nobody's.
+        // After a close or a fault, everything after the plain bytes is discarded.
         if phase == .closed, consumed >= plainCount {
             window = PlainWindow()
             return buffer.count
@@ -98,7 +101,8 @@ package struct FrameDecoder {
         return Int(controlCount)
     }
 
-    /// Unmasks what has come of the open frame while moving it down behind the plain bytes.
+    /// Unmasks the available payload of the current frame while moving it down to follow the plain
+    /// bytes.
     package mutating func movePayload(_ base: UnsafeMutableRawPointer, end: Int) {
         let read = window.rawStart
         let count = min(Int(remaining), end &- read)
@@ -113,7 +117,7 @@ package struct FrameDecoder {
         return .fault(code)
     }
 
-    /// What is wrong with a header, before any of its payload is looked at.
+    /// Validates a header before any payload is read. Returns the close code if it is invalid.
     package func fault(of header: FrameHeader, _ limits: FrameLimits) -> CloseCode? {
         guard header.hasValidForm else { return .protocolError }
         switch header.opcode {
@@ -129,7 +133,7 @@ package struct FrameDecoder {
         return header.payloadCount <= UInt64(limits.frameBytesMax) ? nil : .tooBig
     }
 
-    /// Takes a whole control frame; nil means that nobody needs to know.
+    /// Consumes a complete control frame. Returns nil if the caller need not react to it.
     package mutating func takeControl(
         _ header: FrameHeader, _ base: UnsafeMutableRawPointer
     ) -> FrameEvent? {
@@ -162,22 +166,25 @@ package struct FrameDecoder {
     }
 }
 
-/// What one call of `FrameDecoder.decode` ran into.
+/// The event at which a call to `FrameDecoder.decode` stopped.
 package enum FrameEvent: Equatable, Sendable {
     /// Nothing more to decode until more bytes arrive.
     case exhausted
-    /// A ping: answer with a pong of these bytes (now unmasked) before decoding on.
+    /// A ping. The caller must send a pong with these bytes (now unmasked) before it continues
+    /// decoding.
     case ping(ByteRange)
-    /// The client closes: answer with its code (`.noStatus`: an empty close frame) and close.
+    /// The client sent a close frame. The caller must echo its code (an empty close frame for
+    /// `.noStatus`) and close the connection.
     case close(CloseCode)
-    /// The client broke the protocol: send a close frame with this code and close.
+    /// The client violated the protocol. The caller must send a close frame with this code and
+    /// close the connection.
     case fault(CloseCode)
 }
 
-/// What a WebSocket client may send at most.
+/// The limits on a WebSocket client's frames.
 package struct FrameLimits: Sendable {
-    /// Payload bytes of one data frame. Frames are never buffered whole, so this bounds no
-    /// memory; it must admit the largest packet. Below 2^32.
+    /// The maximum payload size of one data frame, which must be below 2^32. It must allow the
+    /// largest packet. It does not bound memory, because frames are never buffered whole.
     package var frameBytesMax: UInt32
 
     package init(frameBytesMax: UInt32 = 256 << 20 + 5) {

@@ -1,14 +1,14 @@
 import Base
 
-/// Frames from server to client: final, unmasked, uncompressed.
+/// Encodes server-to-client frames, which are always final, unmasked and uncompressed.
 ///
-/// A connection gathers all packets of a turn behind `headerBytesMax` reserved bytes and calls
-/// `prepend` once when it flushes: one frame for a batch, no copy.
+/// A connection reserves `headerBytesMax` bytes, appends all of a turn's packets after them, and
+/// writes the header once when it flushes. Each batch thus becomes one frame without being copied.
 package enum FrameEncoder {
-    /// Room that any header fits in.
+    /// The maximum size of a header.
     package static let headerBytesMax = 10
 
-    /// Bytes of the header of a frame with `payloadCount` bytes.
+    /// The header size of a frame with `payloadCount` payload bytes.
     package static func headerCount(_ payloadCount: Int) -> Int {
         payloadCount < 126 ? 2 : payloadCount <= 0xFFFF ? 4 : 10
     }
@@ -35,7 +35,7 @@ package enum FrameEncoder {
         return 10
     }
 
-    /// Appends a whole frame; for small payloads.
+    /// Appends a complete frame. Intended for small payloads.
     package static func append(
         _ opcode: Opcode, _ payload: UnsafeRawBufferPointer, to output: inout ByteWriter
     ) {
@@ -47,14 +47,14 @@ package enum FrameEncoder {
         output.append(payload)
     }
 
-    /// Appends the answer to a ping.
+    /// Appends the pong that responds to a ping.
     package static func appendPong(
         _ payload: UnsafeRawBufferPointer, to output: inout ByteWriter
     ) {
         append(.pong, payload, to: &output)
     }
 
-    /// Appends a close frame; `.noStatus` makes it empty, as the client's was.
+    /// Appends a close frame. With `.noStatus`, the frame is empty, as the client's was.
     package static func appendClose(_ code: CloseCode, to output: inout ByteWriter) {
         output.append(0x80 | Opcode.close.rawValue)
         guard code.maySend else { return output.append(0) }

@@ -1,4 +1,5 @@
-/// The first 2 to 14 bytes of a frame (RFC 6455, 5.2), as read, not yet judged.
+/// A frame's header, which is its first 2 to 14 bytes (RFC 6455, 5.2). It is parsed but not yet
+/// checked against the decoder's state or limits.
 ///
 /// ```
 ///  byte 0: FIN RSV RSV RSV opcode(4)   byte 1: MASK length(7)   [length 16 or 64]   [mask 32]
@@ -6,17 +7,17 @@
 package struct FrameHeader {
     package let opcode: Opcode
     package let isFinal: Bool
-    /// False for anything no client may send: reserved bits or opcodes, no mask, a length not in
-    /// its shortest form or of 2^63 and more.
+    /// False if the header is malformed for a client frame: it has reserved bits or opcodes, no
+    /// mask, or a length that is not in its shortest form or is at least 2^63.
     package let hasValidForm: Bool
-    /// Bytes of the header itself.
+    /// The size of the header in bytes.
     package let count: Int
     package let payloadCount: UInt64
-    /// The masking key as it lies in memory.
+    /// The masking key in memory byte order.
     package let mask: UInt32
 
-    /// Nil if the bytes end inside the header. A header that is wrong in its first two bytes is
-    /// returned at once, without waiting for the rest.
+    /// Returns nil if the header is incomplete. A header whose first two bytes are invalid is
+    /// returned immediately, without waiting for the rest.
     package init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count >= 2 else { return nil }
         let first = bytes[0]
@@ -55,7 +56,7 @@ package struct FrameHeader {
     package var isControl: Bool { opcode.rawValue & 0x08 != 0 }
 }
 
-/// The meaning of a frame.
+/// The type of a frame.
 package enum Opcode: UInt8, Sendable {
     case continuation = 0x0
     case text = 0x1
@@ -65,7 +66,8 @@ package enum Opcode: UInt8, Sendable {
     case pong = 0xA
 }
 
-/// The reason in a close frame (RFC 6455, 7.4). A number, because clients may bring their own.
+/// The status code in a close frame (RFC 6455, 7.4). It is a number rather than an enum because
+/// clients may define their own codes.
 package struct CloseCode: RawRepresentable, Equatable, Sendable {
     package let rawValue: UInt16
 
@@ -74,9 +76,9 @@ package struct CloseCode: RawRepresentable, Equatable, Sendable {
     package static let normal = CloseCode(rawValue: 1000)
     package static let goingAway = CloseCode(rawValue: 1001)
     package static let protocolError = CloseCode(rawValue: 1002)
-    /// A kind of data that MQTT has no use for: text.
+    /// The client sent a text frame, which MQTT does not use.
     package static let unsupportedData = CloseCode(rawValue: 1003)
-    /// Stands for a close frame without a code; never on the wire.
+    /// Represents a close frame without a code. It is never sent on the wire.
     package static let noStatus = CloseCode(rawValue: 1005)
     package static let invalidPayload = CloseCode(rawValue: 1007)
     package static let policyViolation = CloseCode(rawValue: 1008)
@@ -84,7 +86,7 @@ package struct CloseCode: RawRepresentable, Equatable, Sendable {
     package static let internalError = CloseCode(rawValue: 1011)
     package static let tryAgainLater = CloseCode(rawValue: 1013)
 
-    /// True if the code may stand in a close frame.
+    /// Whether the code is allowed in a close frame.
     package var maySend: Bool {
         switch rawValue {
         case 1000...1003, 1007...1014, 3000...4999: true

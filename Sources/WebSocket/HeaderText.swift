@@ -1,8 +1,8 @@
 import Base
 
-/// Reading HTTP/1.1 header text (RFC 9110, 5.6) by position, without copies.
+/// Helpers that parse HTTP/1.1 header text (RFC 9110, 5.6) by offset, without copying.
 enum HeaderText {
-    /// A byte of a method or field name.
+    /// Whether the byte is valid in a method or field name.
     static func isTokenByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
@@ -17,7 +17,7 @@ enum HeaderText {
         }
     }
 
-    /// A byte that may stand in a field value: no control character but the tab.
+    /// Whether the byte is valid in a field value, which allows no control character except tab.
     static func isValueByte(_ byte: UInt8) -> Bool {
         byte >= 0x20 && byte != 0x7F || byte == 0x09
     }
@@ -26,7 +26,7 @@ enum HeaderText {
         byte >= 0x41 && byte <= 0x5A ? byte | 0x20 : byte
     }
 
-    /// True if the part reads like `text`, which is given in lower case, whatever its own case.
+    /// Whether the part equals `text`, ignoring case. `text` must be in lower case.
     static func matches(_ bytes: RawSpan, _ part: Range<Int>, lowercase text: StaticString) -> Bool
     {
         guard part.count == text.utf8CodeUnitCount else { return false }
@@ -37,7 +37,7 @@ enum HeaderText {
         }
     }
 
-    /// True if the part begins with `text`, which is given in lower case.
+    /// Whether the part starts with `text`, ignoring case. `text` must be in lower case.
     static func begins(_ bytes: RawSpan, _ part: Range<Int>, lowercase text: StaticString) -> Bool {
         matches(bytes, part.prefix(text.utf8CodeUnitCount), lowercase: text)
     }
@@ -46,7 +46,7 @@ enum HeaderText {
         String(decoding: bytes.extracting(part).array, as: UTF8.self)
     }
 
-    /// True if the part is `text`.
+    /// Whether the part equals `text`.
     static func equals(
         _ bytes: RawSpan, _ part: Range<Int>, _ text: [UInt8], ignoringCase: Bool
     ) -> Bool {
@@ -67,7 +67,8 @@ enum HeaderText {
         return lower..<upper
     }
 
-    /// Calls `body` with each trimmed element of a comma-separated list until it says false.
+    /// Calls `body` with each trimmed element of a comma-separated list, until `body` returns
+    /// false.
     static func forEachElement(
         _ bytes: RawSpan, _ part: Range<Int>, _ body: (Range<Int>) -> Bool
     ) {
@@ -87,7 +88,7 @@ enum HeaderText {
 extension RawSpan {
     /// The byte at a checked offset.
     func byte(_ offset: Int) -> UInt8 {
-        // The span itself traps on an offset beyond it; callers stay inside by construction.
+        // The span traps on an out-of-bounds offset. Callers stay in bounds by construction.
         unsafeLoad(fromByteOffset: offset, as: UInt8.self)
     }
 }

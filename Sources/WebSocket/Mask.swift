@@ -1,10 +1,10 @@
-/// The exclusive-or that clients put over their payload (RFC 6455, 5.3).
+/// The XOR mask that clients apply to their payload (RFC 6455, 5.3).
 ///
-/// Keys are 32-bit values as they lie in memory: on the little-endian machines we run on, byte `i`
-/// of the key is bits `8i ..< 8i + 8`.
+/// Keys are 32-bit values in memory byte order. On the supported platforms, which are
+/// little-endian, byte `i` of the key is bits `8i ..< 8i + 8`.
 package enum Mask {
-    /// Writes `count` bytes, masked or unmasked, from `source` to `target`. The two may overlap if
-    /// `target` is not above `source`: every block is read before it is written.
+    /// Copies `count` bytes from `source` to `target`, applying the mask. The two may overlap if
+    /// `target` is not above `source`, because every block is read before it is written.
     package static func apply(
         _ mask: UInt32, from source: UnsafeRawPointer, to target: UnsafeMutableRawPointer,
         count: Int
@@ -32,7 +32,7 @@ package enum Mask {
         }
     }
 
-    /// The key for the byte that follows `count` bytes.
+    /// Returns the key rotated to apply to the byte that follows `count` bytes.
     package static func turned(_ mask: UInt32, by count: Int) -> UInt32 {
         let bits = UInt32(truncatingIfNeeded: count & 3) &* 8
         return mask &>> bits | mask &<< (32 &- bits)

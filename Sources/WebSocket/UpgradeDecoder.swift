@@ -1,24 +1,28 @@
 import Base
 
-/// Decides whether an HTTP request opens a WebSocket for MQTT (RFC 6455, 4.2.1).
+/// Parses an HTTP request and decides whether it is a valid WebSocket upgrade for MQTT (RFC 6455,
+/// 4.2.1).
 ///
-/// Give it all bytes received so far until it answers; it remembers only how far it has searched
-/// for the end of the header, so byte by byte costs no more than all at once. Strict: what a
-/// proxy in front could read differently (folded lines, bare line feeds, a body, two hosts) is
-/// refused. Extensions are never agreed to, so nothing arrives compressed. Bounded by
-/// `UpgradeOptions`. Leaves to the caller: the deadline, and closing after a refusal.
+/// Pass it all bytes received so far, until it returns something other than `needMore`. It
+/// remembers only how far it has searched for the end of the header, so input that arrives byte by
+/// byte costs no more than input that arrives at once.
+///
+/// The parser is strict. It rejects anything that a proxy in front of it could interpret
+/// differently: folded lines, bare line feeds, a body or two hosts. It never accepts extensions, so
+/// input is never compressed. `UpgradeOptions` holds its limits. The caller enforces the timeout
+/// and closes the connection after a rejection.
 package struct UpgradeDecoder {
-    /// Leading bytes known to hold no end of the header.
+    /// The number of leading bytes that are known not to contain the end of the header.
     private var searched: UInt32 = 0
-    /// The path or origin for which the request was refused, for the log; otherwise empty.
+    /// The path or origin that caused the request to be rejected, for logging. Otherwise empty.
     package private(set) var refusedValue = ""
 
     package init() {}
 
-    /// Looks at the connection's unconsumed bytes from their beginning.
+    /// Parses the connection's unconsumed bytes from the start.
     package mutating func decode(_ bytes: RawSpan, _ options: UpgradeOptions) -> UpgradeResult {
         guard bytes.byteCount > 0 else { return .needMore }
-        // TLS or plain MQTT on the wrong port is told at its first byte.
+        // Detect TLS or plain MQTT on the wrong port by its first byte.
         guard HeaderText.isTokenByte(bytes.byte(0)) else {
             return .refused(.badRequest("not an HTTP request"))
         }
@@ -32,7 +36,7 @@ package struct UpgradeDecoder {
         return result
     }
 
-    /// One past the empty line that ends the header.
+    /// Returns the offset just past the empty line that ends the header.
     private mutating func findEnd(_ bytes: RawSpan, limit: Int) -> Int? {
         let stop = min(bytes.byteCount, limit)
         var index = Int(searched)
@@ -46,9 +50,9 @@ package struct UpgradeDecoder {
     }
 }
 
-/// What is left of the question whether a request opens a WebSocket.
+/// The result of parsing an upgrade request.
 package enum UpgradeResult: Equatable, Sendable {
-    /// The header has not ended yet.
+    /// The header is incomplete.
     case needMore
     /// Send `UpgradeEncoder.appendAccept` and decode frames from `consumed` on.
     case complete(UpgradeRequest)
@@ -56,21 +60,22 @@ package enum UpgradeResult: Equatable, Sendable {
     case refused(UpgradeRefusal)
 }
 
-/// An accepted request: what the answer needs and what the session wants to know.
+/// An accepted upgrade request, with the data that the response and the session need.
 package struct UpgradeRequest: Equatable, Sendable {
-    /// Bytes of the request; frames follow.
+    /// The size of the request in bytes. Frames follow it.
     package let consumed: Int
     package let subprotocol: Subprotocol
     /// The value of Sec-WebSocket-Accept.
     package let acceptKey: [UInt8]
     package let forwarding: Forwarding
-    /// Its Origin is neither this machine nor listed in the options: any web site may have sent it.
+    /// True if the Origin is neither the local host nor listed in the options, so any website may
+    /// have sent the request.
     package let hasForeignOrigin: Bool
 }
 
-/// The names under which MQTT travels over WebSocket.
+/// The WebSocket subprotocol names for MQTT.
 package enum Subprotocol: Sendable {
-    /// None agreed: only where the options allow it.
+    /// No subprotocol was negotiated. Possible only if the options allow it.
     case none
     case mqtt
     /// The name that clients of MQTT 3.1 use.
@@ -88,17 +93,18 @@ package enum Subprotocol: Sendable {
 
 /// What a WebSocket listener accepts.
 package struct UpgradeOptions: Sendable {
-    /// The paths that are served; a query behind one is ignored.
+    /// The paths that are served. A query string after the path is ignored.
     package var paths: [[UInt8]]
-    /// Bytes of request line and header fields together.
+    /// The maximum combined size of the request line and header fields in bytes.
     package var headerBytesMax: Int
-    /// Header fields.
+    /// The maximum number of header fields.
     package var headerCountMax: Int
-    /// Whether a client must offer `mqtt` or `mqttv3.1`, as [MQTT-6.0.0-3] asks.
+    /// Whether a client must offer `mqtt` or `mqttv3.1`, as [MQTT-6.0.0-3] requires.
     package var requiresSubprotocol: Bool
-    /// Origins of web pages that may connect, such as `https://example.org`, compared without
-    /// case. Empty: any. Clients that send no Origin are no browsers and are not concerned, nor
-    /// are libraries that send the host which they connect to, as Paho does.
+    /// The origins of web pages that may connect, such as `https://example.org`, compared
+    /// case-insensitively. If empty, any origin is allowed. The check does not apply to clients
+    /// that send no Origin, because they are not browsers. Nor does it apply to libraries such as
+    /// Paho that send the host they connect to.
     package var origins: [[UInt8]]
     /// Proxies whose `X-Forwarded-For` gives the client's address.
     package var trustedProxies: [IPNetwork] = []
@@ -116,19 +122,19 @@ package struct UpgradeOptions: Sendable {
     }
 }
 
-/// Why a request does not open a WebSocket.
+/// Why an upgrade request was rejected.
 package enum UpgradeRefusal: Equatable, Sendable {
-    /// The reason is our own text, never the client's.
+    /// The reason is always Apus's own text and never contains client input.
     case badRequest(String)
     case originNotAllowed
     case pathNotFound
     case methodNotAllowed
-    /// No WebSocket request, or of another version than 13.
+    /// The request is not a WebSocket upgrade, or asks for a version other than 13.
     case upgradeRequired
     case headerTooLarge
     case versionNotSupported
 
-    /// The status line behind `HTTP/1.1`.
+    /// The part of the status line that follows `HTTP/1.1`.
     package var status: String {
         switch self {
         case .badRequest: "400 Bad Request"
@@ -141,7 +147,7 @@ package enum UpgradeRefusal: Equatable, Sendable {
         }
     }
 
-    /// A sentence for the body and the log.
+    /// An explanation for the response body and the log.
     package var reason: String {
         switch self {
         case .badRequest(let reason): reason

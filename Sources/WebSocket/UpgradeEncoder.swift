@@ -1,13 +1,14 @@
 import Base
 
-/// Answers to a request for a WebSocket.
+/// Encodes the HTTP responses to a WebSocket upgrade request.
 package enum UpgradeEncoder {
-    /// The value of Sec-WebSocket-Accept for a key as it was sent (RFC 6455, 4.2.2).
+    /// Computes Sec-WebSocket-Accept for a key, given exactly as the client sent it (RFC 6455,
+    /// 4.2.2).
     package static func acceptKey(for key: [UInt8]) -> [UInt8] {
         Base64.encode(Digest.sha1(key + Array("258EAFA5-E914-47DA-95CA-C5AB0DC85B11".utf8)))
     }
 
-    /// Appends the answer that turns the connection into a WebSocket.
+    /// Appends the 101 response that upgrades the connection to a WebSocket.
     package static func appendAccept(_ request: UpgradeRequest, to output: inout ByteWriter) {
         output.append(utf8: "HTTP/1.1 101 Switching Protocols\r\n")
         output.append(utf8: "Upgrade: websocket\r\nConnection: Upgrade\r\n")
@@ -19,7 +20,7 @@ package enum UpgradeEncoder {
         output.append(utf8: "\r\n\r\n")
     }
 
-    /// Appends the answer after which the connection is closed.
+    /// Appends an error response, after which the connection is closed.
     package static func appendRefusal(_ refusal: UpgradeRefusal, to output: inout ByteWriter) {
         let body = refusal.reason + "\n"
         output.append(utf8: "HTTP/1.1 \(refusal.status)\r\n")

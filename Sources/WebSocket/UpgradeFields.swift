@@ -1,6 +1,6 @@
 import Base
 
-/// The parts of an upgrade request, by position, while it is judged.
+/// The parsed parts of an upgrade request, stored as offsets while the request is validated.
 struct UpgradeFields {
     private var method = 0..<0
     private var target = 0..<0
@@ -19,7 +19,7 @@ struct UpgradeFields {
     private var subprotocol = Subprotocol.none
     private var offersSubprotocol = false
 
-    /// Reads request line and fields, up to the empty line that ends at `end`.
+    /// Parses the request line and header fields, up to the empty line that ends at `end`.
     mutating func read(
         _ bytes: RawSpan, end: Int, _ options: UpgradeOptions
     ) -> UpgradeRefusal? {
@@ -40,7 +40,7 @@ struct UpgradeFields {
         return nil
     }
 
-    /// Where the line's CR LF begins; nil for any other control character before it.
+    /// Returns the offset of the line's CR LF, or nil if another control character comes first.
     private func lineEnd(_ bytes: RawSpan, from start: Int) -> Int? {
         var index = start
         while HeaderText.isValueByte(bytes.byte(index)) { index += 1 }
@@ -128,7 +128,8 @@ struct UpgradeFields {
         }
     }
 
-    /// The first name that we know wins: the client lists them in its order of preference.
+    /// Selects the first supported subprotocol, because the client lists them in order of
+    /// preference.
     private mutating func recordSubprotocols(_ bytes: RawSpan, _ value: Range<Int>) {
         HeaderText.forEachElement(bytes, value) { element in
             offersSubprotocol = true
@@ -143,7 +144,7 @@ struct UpgradeFields {
         }
     }
 
-    /// The verdict over what was read.
+    /// Validates the parsed request and accepts or rejects it.
     func validate(
         _ bytes: RawSpan, _ options: UpgradeOptions, consumed: Int
     ) -> UpgradeResult {
@@ -159,7 +160,7 @@ struct UpgradeFields {
                 hasForeignOrigin: hasForeignOrigin(bytes, options)))
     }
 
-    /// The part of the request that a refusal is about, if that is the path or the origin.
+    /// Returns the path or origin that caused `refusal`, or an empty string for other refusals.
     func value(of refusal: UpgradeRefusal, _ bytes: RawSpan) -> String {
         if refusal == .pathNotFound { return HeaderText.text(bytes, path(bytes)) }
         return refusal == .originNotAllowed ? HeaderText.text(bytes, origin) : ""
@@ -186,7 +187,8 @@ struct UpgradeFields {
         return nil
     }
 
-    /// The path of the target, which may be a whole URI (RFC 6455, 4.2.1), without its query.
+    /// Returns the path of the request target without its query string. The target may be an
+    /// absolute URI (RFC 6455, 4.2.1).
     private func path(_ bytes: RawSpan) -> Range<Int> {
         var start = target.lowerBound
         for scheme in ["http://", "https://"] as [StaticString]
@@ -203,7 +205,8 @@ struct UpgradeFields {
     private func allowsOrigin(_ bytes: RawSpan, _ options: UpgradeOptions) -> Bool {
         guard !options.origins.isEmpty, originCount > 0 else { return true }
         if isOriginListed(bytes, options) { return true }
-        // A browser gets no exemption: DNS rebinding makes any page's origin equal to the host.
+        // Browsers are not exempt, because DNS rebinding can make any page's origin equal to the
+        // host.
         return originCount == 1 && !isBrowser
             && Authority(origin: HeaderText.text(bytes, origin))
                 == Authority(HeaderText.text(bytes, host))

@@ -3,7 +3,7 @@ import Base
 import Foundation
 import Policy
 
-/// `apus apikey`: makes or removes a key of the HTTP API.
+/// `apus apikey`: creates or removes a key for the HTTP API.
 struct APIKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apikey", abstract: "Create or remove an HTTP API key.",

@@ -3,14 +3,15 @@ import Base
 import Broker
 import Policy
 
-/// The HTTP listeners of a node, all with the same keys.
+/// The HTTP listeners of a node. They all share the same API keys.
 final class AdminPorts {
     private let state: AdminState
     private var servers: [AdminServer] = []
-    /// Name and bound address of each, in the order of the configuration.
+    /// The name and bound address of each listener, in configuration order.
     private(set) var listeners: [(name: String, address: String)] = []
 
-    /// `keys` were read beforehand, so that a broken file stops the start before anything serves.
+    /// The caller reads `keys` beforehand, so that an invalid key file aborts startup before any
+    /// port opens.
     init(
         _ configuration: Configuration, adminGateway: AdminGateway, keys: APIKeyTable,
         log: ProcessLog
@@ -34,7 +35,7 @@ final class AdminPorts {
         }
     }
 
-    /// The file is read anew; if it is broken the old keys stay in force.
+    /// Reloads the key file. If it is invalid, the old keys stay in effect.
     func reload(_ configuration: Configuration) throws(PolicyFileError) {
         state.reload(
             keys: try APIKeyTable.read(configuration.admin.apiKeyFile),

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// The command line of Apus.
+/// The `apus` command line.
 @main
 struct Apus: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -12,7 +12,7 @@ struct Apus: ParsableCommand {
         ])
 }
 
-/// Which Apus this is.
+/// The version of this build.
 enum Release {
     static let version = "0.4.0-dev"
 }

@@ -3,7 +3,7 @@ import ArgumentParser
 import Broker
 import Policy
 
-/// `apus check`: says everything that is wrong with a configuration and the files it names.
+/// `apus check`: reports every error in a configuration and in the files that it references.
 struct CheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
@@ -27,7 +27,7 @@ struct CheckCommand: ParsableCommand {
         print("The configuration is valid.")
     }
 
-    /// What `apus serve` accepts, and warns about in its log.
+    /// Returns the problems that `apus serve` tolerates but logs as warnings.
     private static func warnings(_ configuration: Configuration) -> [String] {
         var warnings = PolicyFiles.warnings(configuration) + AccessSummary.warnings(configuration)
         if let certificates = try? CertificateStore(configuration.listeners) {
@@ -48,7 +48,8 @@ struct CheckCommand: ParsableCommand {
         }
     }
 
-    /// Faults of files that the configuration names: all that `apus serve` reads before it serves.
+    /// Returns the errors in the files that the configuration references. Covers every file that
+    /// `apus serve` reads at startup.
     static func fileErrors(_ configuration: Configuration) -> [String] {
         var errors: [String] = []
         func attempt(_ body: () throws -> Void) {

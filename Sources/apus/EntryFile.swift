@@ -3,7 +3,7 @@ import Base
 
 /// File access for `apus passwd` and `apus apikey`. Prints an error and exits with 1 on failure.
 enum EntryFile {
-    /// The file's bytes; none if the file does not exist yet.
+    /// Returns the file's bytes, or no bytes if the file does not exist yet.
     static func read(_ path: String) throws -> [UInt8] {
         FileBytes.exists(path) ? try attempt { try FileBytes.read(path) } : []
     }

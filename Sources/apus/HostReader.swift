@@ -3,9 +3,10 @@ import Broker
 import EventLoops
 import Foundation
 
-/// Reads what the preflight judges. Whatever cannot be read is left out.
+/// Reads the host properties that the preflight checks need. Values that cannot be read are
+/// omitted.
 enum HostReader {
-    /// `directory` exists.
+    /// `directory` must exist.
     static func read(directory: String, descriptorLimit: UInt64) -> HostResources {
         var resources = HostResources(descriptorLimit: descriptorLimit, wallTime: Clocks.wall)
         resources.listenQueueMax = text("/proc/sys/net/core/somaxconn").flatMap { Int($0) }
@@ -21,7 +22,7 @@ enum HostReader {
         return resources
     }
 
-    /// A small file of the kernel, without the line break at its end.
+    /// Reads a small procfs or sysfs file, without the trailing newline.
     private static func text(_ path: String) -> String? {
         guard let bytes = try? FileBytes.read(path, limit: 64 << 10) else { return nil }
         return String(decoding: bytes, as: UTF8.self)

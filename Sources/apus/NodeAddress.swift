@@ -4,12 +4,13 @@ import EventLoops
 import Foundation
 import Policy
 
-/// Fits the configured addresses to this machine when the node starts.
+/// Adapts the configured addresses to this host at startup.
 enum NodeAddress {
-    /// How often a name that leads to another machine is resolved again.
+    /// How often to re-resolve a DNS name that points to another host.
     private static let watchInterval = Duration.seconds(5)
 
-    /// `:1883` means every address, also where the kernel has no IPv6.
+    /// Replaces wildcard addresses with the IPv4 wildcard if the kernel has no IPv6, so that
+    /// `:1883` still means every address.
     static func fittingWildcards(_ configuration: Configuration) -> Configuration {
         if HostLookup.hasIPv6 { return configuration }
         var fitted = configuration
@@ -35,7 +36,7 @@ enum NodeAddress {
         return location
     }
 
-    /// Restarts the node once its name resolves to this machine.
+    /// Restarts the node once its DNS name resolves to this host.
     private static func watch(
         _ locator: NodeLocator, _ location: NodeLocator.Location, _ log: ProcessLog
     ) {

@@ -3,7 +3,7 @@ import ConfigurationFiles
 import Foundation
 import Policy
 
-/// Arguments that say where options come from.
+/// The command-line arguments that select option sources.
 struct OptionArguments: ParsableArguments {
     @Option(name: .long, help: "The configuration file (YAML).")
     var config: String?
@@ -16,7 +16,7 @@ struct OptionArguments: ParsableArguments {
     @Option(name: .long, help: "The data directory; the same as --set dataDirectory=DIR.")
     var data: String?
 
-    /// Reads all sources, the weaker first.
+    /// Loads all sources in order of increasing precedence.
     func load() -> ConfigurationDecoder.Outcome {
         var errors: [OptionError] = []
         var sources: [OptionValue] = []
@@ -39,7 +39,7 @@ struct OptionArguments: ParsableArguments {
     }
 }
 
-/// Text for people: what fails goes to standard error.
+/// Writes errors and warnings to standard error.
 enum Terminal {
     static func complain(_ text: String) {
         FileHandle.standardError.write(Data((text + "\n").utf8))

@@ -3,7 +3,7 @@ import Base
 import Foundation
 import Policy
 
-/// `apus passwd`: sets or removes a user of a password file.
+/// `apus passwd`: adds, updates or removes a user in a password file.
 struct PasswdCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "passwd", abstract: "Add, update or remove a user in a password file.",
@@ -37,7 +37,7 @@ struct PasswdCommand: ParsableCommand {
             try PasswordTable.edit(before, path: file, user: user, entry: entry)
         }
         if delete, !edited.existed { throw ValidationError("\(file) has no user '\(user)'") }
-        // A file that a node would refuse is not written.
+        // Do not write a file that a node would reject.
         let table = try EntryFile.attempt { try PasswordTable(edited.bytes, path: file) }
         try EntryFile.write(edited.bytes, to: file)
         for warning in table.warnings.messages { Terminal.complain("warning: \(warning)") }
@@ -55,7 +55,7 @@ struct PasswdCommand: ParsableCommand {
     }
 }
 
-/// Reads a password without showing it.
+/// Reads a password without echoing it.
 enum PasswordPrompt {
     static func read() throws -> String {
         guard isatty(STDIN_FILENO) == 1 else { return readLine(strippingNewline: true) ?? "" }

@@ -2,11 +2,11 @@ import Base
 import Foundation
 import Policy
 
-/// The log of the process: lines on standard error, written by a thread of their own, so that a
-/// slow reader never holds a loop.
+/// The process log. A dedicated thread writes the lines to standard error, so a slow reader never
+/// blocks a loop.
 ///
-/// At most `linesMax` lines wait; what comes then is left out and counted, and the count is said
-/// with the next line that gets through.
+/// At most `linesMax` lines are queued. Further lines are dropped and counted, and the count is
+/// logged before the next line that is written.
 final class ProcessLog: Sendable {
     static let linesMax = 4_096
 
@@ -25,10 +25,10 @@ final class ProcessLog: Sendable {
         pool = BlockingPool(threadCount: 1, queueLimit: Self.linesMax)
     }
 
-    /// From now on lines below this are left out.
+    /// Sets the lowest level that is logged.
     func set(_ level: Configuration.LogLevel) { state.withLock { $0.level = EventLevel(level) } }
 
-    /// Puts a line into the queue. From any thread.
+    /// Queues a line. May be called from any thread.
     func write(_ level: EventLevel, _ text: String) {
         guard state.withLock({ level >= $0.level }) else { return }
         let now = Date()
@@ -36,7 +36,7 @@ final class ProcessLog: Sendable {
         state.withLock { $0.suppressed += 1 }
     }
 
-    /// Waits, for a second at most, until what was written has left the process.
+    /// Waits for up to one second until all queued lines have been written.
     func flush() {
         let done = DispatchSemaphore(value: 0)
         guard pool.submit({ done.signal() }) else { return }

@@ -4,21 +4,22 @@ import EventLoops
 import Foundation
 import Policy
 
-/// What a node says of itself to whoever has started it: one JSON object, written at once.
+/// The ready file: one JSON object that tells the parent process about the running node. Written
+/// atomically.
 enum ReadyFile {
     static func write(_ path: String, _ report: NodeReport) throws(FileError) {
         try FileBytes.replace(path, with: Array((report.json + "\n").utf8), mode: 0o644)
     }
 }
 
-/// What is known of a node once it serves.
+/// The details of a node that has started serving.
 struct NodeReport {
     var pid: Int32
     var version: String
     var poller: String
     var loops: Int
     var node: UInt64
-    /// Name and bound address, in the order of the configuration.
+    /// The name and bound address of each listener, in configuration order.
     var listeners: [(name: String, address: String)]
 
     init(_ node: Node, _ options: NodeOptions, _ admin: AdminPorts) {

@@ -1,8 +1,8 @@
 import Base
 import Foundation
 
-/// Ends a node that its cluster has removed, or that has left it before: nobody will speak to it,
-/// and its data counts no more.
+/// Exits a node that was removed from its cluster or has already left it. No other node will talk
+/// to it, and its data is obsolete.
 enum Removal {
     private static let hasBegun = AtomicCells(count: 1)
 

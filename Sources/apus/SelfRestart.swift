@@ -2,30 +2,32 @@ import Base
 import EventLoops
 import Foundation
 
-/// Begins another life of the node in the place of this one, which the cluster has ended: it was
-/// held up or cut off for so long that others have its sessions now.
+/// Restarts the node with `execv` after the cluster has fenced it, because it was stalled or
+/// partitioned for so long that other nodes took over its sessions.
 ///
-/// The process becomes a new one under the same number, so whoever watches it sees no end. Its
-/// connections close, and clients come back to find their sessions where they are.
+/// The PID is kept, so a supervisor sees no exit. The node's connections close, and clients
+/// reconnect and resume their sessions on whichever node now has them.
 ///
 /// ```
-///  serving --begin--> over: another life
-///     +-----prevent--> ending --begin--> over: the process ends at once
+///   serving --begin--> over: the process restarts
+///      +-----prevent--> ending --begin--> over: the process exits immediately
 /// ```
 enum SelfRestart {
     private static let serving: UInt64 = 0
     private static let ending: UInt64 = 1
     private static let over: UInt64 = 2
-    /// One of the three; goes forward only.
+    /// The current state: one of the three values above. It never moves backwards.
     private static let course = AtomicCells(count: 1)
 
-    /// The process was told to end: no other life follows. False if one begins already.
+    /// Disables restarts because the process is shutting down. Returns false if a restart has
+    /// already begun.
     static func prevent() -> Bool {
         var known = serving
         return course.exchange(0, expected: &known, desired: ending)
     }
 
-    /// Called by every loop, as often as it hears that this life is over.
+    /// Restarts the process. Idempotent, because every loop calls it each time it learns that the
+    /// node was fenced.
     static func begin(_ log: ProcessLog, _ reason: String) {
         var known = serving
         while !course.exchange(0, expected: &known, desired: over) {
@@ -34,7 +36,8 @@ enum SelfRestart {
         if known == ending {
             log.write(.notice, "stopped: the cluster declared this node dead")
             log.flush()
-            // Other threads are at work: nothing that they use may be taken down under them.
+            // Use `_exit`: other threads are still running, and exit handlers could destroy state
+            // that they use.
             _exit(0)
         }
         log.write(.warning, "\(reason): restarting")
@@ -48,7 +51,8 @@ enum SelfRestart {
         exit(ServeExit.machine.rawValue)
     }
 
-    /// Ports that others than our loops have opened would stay taken.
+    /// Marks all descriptors close-on-exec. Otherwise ports that were not opened by the event loops
+    /// would stay bound.
     private static func releaseDescriptors() {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? []
         for descriptor in names.compactMap({ Int32($0) }) where descriptor > 2 {

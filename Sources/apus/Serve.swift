@@ -7,30 +7,31 @@ import Foundation
 import KV
 import Policy
 
-/// How `apus serve` ends. The command line itself ends with 64 if it is wrong.
+/// The exit codes of `apus serve`. An invalid command line exits with 64.
 ///
 /// | code | meaning |
 /// |---|---|
-/// | 0 | ended on request, also if clients were cut off when the drain time ran out |
-/// | 1 | the configuration, or a file that it names, is wrong |
-/// | 2 | the machine refuses: an address in use, a poller, the data directory, the ready file |
-/// | 3 | the loops did not end when they were told to: a fault of Apus |
+/// | 0 | stopped on request, even if clients were disconnected at the drain timeout |
+/// | 1 | the configuration, or a file that it references, is invalid |
+/// | 2 | host error: address in use, poller, data directory or ready file |
+/// | 3 | the event loops did not stop in time, which is a bug in Apus |
 ///
-/// An invariant that is broken ends the process by a signal, with the reason on standard error.
+/// A violated invariant terminates the process with a signal, after writing the reason to standard
+/// error.
 enum ServeExit {
     static let configuration = ExitCode(1)
     static let machine = ExitCode(2)
     static let stuck = ExitCode(3)
 }
 
-/// Puts the parts of a node together and runs it until it is told to stop.
+/// Assembles a node and runs it until it is asked to stop.
 enum Serve {
-    /// `reload` reads all sources of options again, for SIGHUP.
+    /// `reload` reads all option sources again. It is called on SIGHUP.
     static func run(
         _ written: Configuration, readyFile: String?,
         reload: @escaping @Sendable () -> ConfigurationDecoder.Outcome
     ) throws {
-        // Before the first thread: all inherit them.
+        // Block signals before starting any thread, so that all threads inherit the mask.
         ProcessSignal.block()
         MainThread.restoreName(program: CommandLine.arguments[0])
         let configuration = NodeAddress.fittingWildcards(written)
@@ -53,7 +54,8 @@ enum Serve {
             random: SecureRandom.uint64())
         options.sinks = [eventLog(configuration.log, log)]
         options.sysTopics = sysTopics(configuration)
-        // It answers from here on: a node may wait long for others of its cluster.
+        // Start the HTTP listeners early, because a node may wait a long time for the rest of its
+        // cluster.
         let adminGateway = AdminGateway()
         options.adminGateway = adminGateway
         let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
@@ -80,13 +82,14 @@ enum Serve {
         log.write(.notice, "stopped")
     }
 
-    /// Waits for names and for other nodes as long as need be, then starts the loops.
+    /// Waits as long as necessary for DNS names and other nodes, then starts the loops.
     private static func start(
         _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
     ) throws -> Node {
         let notice = options.notice
         let location = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in
-            // A wrong key file ends the start before any wait.
+            // Check the cluster key file first, so that an invalid one aborts startup before any
+            // waiting.
             _ = try NodeOptions.links(configuration)
             return try NodeAddress.locate(configuration, log, notice: notice)
         }
@@ -99,7 +102,8 @@ enum Serve {
         return try attempt(log, ServeExit.machine) { () throws(LoopError) in try Node(options) }
     }
 
-    /// How the node knows others, and what it does when they go on without it.
+    /// Configures how the node talks to its cluster, and how it reacts to being fenced, recovered
+    /// or removed.
     private static func belong(
         _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
     ) throws {
@@ -124,7 +128,8 @@ enum Serve {
         options.isRemoved = { Removal.end(configuration.dataDirectory, log) }
     }
 
-    /// Writes the ready file; a node of which nobody learns ends.
+    /// Writes the ready file. If that fails, stops the node, because the parent process would never
+    /// learn that it is ready.
     private static func tell(
         _ readyFile: String, _ report: NodeReport, _ node: Node, _ log: ProcessLog
     ) throws {
@@ -166,7 +171,7 @@ enum Serve {
     }
 }
 
-/// The clocks of the system, for the shell alone.
+/// The system clocks. Only Shell code may read them.
 enum Clocks {
     static var boot: Instant { EventLoop.clock }
 

@@ -4,12 +4,12 @@ import EventLoops
 import Foundation
 import Policy
 
-/// Listens to the operator while a node serves: signals, and systemd's watchdog.
+/// Handles signals and the systemd watchdog while a node is serving.
 ///
-/// Runs on a thread of its own, which is the only one that touches it after `start`, and ends with
-/// the process.
+/// Runs on its own thread until the process exits. After `start`, only that thread accesses this
+/// object.
 final class ServeControl: @unchecked Sendable {
-    /// How long loops may take to end after they were told to stop.
+    /// How long the loops may take to exit after they are asked to stop.
     private static let stopTime = Duration.seconds(10)
 
     private let node: NodeHandle
@@ -20,11 +20,11 @@ final class ServeControl: @unchecked Sendable {
     private let systemd: SystemdLink
     private let sinks: [any EventSink]
     private let readAgain: @Sendable () -> ConfigurationDecoder.Outcome
-    /// What is in force: options that need a restart keep their values.
+    /// The effective configuration. Options that need a restart keep their original values.
     private var configuration: Configuration
-    /// Turns of the loops when the watchdog last looked.
+    /// The turn count of each loop at the last watchdog check.
     private var turns: [UInt64] = []
-    /// When certificates were last looked at.
+    /// When certificate expiry was last checked.
     private var certificatesSeen = Instant(nanoseconds: 0)
 
     init(
@@ -52,7 +52,7 @@ final class ServeControl: @unchecked Sendable {
     }
 
     private func run() {
-        // Three looks in the time that systemd grants: one may be late.
+        // Check three times per watchdog timeout, so that one late check does no harm.
         let interval = systemd.watchdogTime.map { $0 / 3 } ?? .seconds(3_600)
         reportCertificates()
         var nextWatch = Clocks.boot + interval
@@ -69,7 +69,7 @@ final class ServeControl: @unchecked Sendable {
         }
     }
 
-    /// Says that the node is alive if every loop has taken a turn since it was last asked to.
+    /// Notifies the systemd watchdog if every loop has completed a turn since it was last woken.
     private func watch() {
         let now = node.turns
         let areAlive = turns.isEmpty || zip(now, turns).allSatisfy { $0 != $1 }
@@ -81,7 +81,8 @@ final class ServeControl: @unchecked Sendable {
 
     private func drain() {
         guard SelfRestart.prevent() else {
-            // What was asked of this life is for the next one to hear.
+            // A restart is in progress. Raise the signal again, so that the restarted process
+            // handles it.
             _ = kill(getpid(), SIGTERM)
             return
         }
@@ -99,7 +100,7 @@ final class ServeControl: @unchecked Sendable {
         log.write(.warning, "disconnecting the remaining clients")
         node.stop()
         let end = Clocks.boot + Self.stopTime
-        // Nothing ends it sooner: further signals are taken and change nothing.
+        // Wait for the full stop timeout. Further signals are consumed and ignored.
         while Clocks.boot < end { _ = ProcessSignal.next(within: end - Clocks.boot) }
         log.write(.error, "event loops did not stop in time")
         log.flush()
@@ -134,8 +135,8 @@ final class ServeControl: @unchecked Sendable {
         } catch {
             report(.reloadFailed(subject: "users, rules and tenants", reason: "\(error)"))
         }
-        // Loops that sleep would judge their sessions by the old rules until they wake. Removed
-        // users and new bans take effect even if another file is broken.
+        // Wake idle loops, which would otherwise keep authorizing their sessions by the old rules.
+        // Do so even after a failed reload, because removed users and new bans still take effect.
         node.wake()
         do throws(PolicyFileError) {
             try admin.reload(fresh)
@@ -152,7 +153,7 @@ final class ServeControl: @unchecked Sendable {
                 fresh, memory: ProcessMemory.available, descriptorLimit: DescriptorLimit.current))
     }
 
-    /// Names what was changed and takes hold at the next start only.
+    /// Logs the changed options that take effect only after a restart.
     private func sayWhatWaits(_ fresh: Configuration) {
         let names = ConfigurationPages.changes(from: configuration, to: fresh)
             .filter { $0.change == .restart }.map(\.name)
@@ -160,7 +161,8 @@ final class ServeControl: @unchecked Sendable {
         log.write(.notice, "changes that require a restart: " + names.joined(separator: ", "))
     }
 
-    /// Once a day, at the start and after a reload.
+    /// Reports certificates that are about to expire. Called at startup, after a reload, and once a
+    /// day.
     private func reportCertificates() {
         certificatesSeen = Clocks.boot
         for event in certificates.expiring(Clocks.wall) { report(event) }

@@ -2,7 +2,7 @@ import Base
 import Broker
 import Policy
 
-/// What the log says when a node begins to serve.
+/// The lines that are logged when a node starts serving.
 enum StartLines {
     static func write(
         _ log: ProcessLog, _ configuration: Configuration, _ report: NodeReport,
@@ -18,7 +18,7 @@ enum StartLines {
             let listener = configuration.listeners.first { $0.name == name }
             log.write(.notice, line(name, address, listener))
         }
-        // The cluster loop opens it, so that it is not among those that are reported.
+        // The cluster loop opens the gossip listener, so it is not in `report.listeners`.
         for listener in configuration.listeners where listener.kind == .gossip {
             log.write(.notice, line(listener.name, listener.endpoint.description, listener))
         }

@@ -2,18 +2,19 @@ import Base
 import EventLoops
 import Foundation
 
-/// Handles signals and systemd's start timeout while a node starts: it may wait a long time for the
-/// other nodes of its cluster. A reload waits until the node serves.
+/// Handles signals and systemd's start timeout during startup, when a node may wait a long time for
+/// the other nodes of its cluster. A reload is deferred until the node is serving.
 final class StartWatch: Sendable {
     private static let interval = Duration.milliseconds(100)
-    /// How often systemd hears that the start goes on, and how much time it is asked for.
+    /// How often systemd is notified that startup continues, and by how much its timeout is
+    /// extended.
     private static let statusInterval = Duration.seconds(2)
     private static let timeoutExtension = Duration.seconds(60)
 
     private let isOver = AtomicCells(count: 1)
     private let gate = Latch()
 
-    /// `obstacle` says what the node waits for; empty if that is not known.
+    /// `obstacle` returns what the node is waiting for, or an empty string if that is unknown.
     init(_ log: ProcessLog, _ systemd: SystemdLink, obstacle: @escaping @Sendable () -> String) {
         let thread = Thread { [self] in
             run(log, systemd, obstacle)
@@ -34,7 +35,8 @@ final class StartWatch: Sendable {
             case .terminate:
                 log.write(.notice, "stopped during startup")
                 log.flush()
-                // Other threads are at work: nothing that they use may be taken down under them.
+                // Use `_exit`: other threads are still running, and exit handlers could destroy
+                // state that they use.
                 _exit(0)
             }
             guard Clocks.boot >= nextStatus else { continue }
@@ -44,11 +46,12 @@ final class StartWatch: Sendable {
             hasSentStatus = true
         }
         if hasSentStatus { systemd.clearStatus() }
-        // Files were read before the wait: whoever takes signals from now on reads them again.
+        // The files were read before the wait. Raise SIGHUP again, so that the next signal handler
+        // reloads them.
         if wantsReload { _ = kill(getpid(), SIGHUP) }
     }
 
-    /// From now on signals are for others.
+    /// Stops handling signals, and waits for the thread to finish.
     func end() {
         _ = isOver.add(0, 1)
         gate.wait()

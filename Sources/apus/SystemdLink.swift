@@ -2,20 +2,21 @@ import Base
 import Foundation
 import Policy
 
-/// Tells systemd how the node does, over the datagram socket that it names in NOTIFY_SOCKET.
-/// Without one, nothing happens.
+/// Reports the node's state to systemd over the datagram socket named in NOTIFY_SOCKET. Does
+/// nothing if that variable is not set.
 ///
 /// ```
 ///   EXTEND_TIMEOUT_USEC ... -> READY=1 -> WATCHDOG=1 ... -> RELOADING=1, READY=1 ... -> STOPPING=1
 /// ```
 struct SystemdLink: Sendable {
     private let path: String?
-    /// How often systemd wants to hear from us, at least; nil if it does not watch.
+    /// The watchdog timeout, or nil if systemd's watchdog is not enabled for this process.
     let watchdogTime: Duration?
 
     init(_ environment: [String: String], pid: Int32) {
         let path = environment["NOTIFY_SOCKET"] ?? ""
-        // The rest of the address structure is the path; "@" stands for a leading null.
+        // The path must fit into `sun_path`. A leading "@" stands for a NUL byte (an abstract
+        // socket).
         let isUsable = (path.hasPrefix("/") || path.hasPrefix("@")) && path.utf8.count < 108
         self.path = isUsable ? path : nil
         let isOurs = environment["WATCHDOG_PID"].map { $0 == String(pid) } ?? true
@@ -29,8 +30,8 @@ struct SystemdLink: Sendable {
     func stopping() { send("STOPPING=1\n") }
     func alive() { send("WATCHDOG=1\n") }
 
-    /// The start goes on for at least `span`. The watchdog is already running if the node has
-    /// restarted itself.
+    /// Extends the start timeout by `span`. Also notifies the watchdog, which is already running if
+    /// the node has restarted itself.
     func starting(_ status: String, for span: Duration) {
         send(
             "EXTEND_TIMEOUT_USEC=\(span.nanoseconds / 1_000)\nWATCHDOG=1\n"
@@ -45,7 +46,7 @@ struct SystemdLink: Sendable {
         send("RELOADING=1\nMONOTONIC_USEC=\(now.tv_sec * 1_000_000 + now.tv_nsec / 1_000)\n")
     }
 
-    /// Lost datagrams are systemd's concern: it restarts what stays silent.
+    /// Send errors are ignored: systemd restarts a service that stops sending notifications.
     private func send(_ message: String) {
         guard let path else { return }
         let descriptor = socket(

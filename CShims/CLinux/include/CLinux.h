@@ -1,8 +1,9 @@
 #ifndef APUS_CLINUX_H
 #define APUS_CLINUX_H
 
-// What Swift cannot say about Linux: atomics on raw memory, io_uring's inline functions, macros.
-// No decisions here. Hot functions are `static inline`: a function in a .c file is not inlined.
+// Linux facilities that Swift cannot use directly: atomics on raw memory, io_uring's inline
+// functions, and macros. The shims contain no policy. Hot functions are `static inline`, because a
+// function in a .c file is not inlined into Swift.
 
 #include <stdint.h>
 #include <stdatomic.h>
@@ -17,7 +18,7 @@ static inline uint32_t apus_atomic_add_u32(uint32_t *target, uint32_t value) {
     return atomic_fetch_add_explicit((_Atomic uint32_t *)target, value, memory_order_relaxed);
 }
 
-// Returns the value before the subtraction; releases and acquires, for reference counts.
+// Returns the value before the subtraction. Uses acquire-release ordering, for reference counts.
 static inline uint32_t apus_atomic_sub_u32(uint32_t *target, uint32_t value) {
     return atomic_fetch_sub_explicit((_Atomic uint32_t *)target, value, memory_order_acq_rel);
 }
@@ -36,7 +37,7 @@ static inline void apus_atomic_store_release_u64(uint64_t *target, uint64_t valu
 
 static inline void apus_atomic_fence(void) { atomic_thread_fence(memory_order_seq_cst); }
 
-// The two sides of going to sleep: see LoopHandle in EventLoops. Sequentially consistent.
+// Sequentially consistent operations for the sleep and wake protocol. See LoopHandle in EventLoops.
 static inline uint32_t apus_atomic_exchange_u32(uint32_t *target, uint32_t value) {
     return atomic_exchange_explicit((_Atomic uint32_t *)target, value, memory_order_seq_cst);
 }

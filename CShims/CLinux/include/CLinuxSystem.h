@@ -1,8 +1,8 @@
 #ifndef APUS_CLINUX_SYSTEM_H
 #define APUS_CLINUX_SYSTEM_H
 
-// System calls as functions that return minus errno, so that nothing can come between a call and
-// the reading of its errno. No decisions here.
+// Wrappers for system calls that return a negated errno on failure, so that nothing can overwrite
+// errno before it is read. The shims contain no policy.
 
 #include <stddef.h>
 #include <errno.h>
@@ -18,7 +18,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-// One ready descriptor: what epoll_wait reports, without its packed union.
+// One event from epoll_wait, without the packed union of `struct epoll_event`.
 struct apus_ready {
     uint64_t token;
     uint32_t events;
@@ -35,16 +35,16 @@ enum {
 int apus_epoll_create(void);
 int apus_epoll_add(int epoll, int descriptor, uint32_t events, uint64_t token);
 int apus_epoll_remove(int epoll, int descriptor);
-// Waits at most `nanoseconds` (negative: for ever).
+// Waits at most `nanoseconds`, or indefinitely if it is negative.
 int apus_epoll_wait(int epoll, struct apus_ready *ready, int limit, int64_t nanoseconds);
 
 int apus_eventfd(void);
 int apus_eventfd_signal(int descriptor);
 int apus_close(int descriptor);
 
-// AF_INET, AF_INET6 or AF_UNIX; non-blocking, close on exec.
+// Creates a non-blocking, close-on-exec stream socket. `family` is AF_INET, AF_INET6 or AF_UNIX.
 int apus_socket(int family);
-// For datagrams; AF_INET or AF_INET6.
+// Creates a datagram socket. `family` is AF_INET or AF_INET6.
 int apus_datagram_socket(int family);
 int apus_bind(int descriptor, const struct sockaddr *address, uint32_t size);
 int apus_listen(int descriptor, int backlog);
@@ -60,61 +60,68 @@ int apus_duplicate(int descriptor);
 long apus_receive(int descriptor, void *bytes, size_t count);
 long apus_send(int descriptor, const void *bytes, size_t count);
 long apus_send_vector(int descriptor, const struct iovec *parts, int count);
-// One datagram. Receiving returns its whole size, also if less of it fitted.
+// Receive or send one datagram. A receive returns the datagram's full size, even if it was
+// truncated.
 long apus_receive_from(
     int descriptor, void *bytes, size_t count, struct sockaddr_storage *from, uint32_t *size);
 long apus_send_to(
     int descriptor, const void *bytes, size_t count, const struct sockaddr *to, uint32_t size);
 
-// The addresses of a host, at most `limit`; waits for name servers. Returns how many, or what
-// apus_resolve_error has words for.
+// Resolves a host name to at most `limit` addresses, blocking on DNS. Returns their number, or an
+// error code that apus_resolve_error describes.
 int apus_resolve(const char *name, struct sockaddr_storage *addresses, int limit);
 const char *apus_resolve_error(int result);
-// The IP addresses of the interfaces that are up, at most `limit`. Returns how many.
+// Gets at most `limit` IP addresses of the interfaces that are up. Returns their number.
 int apus_interface_addresses(struct sockaddr_storage *addresses, int limit);
 
-// Nanoseconds on the boot clock; nanoseconds since 1970; CPU nanoseconds of this thread.
+// Clocks, all in nanoseconds: the boot clock, the time since 1970, and this thread's CPU time.
 uint64_t apus_boot_clock(void);
 uint64_t apus_wall_clock(void);
 uint64_t apus_thread_cpu_clock(void);
 
-// Number of CPUs this thread may run on; the `position`-th of them; and pinning to one.
+// CPU affinity: the number of CPUs that this thread may run on, the `position`-th of those CPUs,
+// and pinning the thread to one CPU.
 int apus_allowed_cpu_count(void);
 int apus_allowed_cpu(int position);
 int apus_pin_thread(int cpu);
 
-// Starts a thread with all signals blocked, so that they reach the main thread. The handle is
-// joined with apus_join_thread. Returns minus errno.
+// Starts a thread with all signals blocked, so that signals go to the main thread. Join the handle
+// with apus_join_thread. Returns 0 or a negated errno.
 int apus_start_thread(void *(*body)(void *), void *argument, uint64_t *handle);
 int apus_join_thread(uint64_t handle);
 
-// TERM, INT and HUP are blocked for this thread and those it starts later; and the next of them
-// that is sent to the process is taken, waiting for it.
+// apus_block_signals blocks SIGTERM, SIGINT and SIGHUP for this thread and the threads that it
+// starts later. apus_next_signal waits for the next of these signals and returns it.
 int apus_block_signals(void);
 int apus_next_signal(void);
-// The same, or -EAGAIN after so many nanoseconds; -EINTR if another signal came in between.
+// Like apus_next_signal, but returns -EAGAIN after the timeout, or -EINTR if another signal
+// interrupts the wait.
 int apus_next_signal_within(int64_t nanoseconds);
-// Gives this thread the CPUs of the main thread, and of the signals blocks those three alone: what
-// is executed keeps both.
+// Gives this thread the main thread's CPU affinity, and blocks only SIGTERM, SIGINT and SIGHUP. A
+// program that the thread executes inherits both settings.
 void apus_resemble_main_thread(void);
-// Writing to a pipe or socket that nobody reads is an error of the call, no end of the process.
+// Ignores SIGPIPE, so that writing to a closed pipe or socket returns an error instead of killing
+// the process.
 void apus_ignore_broken_pipes(void);
 
 void apus_name_thread(const char *name);
-// The kernel does not put off this thread's timers to save wake-ups (50 microseconds otherwise).
+// Reduces this thread's timer slack (50 microseconds by default), so that the kernel does not delay
+// its timers to save wake-ups.
 void apus_be_punctual(void);
-// Stands still for so many nanoseconds, or until a signal comes.
+// Sleeps for the given time, or until a signal arrives.
 void apus_pause(int64_t nanoseconds);
 uint64_t apus_thread_number(void);
 
-// Gives freed memory back to the kernel, on a thread of its own; does nothing while one is at it.
+// Returns freed memory to the kernel on a separate thread. Does nothing if a trim is already
+// running.
 void apus_trim_memory(void);
 
-// Soft and hard limit of open descriptors; setting the soft one returns 0 or minus errno.
+// The soft and hard limits on open descriptors. Setting the soft limit returns 0 or a negated
+// errno.
 uint64_t apus_descriptor_limit(void);
 uint64_t apus_descriptor_hard_limit(void);
 int apus_set_descriptor_limit(uint64_t limit);
-// Makes the kernel's table large enough for this many, which must be within the soft limit.
+// Grows the kernel's descriptor table to `count` entries. `count` must be within the soft limit.
 int apus_reserve_descriptors(uint64_t count);
 
 #endif

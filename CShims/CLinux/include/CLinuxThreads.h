@@ -24,7 +24,8 @@ static inline uint64_t apus_atomic_sub_u64(uint64_t *target, uint64_t value) {
     return atomic_fetch_sub_explicit((_Atomic uint64_t *)target, value, memory_order_relaxed);
 }
 
-// Stores `desired` if the value is `*expected`; otherwise writes the value there.
+// Compare-and-swap. Stores `desired` if the value equals `*expected`. Otherwise writes the current
+// value to `*expected`.
 static inline bool apus_atomic_exchange_if_u64(
     uint64_t *target, uint64_t *expected, uint64_t desired) {
     return atomic_compare_exchange_strong_explicit(
@@ -32,12 +33,12 @@ static inline bool apus_atomic_exchange_if_u64(
         memory_order_relaxed);
 }
 
-// `open` without its variable arguments.
+// A non-variadic wrapper for `open`.
 static inline int apus_file_open(const char *path, int flags, unsigned mode) {
     return open(path, flags | O_CLOEXEC, mode);
 }
 
-// The error of the last call on this thread.
+// Returns this thread's errno.
 static inline int apus_file_error(void) { return errno; }
 
 #endif

@@ -1,9 +1,9 @@
 #ifndef APUS_CLINUX_URING_H
 #define APUS_CLINUX_URING_H
 
-// io_uring: ring set-up in the .c file; requests and completions as inline functions, because
-// they run several times per turn. A request is a 64-byte entry; the caller makes sure, with
-// apus_uring_room, that one is free.
+// Shims for io_uring. Ring setup is in the .c file. Requests and completions are inline functions,
+// because they run several times per turn. Each request takes one 64-byte submission entry, and the
+// caller must check with apus_uring_room that one is free.
 
 #include <liburing.h>
 #include <stdbool.h>
@@ -23,9 +23,9 @@ struct apus_uring {
     uint64_t buffers_size;
     uint32_t buffer_size;
     uint32_t buffer_count;
-    // Bytes kept free in front of each buffer, for the caller.
+    // The number of bytes reserved for the caller in front of each buffer.
     uint32_t headroom;
-    // Bytes after which a multishot receive ends by itself; 0 for no limit.
+    // The number of bytes after which a multishot receive terminates, or 0 for no limit.
     uint32_t receive_limit;
 };
 
@@ -40,7 +40,7 @@ enum {
     APUS_URING_BUFFER = 1 << 0,
 };
 
-// Both return 0 or minus errno. `buffer_count` is a power of two.
+// apus_uring_open returns 0 or a negated errno. `buffer_count` must be a power of two.
 int apus_uring_open(
     struct apus_uring *uring, uint32_t entries, uint32_t completions,
     uint32_t buffer_count, uint32_t buffer_size, uint32_t headroom);
@@ -49,11 +49,11 @@ void apus_uring_close(struct apus_uring *uring);
 // Sets `receive_limit` if the kernel supports it. Call it before the first request.
 void apus_uring_limit_receives(struct apus_uring *uring, uint32_t bytes);
 
-// Submits what was prepared and waits for a completion, at most `nanoseconds` (negative: for
-// ever; zero: only collects what is there). Returns 0 or minus errno.
+// Submits the prepared requests and waits at most `nanoseconds` for a completion. A negative value
+// waits indefinitely, and zero only collects available completions. Returns 0 or a negated errno.
 int apus_uring_wait(struct apus_uring *uring, int64_t nanoseconds);
 
-// Makes room for one more request, submitting the prepared ones if the queue is full.
+// Submits the prepared requests, which makes room in the submission queue.
 int apus_uring_submit(struct apus_uring *uring);
 
 static inline bool apus_uring_room(struct apus_uring *uring) {
@@ -118,7 +118,7 @@ static inline void apus_uring_send(
     entry->user_data = token;
 }
 
-// `message` and its vector must stay until the request is submitted.
+// `message` and its iovecs must stay valid until the request is submitted.
 static inline void apus_uring_send_vector(
     struct apus_uring *uring, int descriptor, const struct msghdr *message, uint64_t token) {
     struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);
@@ -140,7 +140,7 @@ static inline void apus_uring_poll_writable(
     entry->user_data = token;
 }
 
-// Cancels the request that bears `target` as its token.
+// Cancels the request whose token is `target`.
 static inline void apus_uring_cancel(
     struct apus_uring *uring, uint64_t target, uint64_t token) {
     struct io_uring_sqe *entry = io_uring_get_sqe(&uring->ring);

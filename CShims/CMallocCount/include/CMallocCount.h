@@ -2,12 +2,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-// What performance programs count about themselves. A program that links this shim has malloc and
-// its kin defined in front of the C library's, and reference counting in front of that of Swift's
-// runtime, which must be a shared library. For performance programs only.
+// Counters for benchmark programs, and for nothing else. Linking this shim interposes malloc and
+// related functions over the C library's, and reference counting over the Swift runtime's. The
+// Swift runtime must be a shared library.
 
-/// Counts of the calling thread since its start. Reallocations count as allocations; bytes are
-/// those asked for. A retain of several references counts as so many.
+/// The calling thread's counts since it started. Reallocations count as allocations, and `bytes` is
+/// the requested size. A retain of n references counts as n retains.
 typedef struct {
     uint64_t allocations;
     uint64_t bytes;
@@ -17,21 +17,21 @@ typedef struct {
 
 CMallocCount_Counts CMallocCount_read(void);
 
-/// False where something else stands in front of malloc: a sanitizer.
+/// Returns false if a sanitizer interposes malloc instead of this shim.
 bool CMallocCount_countsAllocations(void);
 
-/// Begins and ends counting the retains and releases that compiled code asks of Swift's runtime
-/// (not those inside of the runtime's own library). Returns what was so before.
+/// Enables or disables counting of the retains and releases that compiled code calls in the Swift
+/// runtime. Calls within the runtime library are not counted. Returns the previous setting.
 bool CMallocCount_countReferences(bool isOn);
 
-/// Opens the processor's counter of instructions in user space, for the calling thread. -1 if this
-/// machine has none or does not let us see it.
+/// Opens the CPU's user-space instruction counter for the calling thread. Returns -1 if the counter
+/// is unavailable or access is denied.
 int CMallocCount_openInstructions(void);
-/// Instructions so far; 0 with -1.
+/// Returns the instruction count so far, or 0 if `counter` is -1.
 uint64_t CMallocCount_readInstructions(int counter);
 
-/// Orders to callgrind, void outside of it: begin and end counting, and write what was counted
-/// since the last time under this name.
+/// Callgrind client requests, which do nothing outside callgrind: start and stop instrumentation,
+/// and dump the counts since the last dump under `name`.
 bool CMallocCount_isUnderCallgrind(void);
 void CMallocCount_startInstrumentation(void);
 void CMallocCount_stopInstrumentation(void);

@@ -1,7 +1,8 @@
 #ifndef APUS_COPENSSL_H
 #define APUS_COPENSSL_H
 
-// OpenSSL as Swift sees it: the headers, and functions for the names that are macros. No decisions.
+// Exposes OpenSSL to Swift: its headers, plus wrapper functions for its macros. The shims contain
+// no policy.
 
 #include <openssl/ssl.h>
 #include <openssl/err.h>

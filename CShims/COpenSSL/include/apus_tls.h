@@ -1,8 +1,8 @@
 #ifndef APUS_TLS_H
 #define APUS_TLS_H
 
-// TLS without sockets: a BIO that reads from bytes at hand and writes into a growing buffer, and
-// functions for the names of OpenSSL that are macros.
+// TLS without sockets: a BIO that reads from a caller-supplied buffer and writes to a growable
+// buffer, plus wrapper functions for OpenSSL's macros.
 
 #include <stddef.h>
 #include <stdint.h>
@@ -11,19 +11,19 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-// Where the BIOs of one loop read and write; the loop sets `in` before each call.
+// The buffers that all BIOs of one loop read and write. The loop sets `in` before each call.
 typedef struct apus_tls_pipe {
     // Bytes not yet read.
     const uint8_t *in;
     size_t in_count;
-    // Bytes written and not yet taken; grows up to `out_max`, beyond which writing fails.
+    // Output that has not been taken yet. It grows up to `out_max`, beyond which writes fail.
     uint8_t *out;
     size_t out_count;
     size_t out_capacity;
     size_t out_max;
 } apus_tls_pipe;
 
-// A new session of `context` whose BIO uses `pipe`, or null.
+// Creates a session of `context` whose BIO uses `pipe`. Returns null on failure.
 SSL *apus_tls_session(SSL_CTX *context, apus_tls_pipe *pipe);
 
 static inline void apus_tls_set_mode(SSL_CTX *context, long mode) {
@@ -82,19 +82,20 @@ static inline int apus_tls_name_count(const GENERAL_NAMES *names) {
     return sk_GENERAL_NAME_num(names);
 }
 
-// The type and the bytes of a name of type e-mail, DNS, URI or IP address; -1 for other types.
+// Returns the type of an email, DNS, URI or IP address name and gets its bytes. Returns -1 for
+// other types.
 int apus_tls_name(
     const GENERAL_NAMES *names, int index, const unsigned char **bytes, int *count);
 
 // Sets up HMAC-SHA256 for a ticket.
 int apus_tls_start_mac(EVP_MAC_CTX *mac, const uint8_t *key, size_t count);
 
-// RFC 2253, with characters beyond ASCII as they are.
+// The flags for printing a name in RFC 2253 format, with non-ASCII characters left unescaped.
 static inline unsigned long apus_tls_name_form(void) {
     return XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB;
 }
 
-// Bytes of what was written to a memory BIO.
+// Gets the contents of a memory BIO and returns their length.
 static inline long apus_tls_memory_contents(BIO *memory, char **bytes) {
     return BIO_get_mem_data(memory, bytes);
 }

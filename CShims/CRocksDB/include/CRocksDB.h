@@ -1,21 +1,22 @@
 #ifndef APUS_CROCKSDB_H
 #define APUS_CROCKSDB_H
 
-// The C interface of RocksDB, and the few loops over it that would cost Swift a call per row.
-// No decisions here.
+// RocksDB's C API, plus a few loops over it that would cost one call per row in Swift. The shims
+// contain no policy.
 
 #include <rocksdb/c.h>
 #include <stdint.h>
 #include <string.h>
 
-// Reads rows from the iterator into `bytes`, each as key length u32, value length u32, key, value,
-// lengths big-endian, until the room or the count is used up or the iterator's bound is reached.
+// The result of apus_rocks_read_rows, which copies rows from the iterator into `room` until the
+// buffer is full, `rows_max` is reached or the iterator ends. Each row is encoded as key length
+// u32, value length u32, key, value. The lengths are big-endian.
 struct apus_rocks_rows {
     uint64_t rows;
     uint64_t bytes;
     // Size of the next row if it did not fit, 0 otherwise.
     uint64_t next;
-    // No row follows inside the bounds.
+    // Set if there are no more rows within the iterator's bounds.
     uint8_t is_done;
 };
 

@@ -1,7 +1,8 @@
 import Base
 import Glibc
 
-/// What a received message is: ours or not, expected here or not, whole, new, in order, how late.
+/// Checks each received message: whether it belongs to this run, is expected by this subscriber, is
+/// intact, is new and is in order. Also records its latency.
 extension LoadWorker {
     @inline(__always)
     func isMeasured(_ intended: UInt64) -> Bool {
@@ -36,7 +37,7 @@ extension LoadWorker {
         if exchange.streamCount > 0 { recordProgress(Int(stamp.stream)) }
     }
 
-    /// Notes the message with its stream; false if it does not count as received.
+    /// Records the message in its stream's tracker. Returns false if it does not count as received.
     private func note(
         _ client: UnsafeMutablePointer<LoadClient>, _ group: UnsafeMutablePointer<GroupState>,
         _ stamp: MessageStamp
@@ -65,7 +66,8 @@ extension LoadWorker {
         return true
     }
 
-    /// Of a shared group each member must see each stream in order, whoever sees what.
+    /// Checks that a member of a shared group sees each stream in order, however the messages are
+    /// distributed.
     private func recordMember(
         _ client: UnsafeMutablePointer<LoadClient>, _ group: GroupState, _ stamp: MessageStamp
     ) {
@@ -91,7 +93,7 @@ extension LoadWorker {
 
     // MARK: Lag
 
-    /// Lets the stream's publisher know, wherever it lives.
+    /// Reports a received message to the stream's publisher, which may be on another loop.
     @inline(__always)
     private func recordProgress(_ stream: Int) {
         guard stream < exchange.streamCount else { return }
@@ -106,7 +108,7 @@ extension LoadWorker {
         }
     }
 
-    /// The loop of a stream's publisher, and the publisher's place there.
+    /// The loop of a stream's publisher, and the publisher's index on that loop.
     private func homeOfStream(_ stream: Int) -> (loop: Int, publisher: Int32) {
         for index in plan.groups.indices {
             let group = groups + index
@@ -121,7 +123,7 @@ extension LoadWorker {
         return (number, -1)
     }
 
-    /// Messages of a stream that all subscribers have received.
+    /// The number of messages of a stream received so far, summed over all subscribers.
     func receivedCount(_ stream: UInt32) -> UInt32 {
         var sum: UInt64 = 0
         for loop in 0..<plan.loops {

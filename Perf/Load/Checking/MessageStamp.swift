@@ -1,11 +1,13 @@
 import Base
 
-/// The first 16 bytes of every payload: who sent which message, and when it should have gone.
+/// The first 16 bytes of every payload. They identify the sender and the message, and hold the
+/// intended send time.
 ///
 /// ```
-///  intended time, ns of the boot clock (8) | sequence (4) | tag of the run (1) stream (3)
+///   intended time, boot clock ns (8) | sequence (4) | run tag (1) stream (3)
 /// ```
-/// The tag comes from the seed. With the time it tells what other runs left behind from ours.
+/// The tag is derived from the seed. Together with the time, it distinguishes this run's messages
+/// from those left behind by other runs.
 struct MessageStamp: Equatable {
     static let size = 16
     static let streamsMax = 1 << 24
@@ -22,7 +24,7 @@ struct MessageStamp: Equatable {
         destination.storeBytes(of: word.littleEndian, toByteOffset: 12, as: UInt32.self)
     }
 
-    /// Of at least `size` bytes.
+    /// Reads a stamp from memory of at least `size` bytes.
     init(_ position: UnsafeRawPointer) {
         intended = UInt64(littleEndian: position.loadUnaligned(as: UInt64.self))
         sequence = UInt32(
@@ -45,7 +47,7 @@ struct MessageStamp: Equatable {
         return UInt8(truncatingIfNeeded: random.next())
     }
 
-    /// What stands behind the stamp: the same in every message.
+    /// The payload bytes that follow the stamp. They are the same in every message.
     static func filling(_ count: Int, seed: UInt64) -> [UInt8] {
         var random = SeededRandom(seed: seed &+ 1)
         return (0..<max(count, size)).map { _ in UInt8(truncatingIfNeeded: random.next()) }

@@ -1,13 +1,16 @@
-/// Packet ids of QoS 2 messages that a subscriber has received and not yet seen released.
+/// The packet ids of QoS 2 messages that a subscriber has received and whose PUBREL has not arrived
+/// yet.
 ///
-/// Grows with the highest id the broker uses, to 8 KiB at most; nothing without QoS 2.
+/// A bit set that grows with the highest id that the broker uses, up to 8 KiB. Allocates nothing
+/// without QoS 2.
 package struct PacketIDBits {
     private var words: UnsafeMutablePointer<UInt64>?
     private var wordCount: UInt16 = 0
 
     package init() {}
 
-    /// False if the id was there already: the message is one that we know.
+    /// Returns false if the id was already in the set, which means that the message is a
+    /// redelivery.
     package mutating func insert(_ id: UInt16) -> Bool {
         let word = id >> 6
         if word >= wordCount { grow(word + 1) }

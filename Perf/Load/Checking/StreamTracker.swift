@@ -1,18 +1,21 @@
 import Base
 
-/// What one subscriber has of one stream: finds loss, repeats and wrong order, exactly.
+/// Tracks which messages of one stream one subscriber has received. Detects loss, duplicates and
+/// reordering exactly.
 ///
 /// ```
-///  0 ........ next - 1 | next ...        passed over and not seen: bits, none while all is well
+///   0 ........ next - 1 | next ...        a bit marks each skipped sequence not seen yet
 /// ```
-/// 24 bytes; the bits are allocated at the first gap. Bound: a gap of `gapMax` messages.
+/// Takes 24 bytes. The bit set is allocated at the first gap. A gap may span at most `gapMax`
+/// messages.
 package struct StreamTracker {
-    /// A jump beyond this is no loss but a broken message.
+    /// A larger jump in sequence numbers counts as a corrupt message, not as loss.
     package static let gapMax: UInt32 = 1 << 26
 
-    /// The sequence number behind the highest seen.
+    /// One more than the highest sequence number seen.
     private(set) var next: UInt32 = 0
-    /// Of the bits: the word of `missing[0]`, and how many words there are.
+    /// The index of the 64-bit word that `missing[0]` represents, and the number of words in
+    /// `missing`.
     private var firstWord: UInt32 = 0
     private var wordCount: UInt32 = 0
     private var missing: UnsafeMutablePointer<UInt64>?
@@ -20,9 +23,9 @@ package struct StreamTracker {
     package init() {}
 
     package enum Arrival {
-        /// The next one, or one behind a gap.
+        /// The next expected message, or one after a gap.
         case inOrder
-        /// It fills a gap: it was overtaken.
+        /// The message fills a gap, so a later one overtook it.
         case late
         case duplicate
         case impossible
@@ -50,7 +53,7 @@ package struct StreamTracker {
         return .late
     }
 
-    /// Messages seen at least once.
+    /// The number of messages seen at least once.
     package var distinctCount: Int { Int(next) - missingCount }
 
     package var missingCount: Int {
@@ -58,7 +61,8 @@ package struct StreamTracker {
         return (0..<Int(wordCount)).reduce(0) { $0 + missing[$1].nonzeroBitCount }
     }
 
-    /// Messages that both have seen: of a shared group, each must have gone to one.
+    /// The number of messages that both trackers have seen. In a shared group, each message must go
+    /// to only one member.
     package func overlap(with other: StreamTracker) -> Int {
         let end = min(next, other.next)
         return (0..<end).reduce(0) {

@@ -2,29 +2,31 @@ import Base
 import EventLoops
 import MQTT
 
-/// One client: a plain record in its loop's array, 80 bytes and no object.
+/// One client, stored as a plain 80-byte record in its loop's array.
 ///
 /// ```
 ///  idle -> opening -> (upgrading) -> greeting -> (subscribing) -> ready -> idle
 /// ```
 struct LoadClient {
     var connection = ConnectionID.none
-    /// When the step began that it is in, for the latencies of opening.
+    /// When the current phase began. Used for the connection setup latencies.
     var since: UInt64 = 0
     /// Index in its group.
     var index: Int32
     var group: Int16
     var phase = Phase.idle
     var attempts: UInt8 = 0
-    /// How often it became ready, or failed to: each time it goes to the next address.
+    /// The number of times that the client became ready or failed to. Each time it moves on to the
+    /// next broker address.
     var openings: UInt8 = 0
-    /// All of its filters were answered in this run: its session, if it is stored, has them.
+    /// Whether all of the client's filters were acknowledged in this run, so that a persistent
+    /// session still has them.
     var hasSubscribed = false
-    /// SUBACKs to come.
+    /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0
-    /// Its publisher, or -1.
+    /// The index of the client's publisher, or -1.
     var publisher: Int32 = -1
-    /// Its first tracker, or -1.
+    /// The index of the client's first tracker, or -1.
     var tracker: Int32 = -1
     var receivedIDs = PacketIDBits()
     var frames = ServerFrameWindow()
@@ -36,32 +38,36 @@ struct LoadClient {
         case handshake
         case subscribing
         case ready
-        /// We have asked for the end.
+        /// The generator has started to close the connection.
         case closing
     }
 }
 
-/// One publisher of a loop, beside its client's record.
+/// The publishing state of one client, stored separately from its `LoadClient` record.
 struct Publisher {
     var client: Int32
-    /// Place among all publishers of its group: decides its intended times.
+    /// The publisher's position among all publishers of its group. Determines its intended send
+    /// times.
     var ordinal: Int32
     var stream: UInt32
-    /// The next message of the stream; and the first of this round.
+    /// The sequence number of the stream's next message, and that of the first message of this
+    /// round.
     var sequence: UInt32 = 0
     var roundBase: UInt32 = 0
-    /// Messages without payload, which nobody checks.
+    /// The number of messages sent without payload, which are not checked.
     var uncounted: UInt32 = 0
-    /// Messages whose time has come (open loop) or that may go (closed loop).
+    /// The number of messages that are due (open loop) or may be sent (closed loop).
     var due: UInt32 = 0
     var isActive = false
-    /// The constant part of its packets, in the loop's templates; -1 if each is written anew.
+    /// The offset of the constant part of its packets in the loop's templates; -1 if each packet is
+    /// encoded from scratch.
     var template: Int32 = -1
     var packetSize: Int32 = 0
     var packetIDOffset: Int32 = 0
     var payloadOffset: Int32 = 0
     var window = PacketIDWindow()
-    /// QoS 0 with a lag: what was received when the window was last freed, and the last progress.
+    /// For QoS 0 with a lag limit: the messages written off when the window was last reset, and the
+    /// received count and time of the last progress.
     var lagBase: UInt32 = 0
     var lagSeen: UInt32 = 0
     var lagTime: UInt64 = 0

@@ -3,8 +3,8 @@ import EventLoops
 import MQTT
 import WebSocket
 
-/// Input: frames, packets, and what each asks for. Runs for every message received; nothing is
-/// allocated for PUBLISH and its acknowledgements.
+/// Input handling: decodes frames and packets, and responds to them. Runs for every received
+/// message, and allocates nothing for PUBLISH or its acknowledgements.
 extension LoadWorker {
     func accepted(
         _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress

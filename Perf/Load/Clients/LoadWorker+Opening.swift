@@ -3,9 +3,10 @@ import EventLoops
 import MQTT
 import WebSocket
 
-/// The life of a client: opening at a pace, greeting, subscribing, ending, trying again.
+/// The life cycle of a client: rate-limited connecting, the MQTT handshake, subscribing, closing
+/// and retrying.
 extension LoadWorker {
-    /// Opens the clients whose time has come, as many at once as the plan admits.
+    /// Opens the clients that are due, up to the plan's limit on concurrent connection attempts.
     func openDue(_ now: UInt64) {
         for number in plan.groups.indices {
             let group = groups + number
@@ -19,7 +20,8 @@ extension LoadWorker {
                     loop.requestTurn(by: Instant(nanoseconds: due))
                     break
                 }
-                // Its end is decided, and told before long.
+                // The previous connection is closing. Wait for its close event, which follows
+                // shortly.
                 if clients[position].phase == .closing {
                     loop.requestTurn()
                     break
@@ -30,7 +32,7 @@ extension LoadWorker {
         }
     }
 
-    /// A client is tried again, whatever else is being opened.
+    /// Retries a client, regardless of the limit on concurrent connection attempts.
     func reopen(_ position: Int) {
         if !state.pointee.isFinishing, clients[position].phase == .idle { open(position) }
     }
@@ -64,7 +66,7 @@ extension LoadWorker {
         if position >= 0 { failed(Int(position), "\(failure)") }
     }
 
-    /// The client did not become ready, or was lost.
+    /// Handles a client that failed to become ready or lost its connection.
     private func failed(_ position: Int, _ reason: String) {
         let client = clients + position
         if client.pointee.phase != .closing, client.pointee.phase != .ready {
@@ -88,14 +90,14 @@ extension LoadWorker {
             return
         }
         client.pointee.attempts += 1
-        // Spread by chance, so that clients that were lost together do not come back together.
+        // Add jitter, so that clients that were disconnected together do not reconnect together.
         let delay = plan.target.retryDelay.nanoseconds
         let chance = Int64(state.pointee.random.below(Int(max(delay, 1))))
         _ = loop.schedule(
             at: loop.now + .nanoseconds(delay / 2 + chance), token: UInt64(position))
     }
 
-    // MARK: Greeting
+    // MARK: Handshake
 
     func connected(_ connection: ConnectionID) {
         let position = Int(loop.slot(of: connection))
@@ -117,11 +119,11 @@ extension LoadWorker {
         }
     }
 
-    /// The server proves that it has read the key; that ours is always the same harms nobody.
+    /// The key only lets the server prove that it read the request, so a constant is harmless.
     private static let upgradeKey = Array("YXB1cy1wZXJmIGtleSAxMg==".utf8)
 
-    /// Bytes of the server's answer that were taken; nil while it is not whole. An answer that
-    /// refuses ends the connection.
+    /// Parses the response to the WebSocket upgrade. Returns the number of bytes consumed, or nil
+    /// while the response is incomplete. A rejection closes the connection.
     func takeUpgrade(
         _ client: UnsafeMutablePointer<LoadClient>, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int? {
@@ -161,7 +163,7 @@ extension LoadWorker {
         send(client) { packet.encode(into: &$0) }
     }
 
-    /// The broker's answer to CONNECT.
+    /// Handles CONNACK.
     func greeted(_ client: UnsafeMutablePointer<LoadClient>, _ packet: ConnackPacket) {
         guard client.pointee.phase == .handshake else {
             return refuse(client, "unexpected CONNACK")
@@ -176,7 +178,7 @@ extension LoadWorker {
         resetPublisher(client, receiveMaximum: Int(packet.properties.receiveMaximum))
         let group = plan.groups[Int(client.pointee.group)]
         let forgets = groups[Int(client.pointee.group)].forgets
-        // A session that an earlier run left may have other filters, or none.
+        // A session left by an earlier run may have different filters, or none.
         let isSubscribed = packet.sessionPresent && client.pointee.hasSubscribed
         if group.subscriptions.isEmpty || isSubscribed || forgets {
             return becomeReady(client)
@@ -197,7 +199,7 @@ extension LoadWorker {
 
     // MARK: Subscribing
 
-    /// Filters of one SUBSCRIBE.
+    /// The maximum number of filters in one SUBSCRIBE.
     private static let filtersMax = 50
 
     private func subscribe(_ client: UnsafeMutablePointer<LoadClient>, _ group: ClientGroup) {
@@ -242,7 +244,7 @@ extension LoadWorker {
         becomeReady(client)
     }
 
-    // MARK: Ending
+    // MARK: Closing
 
     func refuse(_ client: UnsafeMutablePointer<LoadClient>, _ reason: String) {
         state.pointee.counters.protocolErrors += 1
@@ -281,7 +283,8 @@ extension LoadWorker {
 
     // MARK: Pings
 
-    /// Once a second, a part of the clients, so that each pings in time.
+    /// Runs once a second and pings a fraction of the clients, so that each pings within its keep
+    /// alive.
     func pingSome() {
         let every = max(Int(plan.target.keepAlive) * 3 / 4, 1)
         for position in stride(from: state.pointee.pingTick, to: clientCount, by: every)
@@ -293,7 +296,7 @@ extension LoadWorker {
         _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.ping)
     }
 
-    /// Sends a packet that is not worth a form of its own.
+    /// Sends a packet through the scratch buffer. Used for packets that do not need a fast path.
     func send(
         _ client: UnsafeMutablePointer<LoadClient>, _ encode: (inout ByteWriter) -> Void
     ) {
@@ -307,7 +310,7 @@ extension LoadWorker {
         }
     }
 
-    /// Output of `count` bytes, written in place, in a frame of its own where frames are spoken.
+    /// Writes `count` bytes of output in place. Over WebSocket, they get a frame of their own.
     @inline(__always)
     func emit(
         _ client: UnsafeMutablePointer<LoadClient>, _ count: Int,
@@ -325,13 +328,14 @@ extension LoadWorker {
         loop.commitOutput(connection, header + count)
     }
 
-    /// Room in the connection's output, until it is committed.
+    /// Claims memory in the connection's output. The memory is valid until it is committed.
     @inline(__always)
     func room(_ connection: ConnectionID, _ count: Int) -> UnsafeMutableRawPointer {
         loop.claimOutput(connection, atLeast: count).baseAddress.unsafelyUnwrapped
     }
 
-    /// A client's masks stay the same: unmasking costs the broker the same with any.
+    /// Each client uses a constant mask. The broker's cost of unmasking does not depend on the
+    /// value.
     @inline(__always)
     func mask(_ client: UnsafeMutablePointer<LoadClient>) -> UInt32 {
         UInt32(truncatingIfNeeded: client.pointee.index) &* 0x9E37_79B1 | 1

@@ -1,13 +1,13 @@
 import Base
 import WebSocket
 
-/// Turns the frames of a WebSocket server into plain bytes, in place: the client's counterpart of
-/// `FrameDecoder`, for servers that frame correctly or are cut off.
+/// Decodes a WebSocket server's frames into plain bytes, in place. This is the client-side
+/// counterpart of `FrameDecoder`. A server that frames incorrectly is disconnected.
 ///
-/// A plain value in the client's record; see `PlainWindow` for how the buffer is used.
+/// Stored by value in the client's record. See `PlainWindow` for how the buffer is used.
 package struct ServerFrameWindow {
     private var window = PlainWindow()
-    /// Payload bytes of the open frame still to come.
+    /// The number of payload bytes of the current frame that have not arrived yet.
     private var remaining: UInt32 = 0
 
     package init() {}
@@ -21,7 +21,7 @@ package struct ServerFrameWindow {
 
     package var plainCount: Int { Int(window.plain) }
 
-    /// To be called until it is exhausted, with the same bytes.
+    /// Call repeatedly with the same buffer until it returns `exhausted`.
     package mutating func decode(_ buffer: UnsafeMutableRawBufferPointer) -> Event {
         guard let base = buffer.baseAddress else { return .exhausted }
         while true {
@@ -36,7 +36,7 @@ package struct ServerFrameWindow {
             guard remaining == 0, buffer.count - read >= 2 else { return .exhausted }
             let first = buffer[read]
             let second = buffer[read + 1]
-            // Servers do not mask; no extension was asked for.
+            // Servers do not mask frames, and no extension was requested.
             guard second < 0x80, first & 0x70 == 0 else { return .fault }
             guard let (header, payload) = Self.size(buffer, read) else { return .exhausted }
             guard payload < 1 << 31 else { return .fault }
@@ -57,7 +57,8 @@ package struct ServerFrameWindow {
         }
     }
 
-    /// The client took `consumed` plain bytes: how many to drop from the front.
+    /// Records that the client consumed `consumed` plain bytes. Returns the number of bytes to drop
+    /// from the front of the buffer.
     package mutating func settle(_ buffer: UnsafeMutableRawBufferPointer, consumed: Int) -> Int {
         window.settle(buffer, consumed: consumed)
     }
@@ -75,16 +76,16 @@ package struct ServerFrameWindow {
     }
 }
 
-/// Frames of a client around packets that are written in place.
+/// Wraps packets that are written in place in WebSocket client frames.
 enum ClientFraming {
     static let headerMax = 14
 
-    /// Bytes in front of a payload.
+    /// The size of the frame header for a payload of this size.
     static func headerSize(_ payload: Int) -> Int {
         payload < 126 ? 6 : payload <= 0xFFFF ? 8 : 14
     }
 
-    /// Writes the header and masks the payload that stands behind it.
+    /// Writes the frame header and masks the payload that follows it.
     static func finish(_ position: UnsafeMutableRawPointer, payload: Int, mask: UInt32) {
         position.storeBytes(of: 0x82, as: UInt8.self)
         let size = headerSize(payload)

@@ -2,10 +2,10 @@ import Base
 import Glibc
 import PerfReport
 
-/// Asks an Apus broker's admin port what its own tables hold, by owner: what the kernel cannot
-/// know. Blocking, and used only before and after a run.
+/// Reads from an Apus broker's admin port how much memory its tables use, by owner. The kernel
+/// cannot provide this breakdown. The calls block, so they are made only before and after a run.
 package struct AdminProbe: Sendable {
-    /// Largest page that is read.
+    /// The maximum size of the metrics page that is read.
     private static let pageBytesMax = 4 << 20
     private static let timeoutSeconds = 5
 
@@ -17,7 +17,7 @@ package struct AdminProbe: Sendable {
         self.port = port
     }
 
-    /// `127.0.0.1:8091`; nil for anything else.
+    /// Parses an address such as `127.0.0.1:8091`. Returns nil for any other format.
     package init?(_ text: String) {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count == 2, let address = IPAddress(String(parts[0])), address.isV4,
@@ -26,10 +26,10 @@ package struct AdminProbe: Sendable {
         self.init(address: address, port: port)
     }
 
-    /// Bytes by owner; none if the broker does not say.
+    /// Bytes by owner; empty if the broker does not report them.
     package func memory() -> [String: Int] { page().map(Self.parse) ?? [:] }
 
-    /// Lines like `apus_memory_bytes{owner="sessions"} 4096`.
+    /// Parses lines like `apus_memory_bytes{owner="sessions"} 4096`.
     package static func parse(_ page: String) -> [String: Int] {
         let start = #"apus_memory_bytes{owner=""#
         var owners: [String: Int] = [:]
@@ -43,8 +43,8 @@ package struct AdminProbe: Sendable {
         return owners
     }
 
-    /// What each owner has more than before, and what of the process's growth, if it is known, none
-    /// has.
+    /// Returns the growth of each owner. If the growth of the process is known, adds a row for the
+    /// part that no owner accounts for.
     package static func growth(
         from before: [String: Int], to after: [String: Int], ofProcess process: Int?
     ) -> [OwnerBytes] {
@@ -64,7 +64,7 @@ package struct AdminProbe: Sendable {
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, size)
         setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout, size)
         guard isConnected(descriptor) else { return nil }
-        // A broker without API keys wants to be called by its loopback address.
+        // A broker without API keys requires its loopback address in the Host header.
         let host = "\(address):\(port)"
         let request = Array(
             "GET /metrics HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n\r\n".utf8)

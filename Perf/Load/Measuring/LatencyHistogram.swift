@@ -1,7 +1,7 @@
 import Histogram
 
-/// Latencies in nanoseconds, in HdrHistogram's buckets: three significant digits from 100 ns to an
-/// hour, so a recorded value is off by a thousandth at most. Nothing is allocated by `record`.
+/// Latencies in nanoseconds, in HdrHistogram buckets with three significant digits from 100 ns to
+/// one hour. A recorded value is therefore accurate to 0.1 %. `record` does not allocate.
 package struct LatencyHistogram: Sendable {
     private var histogram: Histogram<UInt64>
     private static let nanosecondsMax: UInt64 = 3_600_000_000_000
@@ -28,7 +28,7 @@ package struct LatencyHistogram: Sendable {
     package var mean: Double { count > 0 ? histogram.mean / 1_000 : 0 }
     package var max: Double { count > 0 ? Double(histogram.max) / 1_000 : 0 }
 
-    /// Microseconds at a percentile of 0 to 100.
+    /// The latency in microseconds at a percentile between 0 and 100.
     package func value(at percentile: Double) -> Double {
         count > 0 ? Double(histogram.valueAtPercentile(percentile)) / 1_000 : 0
     }

@@ -2,11 +2,11 @@ import Base
 import Glibc
 import PerfReport
 
-/// Where the memory of processes lies, as the kernel names it: heap, other anonymous memory,
-/// stacks, files.
+/// Breaks down the memory of processes by the kernel's mapping types: heap, other anonymous memory,
+/// stacks and files.
 ///
-/// What the kernel keeps for sockets belongs to no process: it is read from `/proc/net/sockstat`,
-/// for all sockets of the machine, ours included.
+/// Kernel memory for sockets belongs to no process. It is read from `/proc/net/sockstat` and covers
+/// all sockets on the host, including the generator's.
 package enum MemoryOwners {
     package static func read(_ pids: [Int32]) -> [String: Int] {
         var owners: [String: Int] = [:]
@@ -42,7 +42,7 @@ package enum MemoryOwners {
         return mapping.isEmpty ? "mapped memory" : "files"
     }
 
-    /// `TCP: inuse 9 orphan 0 tw 0 alloc 12 mem 3`
+    /// Parses the `mem` field of a line like `TCP: inuse 9 orphan 0 tw 0 alloc 12 mem 3`.
     package static func socketPages(_ sockstat: String) -> Int? {
         guard let line = sockstat.split(separator: "\n").first(where: { $0.hasPrefix("TCP:") })
         else { return nil }
@@ -60,15 +60,15 @@ package enum MemoryOwners {
     }
 }
 
-/// A file of the kernel, read to its end: its size is not known before.
+/// Reads files in `/proc`. They are read to the end, because their size is not known in advance.
 enum ProcFile {
     static func text(_ path: String) -> String? {
         (try? FileBytes.read(path)).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// Clock ticks in user and in kernel mode, of a `stat` of a process or a thread.
+    /// Reads the user and kernel mode clock ticks from the `stat` file of a process or thread.
     static func ticks(_ path: String) -> (user: Double, system: Double)? {
-        // The name may hold anything, and ends at the last parenthesis.
+        // The process name may contain any character. It ends at the last parenthesis.
         guard let text = Self.text(path), let end = text.lastIndex(of: ")") else { return nil }
         let fields = text[end...].split(separator: " ")
         guard fields.count > 13, let user = Double(fields[12]), let system = Double(fields[13])

@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
 
-/// Reads what processes use: the broker's, given by number, and our own.
+/// Reads the resource usage of processes by PID: those of the broker, or the generator itself.
 package struct ProcessProbe: Sendable {
     package let pids: [Int32]
 
@@ -11,7 +11,8 @@ package struct ProcessProbe: Sendable {
 
     package var isEmpty: Bool { pids.isEmpty }
 
-    /// CPU time of all threads, in seconds, to the nanosecond; zero for processes that are gone.
+    /// The CPU time of all threads in seconds, with nanosecond resolution. Processes that have
+    /// exited count as zero.
     package var cpuSeconds: Double {
         pids.reduce(0) { sum, pid in
             var clock = clockid_t()
@@ -23,7 +24,8 @@ package struct ProcessProbe: Sendable {
         }
     }
 
-    /// Clock ticks in user and in kernel mode: for the share of each, not for time.
+    /// Clock ticks in user and kernel mode. Use them for the ratio between the two, not as a
+    /// measure of time.
     package var ticks: (user: Double, system: Double) {
         var user = 0.0
         var system = 0.0
@@ -35,7 +37,8 @@ package struct ProcessProbe: Sendable {
         return (user, system)
     }
 
-    /// Bytes resident, shared pages divided among those who share them; nil if none can be read.
+    /// The proportional set size in bytes: resident memory, with shared pages divided among the
+    /// processes that share them. Nil if no process can be read.
     package var memoryBytes: Int? {
         var sum: Int?
         for pid in pids {
@@ -48,7 +51,7 @@ package struct ProcessProbe: Sendable {
         return sum
     }
 
-    /// Bytes that the processes have had written to disk so far; nil if they may not be asked.
+    /// The bytes that the processes have written to disk so far; nil if the counter cannot be read.
     package var diskBytes: Int? {
         var sum: Int?
         for pid in pids {
@@ -66,13 +69,14 @@ package struct ProcessProbe: Sendable {
     /// Whether every process can be read.
     package var isReadable: Bool { pids.allSatisfy { Self.read("/proc/\($0)/stat") != nil } }
 
-    /// Whether there are processes, and all are there still: else what they used is not known.
+    /// Whether there is at least one process and all of them still exist. Otherwise their usage is
+    /// unknown.
     package var isWhole: Bool { !isEmpty && isReadable }
 
     private static func read(_ path: String) -> String? { ProcFile.text(path) }
 }
 
-/// CPU time of a process over a span.
+/// Measures the CPU time of a process over an interval.
 package struct CPUSpan: Sendable {
     private let probe: ProcessProbe
     private let seconds: Double
@@ -84,11 +88,11 @@ package struct CPUSpan: Sendable {
         ticks = probe.ticks
     }
 
-    /// Ticks below which the kernel's part is a guess.
+    /// With fewer ticks than this, the kernel's share is unreliable.
     private static let ticksMin = 20.0
 
-    /// Since the span began: in all, and the kernel's part of it; 0 if it is not known because the
-    /// span was short (the kernel divides time by ticks of 10 ms).
+    /// Returns the total CPU time since the interval began, and the kernel's share of it. The share
+    /// is 0 if the interval was too short to tell, because the kernel accounts in ticks of 10 ms.
     package func elapsed() -> (seconds: Double, systemShare: Double) {
         let now = probe.ticks
         let user = now.user - ticks.user

@@ -1,9 +1,9 @@
 import Foundation
 
-/// Counts the system calls of processes with `perf stat`, where the machine allows it.
+/// Counts the system calls of processes with `perf stat`, if the host allows it.
 ///
-/// Counting costs the broker time at each call, so it has a span of its own, apart from the one in
-/// which CPU time is measured.
+/// Counting adds overhead to each of the broker's system calls, so it runs in a separate interval
+/// from the CPU time measurement.
 package enum SystemCallProbe {
     package enum Outcome: Sendable, Equatable {
         case perSecond(Double)
@@ -27,7 +27,8 @@ package enum SystemCallProbe {
         return parse(String(decoding: bytes, as: UTF8.self))
     }
 
-    /// A line such as `120,,raw_syscalls:sys_enter,...`, or what perf has against it.
+    /// Parses a line such as `120,,raw_syscalls:sys_enter,...`, or else returns perf's error
+    /// message.
     package static func parse(_ text: String) -> Outcome {
         for line in text.split(separator: "\n") {
             let fields = line.split(separator: ",", omittingEmptySubsequences: false)

@@ -1,19 +1,20 @@
 import Foundation
 
-/// CPU time of each thread of this process over a span.
+/// Measures the CPU time of each thread of this process over an interval.
 ///
-/// A loop of the generator is a thread: it is the limit once it has no time left, however idle the
+/// Each loop of the generator is one thread. A saturated loop is the bottleneck, however idle the
 /// other loops are.
 package struct ThreadSpan: Sendable {
-    /// By thread, in clock ticks.
+    /// Clock ticks by thread at the start of the interval.
     private let ticks: [String: Double]
     private static let ticksPerSecond = 100.0
-    /// Below it a tick more or less decides too much.
+    /// With fewer ticks than this, the error of one tick is too large.
     private static let ticksMin = 20.0
 
     package init(_ ticks: [String: Double] = ThreadSpan.ticksNow()) { self.ticks = ticks }
 
-    /// The busiest thread since the span began, so many seconds ago; none after a short span.
+    /// Returns the usage of the busiest thread over the interval, which lasted `seconds`. Returns
+    /// zero usage if the interval was too short.
     package func busiest(
         seconds: Double, _ now: [String: Double] = ThreadSpan.ticksNow()
     ) -> BusiestThread {
@@ -38,7 +39,7 @@ package struct ThreadSpan: Sendable {
 package struct BusiestThread: Sendable {
     package var cores = 0.0
 
-    /// The generator, not the broker, may have been the limit.
+    /// Whether the generator, not the broker, may have been the bottleneck.
     package var isLimit: Bool { cores > 0.9 }
 
     var warning: String? {

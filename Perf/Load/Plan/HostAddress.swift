@@ -1,7 +1,7 @@
 import Base
 import Glibc
 
-/// The address of a host: written out, or as the system's resolver knows it.
+/// Resolves a host, given as a literal address or as a name for the system's resolver.
 package enum HostAddress {
     package static func resolve(_ host: String) throws -> IPAddress {
         if let address = IPAddress(host) { return address }

@@ -2,20 +2,20 @@ import Base
 import EventLoops
 import MQTT
 
-/// Everything that a run does, as values: the broker, the groups of clients, the limits.
+/// The complete description of a run: the broker, the client groups and the limits.
 ///
-/// Scenarios make one from a command line; the loops carry it out and change nothing in it.
+/// Scenarios build a plan from the command line. The loops execute it and never modify it.
 package struct LoadPlan: Sendable {
     package var target: TargetOptions
     package var groups: [ClientGroup]
     package var loops = 1
     package var poller = PollerKind.epoll
-    /// Decides ids, random topics, phases and the order of chance; equal seeds give equal runs.
+    /// Seeds ids, random topics, phases and all other random choices. Equal seeds give equal runs.
     package var seed: UInt64 = 1
-    /// Connections being opened at once, on each loop. Above a broker's listen backlog the kernel
-    /// drops requests and repeats them a second later.
+    /// The maximum number of concurrent connection attempts on each loop. Beyond a broker's listen
+    /// backlog, the kernel drops connection requests and retries them a second later.
     package var openingMax = 64
-    /// Bytes that wait for a socket before its publisher pauses.
+    /// The number of unsent bytes on a socket at which its publisher pauses.
     package var outputMax = 32 * 1024
     /// Whether payloads are compared byte by byte.
     package var comparesPayload = true
@@ -25,19 +25,19 @@ package struct LoadPlan: Sendable {
         self.groups = groups
     }
 
-    /// The size of every payload, if all publishers agree on it.
+    /// The size of every payload, if all publishers use the same size.
     var payloadBytes: Int? {
         let sizes = Set(groups.compactMap { $0.publishing?.payloadBytes })
         return sizes.count == 1 ? sizes.first.map { max($0, MessageStamp.size) } : nil
     }
 
-    /// Streams of all groups: one per publisher.
+    /// The number of streams in all groups. Each publisher has one.
     package var streamCount: Int {
         groups.map { $0.publishing.map { $0.firstStream + $0.streams } ?? 0 }.max() ?? 0
     }
 
-    /// Whether the group must lose nothing of a stream, since both sides asked for QoS 1 or 2. Of a
-    /// publisher elsewhere only the subscriber's side is known.
+    /// Whether the group must receive every message of a stream, because both sides use QoS 1 or 2.
+    /// For an external publisher, only the subscriber's QoS is known.
     func promises(_ stream: Int, to group: Int) -> Bool {
         let publishing = groups.compactMap(\.publishing).first {
             stream >= $0.firstStream && stream < $0.firstStream + $0.streams
@@ -47,15 +47,15 @@ package struct LoadPlan: Sendable {
     }
 }
 
-/// The broker under test, and how clients come to it.
+/// The broker under test, and how clients connect to it.
 package struct TargetOptions: Sendable {
-    /// Clients take them in turn: nodes of a cluster.
+    /// The addresses of a cluster's nodes. Clients use them round-robin.
     package var addresses: [ListenerAddress]
-    /// Our own addresses, taken in turn; empty for the kernel's choice.
+    /// Local source addresses, used round-robin. If empty, the kernel chooses.
     package var sources: [IPAddress] = []
-    /// Seals connections.
+    /// If set, connections use TLS.
     package var tls: TLSClientOptions?
-    /// What the server's certificate must bear.
+    /// The name that the server's certificate must contain.
     package var serverName = "localhost"
     /// The path of a WebSocket; nil for plain MQTT.
     package var webSocketPath: String?
@@ -65,7 +65,7 @@ package struct TargetOptions: Sendable {
     /// Seconds; 0 for none.
     package var keepAlive: UInt16 = 300
     package var connectTimeout = Duration.seconds(10)
-    /// How often a connection that could not be opened, or was lost, is opened again.
+    /// The number of reconnect attempts after a connection fails to open or is lost.
     package var retries = 0
     package var retryDelay = Duration.seconds(1)
 
@@ -81,7 +81,7 @@ package struct TargetOptions: Sendable {
     }
 }
 
-/// Clients of one kind. Client `i` of a group lives on loop `i` modulo the number of loops.
+/// Clients of one kind. Client `i` of a group runs on loop `i` modulo the number of loops.
 package struct ClientGroup: Sendable {
     package var name: String
     package var count: Int
@@ -89,12 +89,12 @@ package struct ClientGroup: Sendable {
     package var firstNumber = 1
     package var clientID: TextPattern
     package var cleanStart = true
-    /// Seconds, MQTT 5.
+    /// The MQTT 5 session expiry interval in seconds.
     package var sessionExpiry: UInt32 = 0
     package var subscriptions: [SubscribePlan] = []
     package var publishing: PublishPlan?
     package var expectation = StreamExpectation.anything
-    /// For messages of one publisher on many topics, whose order nobody promises.
+    /// Set if one publisher sends to many topics, because order across topics is not guaranteed.
     package var ignoresOrder = false
 
     package init(name: String, count: Int, clientID: TextPattern) {
@@ -104,11 +104,11 @@ package struct ClientGroup: Sendable {
     }
 }
 
-/// A filter of each client of a group.
+/// A filter that each client of a group subscribes to.
 package struct SubscribePlan: Sendable {
     package var filter: TextPattern
     package var qos: QoS
-    /// `filter` is written so often, with `%s` counting from 0: many subscriptions each.
+    /// The number of subscriptions that each client makes from `filter`, with `%s` counting from 0.
     package var repeats = 1
 
     package init(filter: TextPattern, qos: QoS) {
@@ -124,13 +124,14 @@ package struct PublishPlan: Sendable {
     package var retain = false
     /// At least `MessageStamp.size`.
     package var payloadBytes = 64
-    /// QoS 1 and 2: messages without their last acknowledgement.
+    /// For QoS 1 and 2: the maximum number of messages in flight.
     package var window = 100
-    /// QoS 0: messages that were sent and not received yet; 0 for no bound.
+    /// For QoS 0: the maximum number of messages that were sent but not yet received; 0 for no
+    /// limit.
     package var lag = 0
-    /// Deliveries of each message, for `lag`.
+    /// The number of deliveries of each message. Used to compute `lag`.
     package var copies = 1
-    /// The first client's stream; the others follow.
+    /// The stream of the first client. The other clients use the following numbers.
     package var firstStream = 0
     /// The number of clients in the group.
     package var streams: Int
@@ -142,18 +143,19 @@ package struct PublishPlan: Sendable {
     }
 }
 
-/// Which streams a subscriber must receive, counted from a first one. What it must not receive is
-/// counted as misrouted.
+/// The streams that a subscriber must receive, counted from `first`. A message from any other
+/// stream is counted as misrouted.
 package enum StreamExpectation: Sendable, Equatable {
-    /// Only the form of what comes is checked: for publishers elsewhere.
+    /// Only the format of each message is checked. Used with external publishers.
     case anything
-    /// The stream of the client's own index.
+    /// The stream that has the client's own index.
     case own(first: Int)
-    /// All of so many streams.
+    /// All `streams` streams.
     case every(first: Int, streams: Int)
-    /// Streams are dealt out: every `among`-th, beginning with the client's index.
+    /// The streams are distributed round-robin: every `among`-th, beginning with the client's
+    /// index.
     case dealt(first: Int, streams: Int, among: Int)
-    /// Each message to one client of the group.
+    /// Each message goes to one client of the group.
     case shared(first: Int, streams: Int)
 }
 
@@ -161,11 +163,13 @@ package enum StreamExpectation: Sendable, Equatable {
 package struct PublishRound: Sendable {
     /// Intended time of the first message.
     package var start: Instant
-    /// Messages of all publishers together; 0 for as many as windows, lag and sockets admit.
+    /// Messages per second of all publishers together; 0 for as many as windows, lag and sockets
+    /// allow.
     package var perSecond: Double
-    /// Messages of each publisher.
+    /// The maximum number of messages per publisher.
     package var countMax: UInt32
-    /// Messages without payload: they clear what is retained, and nobody checks them.
+    /// Whether the messages have no payload. Such messages clear retained messages and are not
+    /// checked.
     package var isEmpty = false
 
     package init(start: Instant, perSecond: Double, countMax: UInt32 = .max) {

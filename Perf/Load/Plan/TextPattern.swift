@@ -1,14 +1,15 @@
 import Base
 
-/// A client id, topic or filter with places to fill in, in emqtt_bench's notation.
+/// A client id, topic or filter with placeholders, in emqtt_bench's notation.
 ///
-/// `%i` number of the client, `%c` its client id, `%u` its user name, `%s` number of the message in
-/// its round, from 0, `%rand_N` a number from 1 to N. Anything else stands for itself.
+/// `%i` is the client's number, `%c` its client id and `%u` its user name. `%s` is the number of
+/// the message in its round, from 0. `%rand_N` is a random number from 1 to N. Other text is
+/// literal.
 package struct TextPattern: Sendable, Equatable {
     enum Part: Sendable, Equatable {
         case literal([UInt8])
         case number
-        /// The number's rest by a divisor: how scenarios spread clients over groups.
+        /// The client's number modulo a divisor. Scenarios use it to spread clients over groups.
         case numberModulo(Int)
         case clientID
         case username
@@ -37,7 +38,7 @@ package struct TextPattern: Sendable, Equatable {
         self.parts = parts
     }
 
-    /// The place at the front of the text, and how many bytes name it.
+    /// Returns the placeholder at the start of the text and its length in bytes.
     private static func position(_ text: ArraySlice<UInt8>) -> (Part, Int)? {
         guard text.count >= 2 else { return nil }
         switch text[text.startIndex + 1] {
@@ -68,10 +69,10 @@ package struct TextPattern: Sendable, Equatable {
         }
     }
 
-    /// Whether a client id or user name has to be written first.
+    /// Whether the pattern needs the client id or user name, which must then be generated first.
     var usesNames: Bool { parts.contains(.clientID) || parts.contains(.username) }
 
-    /// Appends the text. Nothing is allocated but what the writer needs to grow.
+    /// Appends the expanded text. Allocates only if the writer has to grow.
     package func write(
         _ values: PatternValues, _ random: inout SeededRandom, into writer: inout ByteWriter
     ) {
@@ -89,7 +90,7 @@ package struct TextPattern: Sendable, Equatable {
         }
     }
 
-    /// The text as bytes of its own.
+    /// Returns the expanded text as a new array.
     package func text(_ values: PatternValues, _ random: inout SeededRandom) -> [UInt8] {
         var writer = ByteWriter()
         write(values, &random, into: &writer)
@@ -97,7 +98,7 @@ package struct TextPattern: Sendable, Equatable {
     }
 }
 
-/// What is filled in.
+/// The values for a pattern's placeholders.
 package struct PatternValues: Sendable {
     package var number: Int
     package var clientID: [UInt8] = []

@@ -1,39 +1,42 @@
 import Base
 
-/// What the main thread asks of every loop.
+/// A command from the main thread to every loop.
 enum LoadCommand: Sendable {
-    /// Opens the group's clients that are not open: so many a second over all loops, 0 for at
-    /// once. If sessions are to be forgotten, they begin anew and subscribe to nothing.
+    /// Opens the group's clients that are not open, at `perSecond` over all loops, or immediately
+    /// if that is 0. With `forgets`, the clients start clean sessions and subscribe to nothing,
+    /// which deletes their persistent sessions.
     case open(group: Int, perSecond: Double, start: Instant, forgets: Bool)
     case publish(group: Int, PublishRound)
-    /// Publishers stop; what is in flight may still be acknowledged.
+    /// Stops the publishers. Messages in flight may still be acknowledged.
     case pause(group: Int)
-    /// Latencies of messages intended for this span count.
+    /// Records the latencies of messages whose intended time is in this interval.
     case measure(from: Instant, until: Instant)
-    /// The latencies since the last time are handed over.
+    /// Hands over the latencies recorded since the last sample.
     case sample
-    /// Ends the group's connections: with DISCONNECT, or without a word.
+    /// Closes the group's connections, with DISCONNECT or abruptly without it.
     case close(group: Int, isAbrupt: Bool)
     case finish
 }
 
-/// What loops and the main thread share of a run.
+/// The state of a run that the loops and the main thread share.
 ///
-/// Commands travel by number in a loop's mail and are looked up here; counters are published at
-/// the end of each turn; latencies of a second, and the states of ended loops, are handed over
-/// whole. Held by the main thread and by every loop.
+/// Commands are stored here, and mail tells a loop to fetch them. Counters are published at the end
+/// of each turn. Per-second latencies and the results of finished loops are handed over as whole
+/// values. The main thread and every loop hold a reference.
 final class LoadExchange: @unchecked Sendable {
-    // All fields are constants that guard themselves: locks off the data plane, atomic cells on it.
+    // All fields are constants with their own synchronization: locks off the data plane, atomic
+    // cells on it.
     let commands = Guarded<[LoadCommand]>([])
     let samples = Guarded<SampleBox>(SampleBox())
     let results = Guarded<[LoopResult]>([])
-    /// Failures in words, with how often each came.
+    /// Failure messages, with the number of occurrences of each.
     let failures = Guarded<[String: Int]>([:])
     let counters: AtomicCells
-    /// Received messages by loop and stream, for lag windows that cross loops.
+    /// The number of received messages by loop and stream, for lag windows that span loops.
     let progress: AtomicCells
     let streamCount: Int
-    /// Messages intended for an earlier time are those of an earlier run, though its seed was ours.
+    /// A message with an earlier intended time belongs to an earlier run, even if that run used the
+    /// same seed.
     let firstIntended: UInt64
     static let counterStride = (LoadCounters.wordCount + 15) & ~7
     static let failureKindsMax = 64
@@ -53,31 +56,31 @@ final class LoadExchange: @unchecked Sendable {
     }
 }
 
-/// Latencies since the last sample, and how many loops have handed theirs over.
+/// The latencies since the last sample, and the number of loops that have contributed theirs.
 struct SampleBox: Sendable {
     var latency = LatencyHistogram(.two)
     var loops = 0
 }
 
-/// What a loop leaves behind: its trackers, its streams and its latencies.
+/// The final results of a loop: its trackers, its streams and its latencies.
 struct LoopResult: @unchecked Sendable {
-    // Pointers to trackers that no loop touches any more: the main thread reads and frees them.
+    // The trackers hold pointers that no loop uses any more. The main thread reads and frees them.
     var counters = LoadCounters()
     var latency = LatencyHistogram()
     var acknowledgement = LatencyHistogram()
     var sendDelay = LatencyHistogram()
-    /// From the first packet of TCP to an open connection (TLS included), from CONNECT to CONNACK,
-    /// from the first SUBSCRIBE to the last SUBACK.
+    /// Connection setup latencies: from the first TCP packet to an open connection (including TLS),
+    /// from CONNECT to CONNACK, and from the first SUBSCRIBE to the last SUBACK.
     var opening = LatencyHistogram(.two)
     var connack = LatencyHistogram(.two)
     var suback = LatencyHistogram(.two)
-    /// Messages sent by stream, of this loop's publishers.
+    /// The number of messages that this loop's publishers sent, by stream.
     var sent: [(stream: Int, count: UInt32)] = []
     var trackers: [TrackedStream] = []
     var loopCounters: (turns: UInt64, reads: UInt64, sends: UInt64) = (0, 0, 0)
 }
 
-/// One subscriber's tracker of one stream; of a shared group, one loop's.
+/// The tracker of one stream for one subscriber, or for one loop's members of a shared group.
 struct TrackedStream {
     var stream: Int
     var isShared: Bool

@@ -1,28 +1,28 @@
 import Base
 
-/// What the clients of one loop have done since the start: read on its thread, and published for
-/// the main thread once per turn.
+/// Cumulative counters for the clients of one loop. They are accessed on the loop's thread and
+/// published to the main thread once per turn.
 package struct LoadCounters: Sendable, Equatable {
     /// Clients whose connection is open and whose subscriptions are granted.
     package var ready: UInt64 = 0
-    /// Times that a client became ready; connections that could not be opened, and that were lost
-    /// without our doing.
+    /// The number of times that a client became ready, of connections that failed to open, and of
+    /// connections that were lost unexpectedly.
     package var opened: UInt64 = 0
     package var openFailures: UInt64 = 0
     package var lost: UInt64 = 0
-    /// Clients that are not tried again.
+    /// Clients that have used up their retries.
     package var abandoned: UInt64 = 0
     package var sessionsPresent: UInt64 = 0
     package var subscriptions: UInt64 = 0
     package var subscriptionsRefused: UInt64 = 0
     package var sent: UInt64 = 0
-    /// Messages of the span measured that were due and had not gone when publishing ended.
+    /// Messages in the measured interval that were due but still unsent when publishing ended.
     package var unsent: UInt64 = 0
-    /// QoS 1 and 2: publishes with their last acknowledgement.
+    /// QoS 1 and 2 publishes that have received their final acknowledgement.
     package var acknowledged: UInt64 = 0
-    /// QoS 1 and 2: publishes without it, on connections that have not ended.
+    /// QoS 1 and 2 publishes that are still in flight on open connections.
     package var unacknowledged: UInt64 = 0
-    /// Publishes that an acknowledgement refused.
+    /// Publishes that were acknowledged with a failure code.
     package var refused: UInt64 = 0
     package var received: UInt64 = 0
     package var receivedBytes: UInt64 = 0
@@ -31,12 +31,12 @@ package struct LoadCounters: Sendable, Equatable {
     package var late: UInt64 = 0
     package var misrouted: UInt64 = 0
     package var corrupt: UInt64 = 0
-    /// Messages that are not of this run.
+    /// Messages that do not belong to this run.
     package var foreign: UInt64 = 0
-    /// QoS 2 messages sent again before they were released: no duplicates.
+    /// QoS 2 messages that were resent before their PUBREL. They do not count as duplicates.
     package var redelivered: UInt64 = 0
     package var protocolErrors: UInt64 = 0
-    /// Times that a lag window was freed because nothing came any more.
+    /// The number of times that a lag window was reset because no more messages arrived.
     package var lagResets: UInt64 = 0
     package var pings: UInt64 = 0
 
@@ -53,7 +53,7 @@ package struct LoadCounters: Sendable, Equatable {
         }
     }
 
-    /// The sum over loops, each as of its last turn.
+    /// The sum over all loops, each as of its last turn.
     static func sum(_ cells: borrowing AtomicCells, loops: Int, stride: Int) -> LoadCounters {
         var sum = LoadCounters()
         withUnsafeMutableBytes(of: &sum) { bytes in

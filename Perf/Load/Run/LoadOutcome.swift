@@ -1,6 +1,6 @@
 import PerfReport
 
-/// What all loops of a run found, put together.
+/// The combined results of all loops of a run.
 package struct LoadOutcome: Sendable {
     package var counters = LoadCounters()
     package var latency = LatencyHistogram()
@@ -9,10 +9,10 @@ package struct LoadOutcome: Sendable {
     package var opening = LatencyHistogram(.two)
     package var connack = LatencyHistogram(.two)
     package var suback = LatencyHistogram(.two)
-    /// Deliveries that should have come, where that is known.
+    /// The number of expected deliveries, where that is known.
     package var expected = 0
     package var lost = 0
-    /// Lost on a way whose both sides asked for QoS 1 or 2.
+    /// Messages that were lost although both publisher and subscriber used QoS 1 or 2.
     package var lostPromised = 0
     package var duplicates = 0
     package var orderViolations = 0
@@ -44,7 +44,8 @@ package struct LoadOutcome: Sendable {
         sends += result.loopCounters.sends
     }
 
-    /// Each subscriber must have each message of its streams; of a shared group, one of them.
+    /// Each subscriber must have received every message of its streams. In a shared group, one
+    /// member must have received each message.
     private mutating func countLoss(_ results: [LoopResult], of plan: LoadPlan) {
         var sent: [Int: Int] = [:]
         for result in results {
@@ -76,8 +77,8 @@ package struct LoadOutcome: Sendable {
         if expected == 0 { expected = Int(counters.received) }
     }
 
-    /// What a publisher elsewhere has sent at least: all up to the last message that came, and one
-    /// if none did, since it must be heard.
+    /// A lower bound on the messages that an external publisher sent: all up to the highest
+    /// sequence received. The bound is at least 1, because receiving nothing counts as loss.
     private static func heardCount(_ members: [TrackedStream]) -> Int {
         members.reduce(1) { max($0, Int($1.tracker.next)) }
     }
@@ -91,9 +92,8 @@ package struct LoadOutcome: Sendable {
         if plan.promises(tracked.stream, to: tracked.group) { lostPromised += sent - distinct }
     }
 
-    /// Whether something was wrong that must not be: in what the run's end says, clients that were
-    /// lost for good, publishes without acknowledgement, and loss where it was promised that there
-    /// is none.
+    /// Whether the run violated a guarantee: a fault listed in `end`, abandoned clients,
+    /// unacknowledged publishes, or loss at QoS 1 or 2.
     package func isFaulty(_ end: RunEnd) -> Bool {
         end.duplicates > 0 || end.orderViolations > 0 || (end.misrouted ?? 0) > 0
             || (end.corrupt ?? 0) > 0 || lostPromised > 0 || counters.abandoned > 0

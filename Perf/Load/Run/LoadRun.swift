@@ -2,22 +2,23 @@ import Base
 import CLinux
 import EventLoops
 
-/// One run from the main thread's side: starts the loops, gives commands, waits, gathers.
+/// Controls one run from the main thread: starts the loops, sends commands, waits, and collects the
+/// results.
 ///
-/// Scenarios are short scripts over it. Everything that waits has a bound; nothing here touches a
-/// client. Used by one thread.
+/// Scenarios are short scripts that use this class. Every wait has a timeout, and no method
+/// accesses a client directly. Confined to one thread.
 package final class LoadRun {
     package let plan: LoadPlan
     private let exchange: LoadExchange
     private let loops: LoopGroup
     private var isFinished = false
 
-    /// What the loops are asked for and have not been able to do.
+    /// A plan that the loops cannot execute.
     package struct PlanError: Error, CustomStringConvertible {
         package let description: String
     }
 
-    /// Trackers of one run: 24 bytes each.
+    /// The maximum number of trackers in one run. Each takes 24 bytes.
     static let trackersMax = 64 << 20
 
     package init(_ plan: LoadPlan) throws {
@@ -26,14 +27,14 @@ package final class LoadRun {
         let hasLag = plan.groups.contains { ($0.publishing?.lag ?? 0) > 0 }
         let exchange = LoadExchange(
             loops: plan.loops, streamCount: hasLag ? plan.streamCount : 0,
-            // Publishers elsewhere may have begun before us.
+            // External publishers may have started before this run.
             firstIntended: plan.streamCount > 0 ? apus_boot_clock() : 0)
         self.exchange = exchange
         let tls = try plan.target.tls.map { try TLSContext.client($0) }
         var options = LoopOptions(poller: plan.poller, workers: plan.loops)
-        // The broker is pinned already, perhaps, and must not share its processor by force.
+        // The broker may already be pinned, and the generator must not be forced onto the same CPU.
         options.pinsThreads = false
-        // What is measured must not wait for the one who measures.
+        // Disable batching delays, so that the generator adds no latency to the measurement.
         options.gatherMax = .zero
         options.outputHigh = plan.outputMax
         options.outputLow = 0
@@ -94,7 +95,7 @@ package final class LoadRun {
         for handle in loops.handles { _ = handle.post([0]) }
     }
 
-    // MARK: Looking
+    // MARK: Observing
 
     package var now: Instant { Instant(nanoseconds: apus_boot_clock()) }
 
@@ -103,7 +104,7 @@ package final class LoadRun {
             exchange.counters, loops: plan.loops, stride: LoadExchange.counterStride)
     }
 
-    /// Failures in words, most frequent first.
+    /// Failure messages, most frequent first.
     package var failures: [(text: String, count: Int)] {
         exchange.failures.withLock { Array($0) }
             .map { (text: $0.key, count: $0.value) }
@@ -120,7 +121,7 @@ package final class LoadRun {
         }
     }
 
-    /// Waits until the condition holds; false if it does not in time.
+    /// Waits until the condition holds. Returns false on timeout.
     @discardableResult
     package func wait(_ limit: Duration, until condition: () -> Bool) -> Bool {
         let deadline = now + limit
@@ -131,9 +132,9 @@ package final class LoadRun {
         return true
     }
 
-    // MARK: Ending
+    // MARK: Finishing
 
-    /// Ends all clients and loops, and puts together what they found.
+    /// Closes all clients, stops the loops, and combines their results.
     package func finish() -> LoadOutcome {
         give(.finish)
         loops.join()

@@ -3,15 +3,17 @@ import CLinux
 import EventLoops
 import MQTT
 
-/// The clients of one loop: opens them, lets them publish on time, checks what they receive.
+/// Runs the clients of one loop: connects them, publishes on schedule, and checks what they
+/// receive.
 ///
 /// ```
-///  turn:  events -> received: check, acknowledge      timers: pings, lag, retries
-///         turnEnding: open what is due -> mark what is due -> pump publishers -> tell counters
+///   turn:  events -> received: check, acknowledge      timers: pings, lag, retries
+///          turnEnding: open due clients -> mark due messages -> send -> publish counters
 /// ```
-/// Owned by and confined to its loop; the main thread speaks to it through `LoadExchange` alone.
-/// Bounds: the plan's clients, streams and windows. It decides nothing about phases and figures:
-/// `LoadRun` does. In other files: the life of a client, input, publishing, set-up.
+/// Owned by and confined to its loop. The main thread communicates with it only through
+/// `LoadExchange`. Bounded by the plan's clients, streams and windows. `LoadRun`, not this class,
+/// decides phases and metrics. Other files contain the client life cycle, input, publishing and
+/// setup.
 final class LoadWorker: LoopHandler {
     let plan: LoadPlan
     let exchange: LoadExchange
@@ -25,7 +27,7 @@ final class LoadWorker: LoopHandler {
     let publisherCount: Int
     let trackers: UnsafeMutablePointer<StreamTracker>
     let trackerCount: Int
-    /// Bytes of templates and of the payload that all messages share.
+    /// The packet templates, and the payload bytes that all messages share.
     let templates: UnsafeMutableRawPointer
     let filling: UnsafeMutableRawPointer
     let fillingCount: Int
@@ -122,7 +124,8 @@ final class LoadWorker: LoopHandler {
 
     // MARK: Mail
 
-    /// From outside: there are new commands. From a loop: it received what our publishers sent.
+    /// Mail from outside means that there are new commands. Mail from another loop means that its
+    /// subscribers received messages from this loop's publishers.
     func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
         guard worker == .outside else { return activateWaiting() }
         let seen = state.pointee.commandsSeen
@@ -167,7 +170,7 @@ final class LoadWorker: LoopHandler {
         exchange.results.withLock { $0.append(result) }
         state.pointee.isFinishing = true
         state.pointee.finishBy = loop.now + .seconds(3)
-        // A tick comes every tenth of a second, so the deadline is seen.
+        // The tick timer fires every 100 ms, so the deadline is checked in time.
     }
 
     private func finishWhenClosed() {

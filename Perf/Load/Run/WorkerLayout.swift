@@ -1,7 +1,8 @@
 import Base
 import MQTT
 
-/// How a loop's clients, publishers and trackers lie in memory: counted once, then allocated.
+/// The memory layout of a loop's clients, publishers and trackers. They are counted first and then
+/// allocated once.
 ///
 /// ```
 ///  clients:     group 0: client loop, loop + L, loop + 2L ... | group 1: ...
@@ -16,7 +17,8 @@ struct WorkerLayout {
     private(set) var trackerCount = 0
     private(set) var payloadMax = MessageStamp.size
     private var states: [GroupState] = []
-    /// Of publishers elsewhere, whose payloads are known when they come.
+    /// The assumed maximum payload size of external publishers, whose sizes are not known in
+    /// advance.
     private static let payloadElsewhereMax = 1 << 20
 
     init(_ plan: LoadPlan, loop: Int) {
@@ -122,7 +124,7 @@ struct WorkerLayout {
 }
 
 extension ClientGroup {
-    /// What a client's patterns are filled with.
+    /// The placeholder values for a client's patterns.
     func values(
         _ index: Int, _ target: TargetOptions, _ random: inout SeededRandom
     ) -> PatternValues {

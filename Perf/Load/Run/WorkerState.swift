@@ -1,12 +1,12 @@
 import Base
 import MQTT
 
-/// Everything of a loop's clients that changes, apart from the records themselves. Behind a
-/// pointer, so that no run-time check guards the fields (see `LoopState` in EventLoops).
+/// All mutable state of a loop's clients, apart from the per-client records. It is kept behind a
+/// pointer to avoid run-time exclusivity checks (see `LoopState` in EventLoops).
 struct WorkerState: ~Copyable {
     var counters = LoadCounters()
     var random: SeededRandom
-    /// Where packets without a constant form are written.
+    /// A buffer for encoding packets that have no template.
     var scratch = ByteWriter(capacity: 4096)
     var latency = LatencyHistogram()
     /// Latencies since the last sample.
@@ -16,15 +16,16 @@ struct WorkerState: ~Copyable {
     var opening = LatencyHistogram(.two)
     var connack = LatencyHistogram(.two)
     var suback = LatencyHistogram(.two)
-    /// Latencies count of messages intended for this span.
+    /// Latencies are recorded for messages whose intended time is in this interval.
     var measureFrom = UInt64.max
     var measureUntil = UInt64.max
     /// Publishers that may have something to send.
     var active = PublisherList()
     var pumping = PublisherList()
-    /// Connections being opened, up to CONNACK and SUBACK.
+    /// The number of connections being set up, until CONNACK and SUBACK.
     var openingCount = 0
-    /// Loops whose publishers wait for what arrived here in this turn.
+    /// A bit mask of the loops to notify because their publishers wait for messages that arrived
+    /// here in this turn.
     var tells: UInt64 = 0
     var commandsSeen = 0
     var pingTick = 0
@@ -34,8 +35,8 @@ struct WorkerState: ~Copyable {
     init(seed: UInt64) { random = SeededRandom(seed: seed) }
 }
 
-/// Publishers to look at; a flag in each record keeps the list free of repeats, so its limit is
-/// their number.
+/// A list of publishers to service. A flag in each record prevents duplicates, so the number of
+/// publishers bounds the list.
 struct PublisherList: ~Copyable {
     private var base: UnsafeMutablePointer<Int32>
     private var capacity = 64
@@ -62,24 +63,26 @@ struct PublisherList: ~Copyable {
     mutating func removeAll() { count = 0 }
 }
 
-/// One loop's part of a group: where its records are, and how far opening and publishing are.
+/// One loop's part of a client group: the location of its records, and the progress of connecting
+/// and publishing.
 struct GroupState {
-    /// The group's clients in all, and of this loop: `clientBase ..< clientBase + clientCount`.
+    /// The total number of clients in the group. This loop's clients are `clientBase ..< clientBase
+    /// + clientCount`.
     var total: Int32
     var clientBase: Int32
     var clientCount: Int32
-    /// The first of its publishers; as many as clients, or none.
+    /// The index of the group's first publisher, or -1. Either every client publishes or none does.
     var publisherBase: Int32 = -1
     var checks = StreamCheck()
 
-    // Opening: the next client to open, and when the first of the group is due.
+    // Connecting: the next client to open, and when the group's first client is due.
     var openNext: Int32
     var openStart: UInt64 = 0
     var openStep = 0.0
-    /// Sessions begin anew, to be forgotten.
+    /// Whether clients connect with a clean start in order to delete their persistent sessions.
     var forgets = false
 
-    // Publishing, as the plan says it and as the round goes.
+    // Publishing: values from the plan and the state of the current round.
     var qos = QoS.atMostOnce
     var retain = false
     var payloadBytes: Int32 = 0
@@ -88,10 +91,11 @@ struct GroupState {
     var copies: UInt32 = 1
     var isEmpty = false
     var firstStream: UInt32 = 0
-    /// Bytes that one publisher writes in a turn.
+    /// The maximum number of bytes that one publisher writes in a turn.
     var batchBytes: Int32 = 0
     var isPublishing = false
-    /// Open loop: the next message falls to this publisher, in this round over all of them.
+    /// Whether publishing is open loop. The next message then belongs to publisher `member` in pass
+    /// `cycle` over all publishers.
     var isPaced = false
     var start: UInt64 = 0
     /// Nanoseconds between two messages of the group.
@@ -106,13 +110,15 @@ struct GroupState {
         return group
     }
 
-    /// When a publisher's message should go, counted from the start of the round.
+    /// The intended send time of a publisher's message. `count` is the message's number within the
+    /// round.
     func intended(_ count: UInt32, _ ordinal: Int32) -> UInt64 {
         start &+ UInt64((Double(count) * Double(total) + Double(ordinal)) * step)
     }
 }
 
-/// How a group's clients are checked: `StreamExpectation` without its payloads.
+/// How a group's clients are checked: a `StreamExpectation` with its associated values flattened
+/// into fields.
 package struct StreamCheck {
     enum Kind: UInt8 {
         case anything
@@ -127,7 +133,8 @@ package struct StreamCheck {
     var first: UInt32 = 0
     var streams: UInt32 = 0
     var among: UInt32 = 1
-    /// Shared: the tracker of stream 0, and the last message of each stream seen by each client.
+    /// For a shared group: the index of stream 0's tracker, and the last message that each client
+    /// has seen from each stream.
     var sharedBase: Int32 = -1
     var lastSeen: UnsafeMutablePointer<UInt32>?
 
@@ -156,7 +163,7 @@ package struct StreamCheck {
         }
     }
 
-    /// Trackers that the client with this index needs for itself.
+    /// The number of trackers that the client with this index needs for itself.
     package func trackerCount(index: Int) -> Int {
         switch kind {
         case .anything, .shared: 0
@@ -168,9 +175,10 @@ package struct StreamCheck {
         }
     }
 
-    /// The client's tracker for a stream, counted from its first; nil if it must not receive it.
+    /// The position of a stream's tracker among the client's trackers, or nil if the client must
+    /// not receive the stream.
     package func position(_ stream: UInt32, index: UInt32) -> UInt32? {
-        // A stream before the first becomes one far behind the last.
+        // A stream below `first` wraps around to an offset far beyond the last stream.
         let offset = stream &- first
         switch kind {
         case .anything: return nil

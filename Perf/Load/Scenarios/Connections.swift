@@ -5,19 +5,20 @@ import PerfReport
 package enum ConnectionKind: String, Sendable, CaseIterable {
     /// Opens clients, then holds them.
     case open = "conn"
-    /// The same, each with one subscription: what an idle client costs.
+    /// Like `open`, with one subscription per client. Measures the cost of an idle client.
     case idle
-    /// All clients are cut off at once, and all come back at once, round by round.
+    /// In each round, all clients are disconnected at once and then reconnect at once.
     case storm
 }
 
-/// Opens many clients and holds them: how fast, at which price, with how much memory each.
+/// Opens many clients and holds them. Measures the connection rate, the CPU cost and the memory per
+/// client.
 ///
 /// ```
-///  conn, idle:  memory | open | hold | memory
-///  storm:       open | (cut off, open) x rounds
+///   conn, idle:  memory | open | hold | memory
+///   storm:       open | (disconnect, open) x rounds
 /// ```
-/// CPU time is given for each connection opened.
+/// CPU time is reported per connection opened.
 package struct Connections {
     private let kind: ConnectionKind
     private let options: LoadOptions
@@ -76,12 +77,12 @@ package struct Connections {
         return end
     }
 
-    /// How long opening took, for how many clients, at which price.
+    /// The duration, client count and CPU cost of opening the connections.
     private struct ConnectionMetrics {
         var seconds = 0.0
         var opened: UInt64 = 0
         var cpu: (seconds: Double, systemShare: Double) = (0, 0)
-        /// Of the round in which it was busiest.
+        /// Taken from the round with the highest usage.
         var busiest = BusiestThread()
     }
 
@@ -135,8 +136,8 @@ package struct Connections {
         end.bytesByOwner = MemoryOwners.growth(from: before, to: MemoryOwners.read(broker.pids))
     }
 
-    /// The broker's own tables behind the kernel's mappings: the same bytes, seen from inside.
-    /// False if it does not tell them.
+    /// Adds the broker's own breakdown of its memory after the kernel's mappings. Both describe the
+    /// same bytes. Returns false if the broker does not report its memory.
     private func addTables(_ end: inout RunEnd, _ before: [String: Int]) -> Bool {
         guard !before.isEmpty, let after = options.admin?.memory(), !after.isEmpty else {
             return false

@@ -4,22 +4,22 @@ import Glibc
 import MQTT
 import PerfReport
 
-/// What one tenant's clients wait when another tenant does its worst, in pairs of phases.
+/// Measures one tenant's latency while another tenant generates heavy load, in pairs of phases.
 ///
 /// ```
-///  victim      publishes at its modest rate all the time; latency of each phase apart
-///  aggressor   ....|#####|...........|#####|#####|........   in every second phase
-///              quiet noisy quiet      noisy noisy quiet      pairs, mirrored
+///   victim      publishes continuously at a modest rate; latency is measured per phase
+///   aggressor   ....|#####|...........|#####|#####|........   in every second phase
+///               quiet noisy quiet      noisy noisy quiet      pairs, mirrored
 /// ```
-/// Two runs of clients in one process: the aggressor's loops get what processor time nobody else
-/// wants, so that they do not disturb the instrument. Two controls: without an aggressor both
-/// phases of a pair are quiet, and an aggressor that troubles another broker shows what its load
-/// does to the machine alone.
+/// Both tenants' clients run in one process. The aggressor's loops get only idle CPU time, so that
+/// they do not disturb the measurement. There are two control experiments. Without an aggressor,
+/// both phases of a pair are quiet. An aggressor that targets another broker shows the effect of
+/// its load on the host alone.
 package struct Fairness {
-    /// What the other tenant does.
+    /// The kind of load that the other tenant generates.
     package enum Aggression: String, Sendable, CaseIterable {
         case none
-        /// Publishes at a rate of which its quota admits a part.
+        /// Publishes at a rate above its quota.
         case quota
         /// Publishes to very many subscribers.
         case fanOut = "fan-out"
@@ -34,37 +34,38 @@ package struct Fairness {
         package var aggressor = "noisy"
         package var victims = 10
         package var aggressors = 4
-        /// Of the fan-out.
+        /// The number of subscribers for `fanOut`.
         package var subscribers = 10_000
-        /// Messages a second of all of the aggressor's publishers.
+        /// Messages per second of all of the aggressor's publishers.
         package var noisyPerSecond = 40_000.0
         package var noisyPayloadBytes = 256
         /// The longest stall that is measured in full.
         package var stallMax = Duration.seconds(5)
-        /// The aggressor's clients get only the processor time that nobody else wants.
+        /// Whether the aggressor's clients get only idle CPU time.
         package var givesWay = true
-        /// Where the aggressor connects, if not where the victim does.
+        /// The addresses that the aggressor connects to. If empty, it uses the victim's.
         package var noisyAddresses: [ListenerAddress] = []
 
         package init() {}
     }
 
-    /// SCHED_IDLE, which the header hides: threads of this kind give way at once.
+    /// SCHED_IDLE, which the C header does not expose. Threads with this policy yield to all others
+    /// immediately.
     private static let idleScheduling: Int32 = 5
 
     private let options: Options
     private let load: LoadOptions
 
-    /// `load` says how the victim's clients connect, publish and how fast.
+    /// `load` sets how the victim's clients connect and publish, and at what rate.
     package init(_ options: Options, _ load: LoadOptions) {
         self.options = options
         self.load = load
     }
 
-    /// What came of it.
+    /// The results of a fairness run.
     package struct Findings {
-        /// Every phase as a run of its own, those of one kind under one broker's name. Loss is
-        /// known at the end only: the last one tells of all.
+        /// Each phase as a separate run record. Phases of the same kind share one broker name. Loss
+        /// is known only at the end, so the last record holds the total.
         package var phases: [RunRecord] = []
         package var victim: LoadOutcome?
         package var aggressor: LoadOutcome?
@@ -115,7 +116,7 @@ package struct Fairness {
         run.wait(options.phase) { false }
         let seconds = Double((run.now - start).nanoseconds) / 1e9
         let cores = cpu.elapsed().seconds / seconds
-        // The latest messages of all are still on their way, and may be those that matter.
+        // The slowest messages are still in flight, and they may be the ones that matter.
         run.wait(.milliseconds(5)) { false }
         waitForAll(run)
         let latency = run.takeSample()
@@ -168,7 +169,8 @@ package struct Fairness {
         private let load: LoadOptions
         private let publishers: Int
         private let perSecond: Double
-        /// What a held publisher has sent waits in the kernel: it goes with its connection.
+        /// Whether the publishers disconnect after each noisy phase. A throttled publisher's output
+        /// waits in the kernel, and closing the connection discards it.
         private let leavesAfterwards: Bool
         private var isOpen = true
 
@@ -187,7 +189,8 @@ package struct Fairness {
             let isFanOut = options.aggression == .fanOut
             let shape: TrafficShape = isFanOut ? .fanOut : .pair
             if isFanOut { other.topics = 1 }
-            // Of this thread, and so of the loops that it starts; without effect where forbidden.
+            // The policy applies to this thread and is inherited by the loops that it starts. The
+            // call has no effect where it is not permitted.
             var priority = sched_param()
             let scheduling = sched_getscheduler(0)
             if options.givesWay {

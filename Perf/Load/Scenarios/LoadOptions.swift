@@ -2,14 +2,14 @@ import Base
 import EventLoops
 import MQTT
 
-/// What a scenario may be told, whatever it is: the command line of `apus-perf` as values.
+/// The options that are common to all scenarios: the parsed command line of `apus-perf`.
 package struct LoadOptions: Sendable {
     package var target: TargetOptions
-    /// Processes of the broker under test, on this machine.
+    /// The processes of the broker under test, on this host.
     package var brokerPIDs: [Int32] = []
-    /// Where an Apus broker tells what its tables hold.
+    /// The admin port on which an Apus broker reports the memory of its tables.
     package var admin: AdminProbe?
-    /// What reports say of the broker.
+    /// How the broker is described in reports.
     package var brokerName = ""
     package var brokerLoops: Int?
     package var loops = 1
@@ -25,33 +25,35 @@ package struct LoadOptions: Sendable {
     package var window = 100
     package var lag = 0
     package var retain = false
-    /// Messages a second of all publishers together; 0 for as many as go.
+    /// Messages per second of all publishers together; 0 for as fast as possible.
     package var perSecond = 0.0
-    /// Connections opened a second; 0 for as many as go.
+    /// Connections opened per second; 0 for as fast as possible.
     package var connectsPerSecond = 0.0
     package var openingMax = 64
     package var warmUp = Duration.seconds(2)
     package var duration = Duration.seconds(10)
     package var drain = Duration.seconds(10)
-    /// Messages of all publishers together, all of which are measured; 0 for no limit.
+    /// The total number of messages of all publishers, all of which are measured; 0 for no limit.
     package var limit = 0
     package var countsSystemCalls = false
     package var comparesPayload = true
-    /// Subscribers' sessions are stored while they are connected.
+    /// Whether subscribers use persistent sessions while they are connected.
     package var storesSessions = false
 
     package init(target: TargetOptions) { self.target = target }
 
-    /// What is published before measuring begins: nothing of a limited number of messages.
+    /// The warm-up time before measuring begins. There is none if the number of messages is
+    /// limited.
     var warmUpSpan: Duration { limit > 0 ? .zero : warmUp }
 
-    /// Lets each publisher of these groups send a message every so many milliseconds.
+    /// Sets the rate so that each publisher of these groups sends one message every `interval`
+    /// milliseconds.
     package mutating func publish(everyMilliseconds interval: Double, _ groups: [ClientGroup]) {
         let publishers = groups.reduce(0) { $0 + ($1.publishing == nil ? 0 : $1.count) }
         perSecond = 1000 / interval * Double(publishers)
     }
 
-    /// A plan of these groups with everything else as it was asked for.
+    /// Builds a plan for these groups from the other options.
     package func plan(_ groups: [ClientGroup]) -> LoadPlan {
         var plan = LoadPlan(target: target, groups: groups)
         plan.loops = loops
@@ -81,22 +83,22 @@ package struct LoadOptions: Sendable {
     }
 }
 
-/// Who publishes to whom in a throughput scenario.
+/// The topology of publishers and subscribers in a throughput scenario.
 package enum TrafficShape: String, Sendable, CaseIterable {
     /// Publisher `i` to subscriber `i`.
     case pair
-    /// Subscribers share the publishers among them by wildcard.
+    /// The publishers are divided among the subscribers by wildcard filters.
     case fanIn = "fan-in"
     /// Every publisher to every subscriber.
     case fanOut = "fan-out"
     /// Every publisher to one `$share` group.
     case shared
-    /// Publishers alone.
+    /// Publishers only.
     case publish = "pub"
-    /// Subscribers alone.
+    /// Subscribers only.
     case subscribe = "sub"
 
-    /// The clients: subscribers first, if there are any.
+    /// The client groups. Subscribers come first, if there are any.
     package func groups(_ options: LoadOptions) -> [ClientGroup] {
         switch self {
         case .pair: pair(options)

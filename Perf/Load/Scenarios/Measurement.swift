@@ -1,7 +1,7 @@
 import Base
 import PerfReport
 
-/// Warm-up, measured span and drain of a run whose clients are open.
+/// Runs the warm-up, the measured interval and the drain of a run whose clients are connected.
 struct Measurement {
     private let run: LoadRun
     private let broker: ProcessProbe
@@ -16,7 +16,7 @@ struct Measurement {
     private var ownCores = 0.0
     private var busiest = BusiestThread()
     private var systemCalls: SystemCallProbe.Outcome?
-    /// While system calls were counted.
+    /// The message rate while system calls were counted.
     private var messagesPerSecond = 0.0
     private var memoryAfter: Int?
 
@@ -30,7 +30,7 @@ struct Measurement {
         self.options = options
     }
 
-    /// What had been done and used when the measured span began.
+    /// The counters and resource usage at the start of the measured interval.
     private struct Baseline {
         let counters: LoadCounters
         let broker: CPUSpan
@@ -38,7 +38,7 @@ struct Measurement {
         let threads = ThreadSpan()
         let time: Instant
 
-        /// Looked at now, for a span that begins at this time or has begun.
+        /// Takes the readings now, for an interval that starts at `from` or has already started.
         init(_ run: LoadRun, _ broker: ProcessProbe, from: Instant) {
             self.broker = CPUSpan(of: broker)
             counters = run.counters
@@ -46,7 +46,7 @@ struct Measurement {
         }
     }
 
-    /// Everything counts from one intended time, a moment from now, so that all loops begin
+    /// All times are relative to one start time shortly in the future, so that all loops begin
     /// together.
     mutating func run(publishing groups: [Int], rates: [Int: Double] = [:]) {
         let start = run.now + .milliseconds(100)
@@ -54,7 +54,8 @@ struct Measurement {
         let until = from + options.duration
         observer.began("warm-up")
         run.measure(from: from, until: until)
-        // Without a warm-up the first messages may have come by the time that we look again.
+        // Take a baseline now. Without a warm-up, the first messages may arrive before the next
+        // reading.
         var base = Baseline(run, broker, from: from)
         for group in groups {
             run.publish(
@@ -117,8 +118,8 @@ struct Measurement {
         messagesPerSecond = Double(run.counters.received - before.received) / span
     }
 
-    /// Until everything has come, or nothing has for two seconds (more, if draining may take
-    /// long).
+    /// Waits until all messages have arrived, or until none has arrived for two seconds. The idle
+    /// limit is longer if the drain timeout is long.
     private func waitForTheRest() {
         let quiet = max(options.drain / 5, min(.seconds(2), options.drain))
         var last = run.counters
@@ -138,14 +139,15 @@ struct Measurement {
             && (!hasSubscribers || counters.received >= expected(counters))
     }
 
-    /// Deliveries to come of what was sent, where each message has as many copies.
+    /// The expected number of deliveries for the messages sent, if every message has the same
+    /// number of copies.
     private func expected(_ counters: LoadCounters) -> UInt64 {
         let copies = Set(run.plan.groups.compactMap { $0.publishing?.copies })
-        // Else it is over when nothing comes any more.
+        // Otherwise the number is unknown, and the drain ends when messages stop arriving.
         return copies.count == 1 ? counters.sent * UInt64(copies.first ?? 1) : .max
     }
 
-    // MARK: What came out
+    // MARK: Results
 
     func end(_ outcome: LoadOutcome) -> RunEnd {
         var end = RunEnd()

@@ -1,16 +1,16 @@
 import Base
 import MQTT
 
-/// A day of an installation in small: telemetry, commands, alarms, and clients that only wait.
+/// A small model of a production workload: telemetry, commands, alarms and idle clients.
 ///
 /// ```
-///  80 % of the rate  telemetry  QoS 0, many publishers, few subscribers by wildcard
-///  15 %              commands   QoS 1, publisher i to subscriber i
-///   5 %              alarms     QoS 1, one publisher to every subscriber (counted by delivery)
-///                    idle       connected, one subscription each, nothing to do
+///   80 % of the rate  telemetry  QoS 0, many publishers, few subscribers by wildcard
+///   15 %              commands   QoS 1, publisher i to subscriber i
+///    5 %              alarms     QoS 1, one publisher to all subscribers (counts deliveries)
+///                     idle       connected, one subscription each, no traffic
 /// ```
 package enum Mixed {
-    /// The groups and the publishes a second of those that publish.
+    /// Returns the client groups, and the publishes per second of each publishing group.
     package static func make(
         _ options: LoadOptions, devices: Int
     ) -> (groups: [ClientGroup], rates: [Int: Double]) {

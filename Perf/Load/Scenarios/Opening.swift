@@ -1,6 +1,7 @@
 import Base
 
-/// Opens the groups of a run one after the other, and ends what they leave in the broker.
+/// Opens the groups of a run one after the other, and deletes the sessions that they leave in the
+/// broker.
 struct Opening {
     let run: LoadRun
     let options: LoadOptions
@@ -18,7 +19,8 @@ struct Opening {
         }
     }
 
-    /// Opens a group and waits until all of its clients are ready; `meanwhile` is called often.
+    /// Opens a group and waits until all of its clients are ready. `meanwhile` is called repeatedly
+    /// during the wait.
     func open(_ group: Int, forgets: Bool = false, meanwhile: () -> Void = {}) throws {
         let before = run.counters
         let count = UInt64(run.plan.groups[group].count)
@@ -37,7 +39,7 @@ struct Opening {
         }
     }
 
-    /// Ends a group's connections and waits until they are gone.
+    /// Closes a group's connections and waits until they are closed.
     func close(_ group: Int, isAbrupt: Bool = false) {
         let before = run.counters.ready
         run.close(group, isAbrupt: isAbrupt)
@@ -45,8 +47,8 @@ struct Opening {
         run.wait(.seconds(10)) { run.counters.ready + min(count, before) <= before }
     }
 
-    /// Stored sessions begin anew and end at once: nothing of them stays. A warning if some could
-    /// not, which changes nothing of what was measured.
+    /// Deletes a group's persistent sessions by reconnecting with a clean start and disconnecting.
+    /// Returns a warning if that failed for some; the measurement is not affected.
     func forget(_ group: Int) -> String? {
         close(group)
         do {

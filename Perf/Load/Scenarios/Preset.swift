@@ -2,21 +2,22 @@ import Base
 import MQTT
 import PerfReport
 
-/// A workload that others have published figures of, by their name for it.
+/// A workload for which others have published results, identified by their name for it.
 ///
-/// Names are read, not looked up: any numbers may stand in them. Two families:
+/// Names are parsed, not looked up, so they can contain any numbers. There are two families:
 ///
 /// ```
-///  mqttbs             conn-tcp-1M-5K                     clients, connections a second
-///                     p2p-50K-50K-50K-50K                publishers, subscribers, topics,
-///                     fanout-5-1000-5-250K                 deliveries a second in all
+///   mqttbs            conn-tcp-1M-5K                 clients, connections per second
+///                     p2p-50K-50K-50K-50K            publishers, subscribers, topics,
+///                     fanout-5-1000-5-250K             total deliveries per second
 ///                     sharedsub-50K-500-50K-50K
-///  the test report    true_2k_2k_q0_p32_100mps           clean session, publishers, subscribers,
-///  of the reference   share_100k_1000_q1_p256_1mps         QoS, payload, messages a second of
-///  system             fanout_1_100000_q0_p256_1mps         each publisher; what follows (nodes,
-///                     false_300_300_q1_p32_50mps           voters) is the broker's affair
+///   the test report   true_2k_2k_q0_p32_100mps       clean session, publishers, subscribers,
+///   of the reference  share_100k_1000_q1_p256_1mps     QoS, payload, messages per second per
+///   system            fanout_1_100000_q0_p256_1mps     publisher; further fields (nodes,
+///                     false_300_300_q1_p32_50mps       voters) only concern the broker
 /// ```
-/// mqttbs: QoS 1, 16 bytes, MQTT 3.1.1 (5.0 for shared subscriptions), keep alive 300 s.
+/// mqttbs uses QoS 1, 16 bytes, MQTT 3.1.1 (5.0 for shared subscriptions) and a keep alive of 300
+/// s.
 package struct Preset: Sendable, Equatable {
     package enum Shape: Sendable, Equatable {
         case connections
@@ -28,14 +29,14 @@ package struct Preset: Sendable, Equatable {
     package var publishers: Int
     package var subscribers: Int
     package var topics: Int?
-    /// Publishes a second in all; connections a second of a connection preset.
+    /// Total publishes per second, or connections per second for a connection preset.
     package var perSecond: Double
     package var qos: QoS
     package var payloadBytes: Int
     package var version: ProtocolVersion
     package var storesSessions = false
 
-    /// Names to begin with.
+    /// Well-known preset names, offered as a starting point.
     package static let known = [
         "conn-tcp-1M-5K", "p2p-50K-50K-50K-50K", "p2p-1K-1K-1K-1K", "fanout-5-1000-5-250K",
         "sharedsub-50K-500-50K-50K",
@@ -77,7 +78,8 @@ package struct Preset: Sendable, Equatable {
         }
         guard numbers.count == 4, let shape = shapes[parts[0]], numbers.allSatisfy({ $0 > 0 })
         else { return nil }
-        // The last number counts deliveries: each publish of a fan-out is one to everybody.
+        // The last number counts deliveries. In a fan-out, each publish is one delivery to every
+        // subscriber.
         let deliveries = Double(numbers[3])
         let perSecond = shape == .fanOut ? deliveries / Double(numbers[1]) : deliveries
         var preset = Preset(
@@ -108,7 +110,7 @@ package struct Preset: Sendable, Equatable {
         return preset
     }
 
-    /// `50K`, `1M`, `1000`.
+    /// Parses numbers such as `50K`, `1M` and `1000`.
     static func number(_ text: String) -> Int? {
         guard let last = text.last else { return nil }
         let factors: [Character: Int] = ["k": 1000, "K": 1000, "m": 1_000_000, "M": 1_000_000]
@@ -116,7 +118,8 @@ package struct Preset: Sendable, Equatable {
         return Int(text.dropLast()).map { $0 * factor }
     }
 
-    /// The preset with its clients and rates multiplied; a fan-out keeps its publishers.
+    /// Returns the preset with its client counts and rates multiplied by `factor`. A fan-out keeps
+    /// its number of publishers.
     package func scaled(_ factor: Double) -> Preset {
         var scaled = self
         func multiply(_ count: Int) -> Int { max(Int((Double(count) * factor).rounded()), 1) }
@@ -128,7 +131,7 @@ package struct Preset: Sendable, Equatable {
         return scaled
     }
 
-    /// Runs it with what else the options say.
+    /// Runs the preset. All other settings come from `options`.
     package func run(_ options: LoadOptions, _ observer: any RunObserver) throws -> RunEnd {
         var options = options
         options.target.version = version

@@ -4,16 +4,17 @@ import PerfReport
 /// Finds the highest rate at which latency stays below a bound and nothing is lost.
 ///
 /// ```
-///  start, x2, x2 ... until a rate fails (or all pass) | halve the span between the last that held
-///  and the first that failed, until they are within the precision
+///   start, x2, x2 ... until a rate fails (or all pass) | bisect between the highest rate
+///   that passed and the lowest that failed, until they are within the precision
 /// ```
-/// Each rate is a run of its own and is told to the observer, so that a report shows latency
-/// against offered load. A pure decision: `next` says which rate to try, `note` what came of it.
+/// Each rate is a separate run and is reported to the observer, so that a report can show latency
+/// against offered load. The search logic is pure: `next` returns the rate to try, and `note`
+/// records the result.
 package struct RateSearch: Sendable {
     package let latencyMax: Duration
-    /// Of the percentile that is bounded, 0 to 100.
+    /// The percentile that `latencyMax` applies to, from 0 to 100.
     package let percentile: Double
-    /// The search ends when the span is this part of the rate.
+    /// The search ends when the remaining interval is this fraction of the rate.
     package let precision: Double
     package private(set) var highestHeld: Double?
     package private(set) var lowestFailed: Double?
@@ -45,7 +46,7 @@ package struct RateSearch: Sendable {
         }
     }
 
-    /// What came of a rate.
+    /// Records whether a rate passed.
     package mutating func note(_ rate: Double, holds: Bool) {
         runs += 1
         if holds {
@@ -55,8 +56,8 @@ package struct RateSearch: Sendable {
         }
     }
 
-    /// A rate holds if latency is within the bound, every message came once, whole and in order to
-    /// whom it was meant for, and the rate was reached.
+    /// A rate passes if it was reached, the latency is within the limit, and every message reached
+    /// its intended subscribers exactly once, intact and in order.
     package func holds(_ end: RunEnd, rate: Double, copies: Int) -> Bool {
         guard let latency = end.latency?.value(at: percentile), end.lost == 0,
             end.duplicates == 0, end.orderViolations == 0, end.misrouted ?? 0 == 0,
@@ -66,7 +67,7 @@ package struct RateSearch: Sendable {
             && end.receivedPerSecond >= rate * Double(copies) * 0.98
     }
 
-    /// Runs a shape at one rate after the other. The last run that held, if any did.
+    /// Runs a traffic shape at one rate after another. Returns the last run that passed, if any.
     package mutating func run(
         _ shape: TrafficShape, _ options: LoadOptions, _ observer: any RunObserver
     ) throws -> RunEnd? {

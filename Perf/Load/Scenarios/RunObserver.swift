@@ -1,8 +1,9 @@
 import PerfReport
 
-/// Who wants to hear of a run while it goes on: a terminal, a file of lines, nobody.
+/// Receives the progress of a run, for example to print it to a terminal or write it to a file of
+/// lines.
 package protocol RunObserver: AnyObject {
-    /// A phase begins.
+    /// Called when a phase begins.
     func began(_ phase: String)
     func head(_ head: RunHead)
     func sample(_ sample: RunSample)
@@ -10,7 +11,7 @@ package protocol RunObserver: AnyObject {
     func end(_ end: RunEnd, _ outcome: LoadOutcome)
 }
 
-/// Hears everything and keeps it: for tests, and for modes that repeat runs.
+/// An observer that keeps everything in memory, for tests and for modes that repeat runs.
 package final class RunMemory: RunObserver {
     package private(set) var phases: [String] = []
     package private(set) var record: RunRecord?

@@ -1,12 +1,12 @@
 import Base
 import PerfReport
 
-/// Tells the observer what each second brought.
+/// Sends the observer one sample per second.
 struct SecondSampler {
     private let run: LoadRun
     private let broker: ProcessProbe
     private let observer: any RunObserver
-    /// The time that samples count from.
+    /// The origin of the samples' time axis.
     private let zero: Instant
     private var last: LoadCounters
     private var lastTime: Instant

@@ -1,16 +1,17 @@
 import Base
 import PerfReport
 
-/// Messages that wait in the broker: retained ones, and those of stored sessions.
+/// Scenarios for messages that are stored in the broker: retained messages, and the queues of
+/// persistent sessions.
 ///
 /// ```
-///  retain:   publish N retained | subscribers come: all N to each | cleared | nobody gets any
-///  offline:  subscribe, leave | publish M to each | come back (at the next address): all M
-///            | leave, come back: nothing | sessions forgotten
+///   retain:   publish N retained | subscribe: each gets all N | clear | subscribe: none
+///   offline:  subscribe, disconnect | publish M to each | reconnect (next address): all M
+///             | disconnect, reconnect: none | delete the sessions
 /// ```
-/// Rate and CPU time are those of receiving; what storing cost is said apart.
+/// The rate and CPU time are those of receiving. The cost of storing is reported separately.
 package struct Stored {
-    /// What waits for whom.
+    /// The kind of stored messages.
     package enum Kind: Sendable {
         case retained(messages: Int, filter: String)
         case offline(messagesEach: Int)
@@ -35,7 +36,7 @@ package struct Stored {
 
     private static let subscribers = 0
     private static let publishers = 1
-    /// How long nothing must come, where nothing may.
+    /// How long the check waits to confirm that no message arrives.
     private static let silence = Duration.seconds(1)
 
     package func run(_ observer: any RunObserver) throws -> RunEnd {
@@ -152,7 +153,7 @@ package struct Stored {
         end.storing = storing
     }
 
-    /// Subscribers come; what waits is for them.
+    /// Connects the subscribers and measures the delivery of the stored messages.
     private func drain(
         _ run: LoadRun, _ observer: any RunObserver, _ end: inout RunEnd
     ) throws {
@@ -182,7 +183,7 @@ package struct Stored {
         }
         sampler.sample()
         let used = cpu.elapsed()
-        // Processor time is that of the whole wait; messages end with the last one.
+        // CPU time covers the whole wait. The message rate covers the time up to the last message.
         let waited = (run.now - start).seconds
         end.durationSeconds = lastTime > start ? (lastTime - start).seconds : waited
         let received = Double(max(run.counters.received, 1))
@@ -199,7 +200,8 @@ package struct Stored {
             user: micros * (1 - used.systemShare), system: micros * used.systemShare)
     }
 
-    /// Once taken, or cleared, nothing may come: how many messages did.
+    /// Checks that no message arrives after all were consumed or cleared. Returns the number that
+    /// did arrive.
     private func recheck(
         _ run: LoadRun, _ observer: any RunObserver, _ end: inout RunEnd
     ) throws -> Int {

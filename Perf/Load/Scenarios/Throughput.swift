@@ -1,27 +1,27 @@
 import Base
 import PerfReport
 
-/// Why a run could not be made: for the person who asked for it.
+/// A user-facing explanation of why a run could not be performed.
 package struct ScenarioError: Error, CustomStringConvertible {
     package let description: String
 
     init(_ description: String) { self.description = description }
 }
 
-/// Messages from publishers to subscribers, at a rate or as many as go.
+/// Measures messages from publishers to subscribers, at a fixed rate or as fast as possible.
 ///
 /// ```
-///  open subscribers, then publishers | warm-up | measured | (system calls counted) | drained
-///                                              ^ CPU from here ..................... to here
+///   open subscribers, then publishers | warm-up | measured | (count system calls) | drain
+///                                               ^ CPU from here ................. to here
 /// ```
-/// CPU of the broker is divided by the deliveries of the same span, up to the last one; if system
-/// calls are counted, by those of the measured span alone.
+/// The broker's CPU time is divided by the deliveries in the same interval, which extends to the
+/// last delivery. If system calls are counted, only the measured interval is used.
 package struct Throughput {
     package let options: LoadOptions
     package let name: String
     private let groups: [ClientGroup]
     private let broker: ProcessProbe
-    /// Messages a second by group, where groups differ.
+    /// Messages per second by group, for groups that have their own rate.
     private let rates: [Int: Double]
 
     package init(_ shape: TrafficShape, _ options: LoadOptions) {
@@ -61,7 +61,7 @@ package struct Throughput {
 }
 
 extension RunHead {
-    /// What the options say about a run.
+    /// Describes a run from its options.
     init(_ options: LoadOptions, scenario: String) {
         self.init()
         self.scenario = scenario

@@ -2,11 +2,12 @@ import Base
 import EventLoops
 import MQTT
 
-/// Publishing: when each message should go, and how many may.
+/// Publishing: when each message is due, and how many may be sent.
 ///
-/// Open loop: message `k` of a group is intended for `start + k * step`, falls to publisher `k`
-/// modulo their number, and is counted as due when its time has come, whatever became of those
-/// before it. Closed loop: windows (QoS 1, 2), lag (QoS 0) and sockets decide alone.
+/// In open-loop mode, message `k` of a group is intended for `start + k * step` and belongs to
+/// publisher `k` modulo the number of publishers. It becomes due at that time, whether or not
+/// earlier messages were sent. In closed-loop mode, only the windows (QoS 1 and 2), the lag limit
+/// (QoS 0) and the sockets limit the rate.
 extension LoadWorker {
     func begin(_ round: PublishRound, _ number: Int) {
         let group = groups + number
@@ -27,8 +28,9 @@ extension LoadWorker {
         }
     }
 
-    /// Publishing ends. What was due and has not gone counts with the time that it has waited, the
-    /// least that its latency would have been: a stall that lasts to the end shows, too.
+    /// Ends a publishing round. A message that is due but unsent is recorded with the time that it
+    /// has waited, which is a lower bound on its latency. A stall that lasts until the end
+    /// therefore shows in the results.
     func endRound(_ number: Int) {
         let group = groups + number
         guard group.pointee.isPublishing else { return }
@@ -54,7 +56,7 @@ extension LoadWorker {
         Int(group.publisherBase)..<Int(group.publisherBase + group.clientCount)
     }
 
-    /// A publisher is looked at before the turn ends.
+    /// Schedules a publisher to be serviced before the turn ends.
     @inline(__always)
     func activate(_ publisher: Int32) {
         guard publisher >= 0 else { return }
@@ -64,7 +66,8 @@ extension LoadWorker {
         state.pointee.active.append(publisher)
     }
 
-    /// Mail of another loop: subscribers there received something of ours.
+    /// Handles mail from another loop, whose subscribers have received messages from this loop's
+    /// publishers.
     func activateWaiting() {
         for publisher in 0..<publisherCount { activate(Int32(publisher)) }
     }
@@ -74,7 +77,8 @@ extension LoadWorker {
         if position >= 0 { activate(clients[position].publisher) }
     }
 
-    /// A session begins: nothing of the last connection is in flight.
+    /// Resets the publisher for a new connection. Nothing from the previous connection remains in
+    /// flight.
     func resetPublisher(_ client: UnsafeMutablePointer<LoadClient>, receiveMaximum: Int) {
         guard client.pointee.publisher >= 0 else { return }
         let group = groups[Int(client.pointee.group)]
@@ -83,7 +87,7 @@ extension LoadWorker {
             capacity: min(Int(group.windowMax), max(receiveMaximum, 1)))
     }
 
-    /// A connection has ended: nobody acknowledges any more what it had in flight.
+    /// Discards the in-flight messages of a closed connection, which will never be acknowledged.
     func dropInFlight(_ client: UnsafeMutablePointer<LoadClient>) {
         guard client.pointee.publisher >= 0 else { return }
         let publisher = publishers + Int(client.pointee.publisher)
@@ -91,7 +95,7 @@ extension LoadWorker {
         publisher.pointee.window.free()
     }
 
-    // MARK: Due
+    // MARK: Scheduling
 
     func publishDue(_ now: UInt64) {
         for number in plan.groups.indices {
@@ -129,14 +133,14 @@ extension LoadWorker {
 
     // MARK: Sending
 
-    /// Sends what is due and allowed of one publisher, at most a batch.
+    /// Sends at most one batch of a publisher's messages that are due and that flow control allows.
     private func pump(_ index: Int32, _ now: UInt64) {
         let publisher = publishers + Int(index)
         publisher.pointee.isActive = false
         let client = clients + Int(publisher.pointee.client)
         let group = groups + Int(client.pointee.group)
         guard client.pointee.phase == .ready, group.pointee.isPublishing,
-            // Else `outputDrained` follows.
+            // If the output is full, `outputDrained` reactivates the publisher.
             loop.outputCount(client.pointee.connection) <= plan.outputMax
         else { return }
         var count = Int(publisher.pointee.due)
@@ -198,7 +202,7 @@ extension LoadWorker {
         loop.commitOutput(connection, count * (frame + size))
     }
 
-    /// A message whose topic differs from the last one's.
+    /// Encodes and sends a message without a template, for topics that change with each message.
     private func sendRendered(
         _ publisher: UnsafeMutablePointer<Publisher>, _ client: UnsafeMutablePointer<LoadClient>,
         _ group: GroupState, _ now: UInt64
@@ -245,7 +249,8 @@ extension LoadWorker {
         publisher.pointee.sequence &+= 1
     }
 
-    /// When this message should have gone; notes how late we are ourselves.
+    /// Returns the intended send time of the next message, and records the generator's own send
+    /// delay.
     @inline(__always)
     private func intendedTime(
         _ publisher: UnsafeMutablePointer<Publisher>, _ group: GroupState, _ now: UInt64
@@ -284,7 +289,8 @@ extension LoadWorker {
 
     private static let stuckTime: UInt64 = 300_000_000
 
-    /// QoS 0 may be lost: a window that has not moved for a while is freed, and counted.
+    /// Resets and counts lag windows that have made no progress for a while, because QoS 0 messages
+    /// may be lost.
     func freeStuckLags() {
         for number in plan.groups.indices {
             let group = groups[number]

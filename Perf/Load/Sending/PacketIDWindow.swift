@@ -1,11 +1,12 @@
-/// The closed window of one publisher: packet ids in flight, with their intended times.
+/// The closed-loop send window of one publisher: the packet ids in flight, with their intended send
+/// times.
 ///
 /// ```
-///  free ids: [a b c ... | ]            a stack; empty means that the window is closed
-///  times:    by id, with the phase of QoS 2 in the lowest bit
+///   free ids: [a b c ... | ]            a stack; empty means that the window is full
+///   times:    by id, with the QoS 2 phase in the lowest bit
 /// ```
-/// One allocation of ten bytes for each id, made when the client first publishes. Ids are 1 ...
-/// `capacity`. Owned by its publisher, on one loop.
+/// Uses one allocation of ten bytes per id, made when the client first publishes. Ids range from 1
+/// to `capacity`. Owned by its publisher and confined to one loop.
 package struct PacketIDWindow {
     private var memory: UnsafeMutablePointer<UInt64>?
     private(set) var capacity: UInt16 = 0
@@ -16,7 +17,7 @@ package struct PacketIDWindow {
     package var isOpen: Bool { freeCount > 0 }
     var inFlight: Int { Int(capacity) - Int(freeCount) }
 
-    /// All ids are free again, at most so many.
+    /// Frees all ids and sets the window's capacity.
     package mutating func reset(capacity wanted: Int) {
         let wanted = UInt16(clamping: max(wanted, 1))
         if wanted != capacity {
@@ -39,7 +40,7 @@ package struct PacketIDWindow {
         freeCount = 0
     }
 
-    /// An id for a message; the window must be open.
+    /// Allocates an id for a message. `isOpen` must be true.
     package mutating func take(intended: UInt64) -> UInt16 {
         freeCount -= 1
         let id = ids[Int(freeCount)]
@@ -48,15 +49,15 @@ package struct PacketIDWindow {
     }
 
     package enum Step {
-        /// The message is done; it was intended for this time.
+        /// The message is complete. The value is its intended send time.
         case done(intended: UInt64)
-        /// QoS 2: PUBREL is owed.
+        /// QoS 2: a PUBREL must be sent.
         case released
         /// The id is not in flight, or not in this phase.
         case unknown
     }
 
-    /// PUBACK, PUBCOMP, or a PUBREC that refuses.
+    /// Handles PUBACK, PUBCOMP, or a PUBREC with a failure code.
     package mutating func finish(_ id: UInt16, wasReleased: Bool) -> Step {
         guard isInFlight(id), (times[Int(id) - 1] & 1 == 1) == wasReleased else {
             return .unknown
@@ -68,7 +69,7 @@ package struct PacketIDWindow {
         return .done(intended: intended)
     }
 
-    /// PUBREC: a repeated one is answered again.
+    /// Handles PUBREC. A duplicate PUBREC gets another PUBREL.
     package mutating func release(_ id: UInt16) -> Step {
         guard isInFlight(id) else { return .unknown }
         times[Int(id) - 1] |= 1

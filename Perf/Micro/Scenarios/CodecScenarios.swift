@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// Packets to and from bytes.
+/// Benchmarks of packet encoding and decoding.
 enum CodecScenarios {
     static let all: [Scenario] = [
         Scenario(
@@ -44,7 +44,7 @@ enum CodecScenarios {
         [0x03, 0, 4] + Array("json".utf8) + [0x08, 0, 5] + Array("reply".utf8)
         + [0x09, 0, 4, 1, 2, 3, 4, 0x26, 0, 3] + Array("key".utf8) + [0, 5] + Array("value".utf8)
 
-    /// Packets in one buffer: what a read brings.
+    /// The number of packets in one buffer, which models one socket read.
     private static let perRead = 20
 
     private static func packet(_ version: ProtocolVersion, forwarded: [UInt8]) -> [UInt8] {
@@ -167,7 +167,7 @@ enum CodecScenarios {
         var sum: UInt64 = 0
         for index in 0..<count {
             let position = addresses + (index & 63) * 16
-            // What stood there before is read, so that no store can be left out.
+            // Read the previous contents, so that the optimizer cannot remove any store.
             sum &+= UInt64(position.load(fromByteOffset: 3, as: UInt8.self))
             let size = AckEncoding.write(
                 .puback, .v5, packetID: UInt16(truncatingIfNeeded: index),

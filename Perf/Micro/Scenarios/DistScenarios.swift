@@ -3,7 +3,7 @@ import Dist
 import KV
 import MQTT
 
-/// Who receives a topic: the worker's cache, the range's tables, and changes of routes.
+/// Benchmarks of topic matching: the worker's route cache, the range's tables, and route changes.
 enum DistScenarios {
     static let all: [Scenario] = [
         Scenario(
@@ -41,7 +41,8 @@ enum DistScenarios {
             make: { changes(filters: 100_000) }),
     ]
 
-    /// Machines are built once for all scenarios, which run one after the other on one thread.
+    /// State machines are built once and shared by all scenarios, which run sequentially on one
+    /// thread.
     private nonisolated(unsafe) static var stages: [Int: DistStage] = [:]
 
     private static func stage(filters: Int) -> DistStage {
@@ -89,7 +90,7 @@ enum DistScenarios {
         let stage = stage(filters: filters)
         let holder = CacheHolder(RouteCache(own: DistStage.workers[0], seed: 7))
         var random = SeededRandom(seed: 3)
-        // Topics of filters, and eight letters behind them that make each a new one.
+        // Topics derived from the filters, with an eight-letter suffix that makes each one new.
         let topics = ByteList(
             (0..<1_024).map { _ in
                 DistStage.topic(random.below(filters)) + Array("/abcdefgh".utf8)
@@ -128,7 +129,7 @@ private final class CacheHolder {
     init(_ cache: consuming RouteCache) { self.cache = cache }
 }
 
-/// 1,024 byte strings in one block, for loops that shall not touch a reference count.
+/// 1,024 byte strings in one allocation, for loops that must not touch a reference count.
 private final class ByteList {
     private let bytes: UnsafeMutableRawBufferPointer
     private let parts: UnsafeMutablePointer<UnsafeRawBufferPointer>
@@ -152,7 +153,7 @@ private final class ByteList {
 
     subscript(index: Int) -> UnsafeRawBufferPointer { parts[index & 1_023] }
 
-    /// Writes a number as the eight letters at a part's end.
+    /// Overwrites the last eight bytes of `part` with letters that encode `number`.
     func replaceEnd(of part: UnsafeRawBufferPointer, _ number: UInt64) {
         let slot = UnsafeMutableRawBufferPointer(mutating: part)
         for position in 0..<8 {
@@ -161,10 +162,10 @@ private final class ByteList {
     }
 }
 
-/// A range's machine with routes, and a worker's questions to it.
+/// A range's state machine filled with routes, and the queries that a worker sends to it.
 ///
-/// Of ten filters seven are exact, two have `+`, one has `#`; a topic of the mixture has one to
-/// three receivers. A thousand filters share their first two levels.
+/// Of every ten filters, seven are exact, two contain `+` and one contains `#`. A topic in this mix
+/// has one to three receivers. Each thousand filters share their first two levels.
 final class DistStage {
     static let workers = (0..<2).map {
         WorkerAddress(node: NodeID(1), worker: WorkerIndex(UInt16($0)))
@@ -242,7 +243,8 @@ final class DistStage {
         output.removeAll()
     }
 
-    /// Takes a topic that the cache does not know into it; returns its receivers here.
+    /// Resolves an uncached topic and adds it to the cache. Returns a checksum of its local
+    /// receivers.
     func resolve(_ topic: UnsafeRawBufferPointer, _ cache: inout RouteCache) -> UInt64 {
         guard case .miss = cache.lookup(tenant: 1, topic: topic),
             let id = cache.beginQuery(

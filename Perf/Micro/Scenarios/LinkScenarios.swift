@@ -1,7 +1,8 @@
 import Base
 import Cluster
 
-/// Links between the loops of two nodes, without sockets: what they cost in front of the kernel.
+/// Benchmarks of links between the loops of two nodes. They use no sockets, so they measure only
+/// the user-space cost.
 enum LinkScenarios {
     static let all: [Scenario] = [
         Scenario(
@@ -12,14 +13,14 @@ enum LinkScenarios {
             make: { exchange(bytes: 16_384) }),
     ]
 
-    /// One end of a connection that is always there: what is written lies in `output`.
+    /// One end of a connection that never fails. Written bytes accumulate in `output`.
     private final class Wire: LinkPort {
         static let key = LinkKey(1)
         var output = ByteWriter(capacity: 1 << 16)
         var slot: Int32 = -1
         var sum: UInt64 = 0
 
-        /// One side opens the connection, and sends on it.
+        /// Whether this side opens the connection and sends on it.
         var dials = false
 
         func dial(_ node: NodeID) -> LinkKey? { dials ? Self.key : nil }
@@ -72,7 +73,7 @@ enum LinkScenarios {
         }
     }
 
-    /// A turn of each side for every block, a tenth of a millisecond apart.
+    /// Runs one turn on each side for every block, 0.1 ms apart.
     private static func exchange(bytes: Int) -> (Int) -> UInt64 {
         let (near, far) = (Side(1), Side(2))
         far.machine.setPeer(near.address.node)
@@ -81,7 +82,7 @@ enum LinkScenarios {
         near.machine.endTurn()
         near.machine.connected(near.wire.slot)
         far.machine.accepted(Wire.key)
-        // One letter of mail.
+        // One mail frame.
         var writer = ByteWriter(capacity: bytes)
         writer.append(bigEndian: UInt32(bytes - 4))
         writer.append([UInt8](repeating: 7, count: bytes - 4))

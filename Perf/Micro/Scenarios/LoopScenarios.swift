@@ -1,7 +1,7 @@
 import Base
 import EventLoops
 
-/// What loops are made of: rings, mail, timers, blocks.
+/// Benchmarks of the event loop's building blocks: rings, mail, timers and memory blocks.
 enum LoopScenarios {
     static let all: [Scenario] = [
         Scenario(name: "ring", what: "a word pushed and popped, 32 at a time", make: { ring() }),
@@ -35,7 +35,7 @@ enum LoopScenarios {
         }
     }
 
-    /// Adds up what comes.
+    /// Computes a checksum of the received mail.
     private final class MailHandler: LoopHandler {
         var sum: UInt64 = 0
 
@@ -89,7 +89,7 @@ enum LoopScenarios {
         var now = Instant(nanoseconds: 0)
     }
 
-    /// Deadlines lie up to a minute away, as those of keep-alives and retries do.
+    /// Deadlines are up to a minute away, like those of keep-alives and retries.
     private static func timers(fires: Bool) -> (Int) -> UInt64 {
         let holder = TimerHolder()
         var random = SeededRandom(seed: 5)
@@ -108,7 +108,7 @@ enum LoopScenarios {
                     sum &+= holder.wheel.cancel(id) ? 1 : 0
                     continue
                 }
-                // As many fall due as are set: 10,000 over a minute.
+                // Timers expire at the rate at which they are set: 10,000 over a minute.
                 holder.now = holder.now + .microseconds(3_000)
                 holder.wheel.advance(to: holder.now)
                 while let due = holder.wheel.popDue() { sum &+= due.token }

@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// What Policy costs per packet.
+/// Benchmarks of the per-packet cost of Policy.
 enum PolicyScenarios {
     static let all: [Scenario] = [
         Scenario(

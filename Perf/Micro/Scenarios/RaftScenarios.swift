@@ -1,7 +1,8 @@
 import Base
 import Raft
 
-/// Consensus alone: three replicas of a group, messages handed over directly, storage in memory.
+/// Benchmarks of Raft alone: three replicas of one group, with direct message passing and in-memory
+/// storage.
 enum RaftScenarios {
     static let all: [Scenario] = [
         Scenario(
@@ -49,7 +50,7 @@ private final class BenchReplica {
     }
 }
 
-/// A group whose storage answers at once. Replica 1 leads.
+/// A Raft group whose storage completes immediately. Replica 1 is the leader.
 private final class BenchGroup {
     var replicas: [BenchReplica] = []
     private var ready = Ready()

@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// Ranges: a command's way through client and host, and the engine in memory.
+/// Benchmarks of ranges: a command's path through client and host, and the in-memory engine.
 enum RangeScenarios {
     static var all: [Scenario] {
         [
@@ -28,7 +28,8 @@ enum RangeScenarios {
         ]
     }
 
-    /// Counts: the cheapest machine, so that what is measured is the way there and back.
+    /// A minimal state machine that only counts, so that the benchmark measures the round trip
+    /// itself.
     final class CountingMachine: RangeMachine {
         private var sum: UInt64 = 0
 
@@ -57,7 +58,7 @@ enum RangeScenarios {
         }
     }
 
-    /// One worker that talks to itself.
+    /// One worker that sends mail to itself.
     final class Loop {
         let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         let sendBuffer = SendBuffer()
@@ -77,7 +78,8 @@ enum RangeScenarios {
             for descriptor in list { host.add(descriptor, machine: CountingMachine()) }
         }
 
-        /// Sends what was collected, has it applied, and takes the answers; returns a checksum.
+        /// Flushes the pending requests, applies them, and consumes the responses. Returns a
+        /// checksum.
         func roundTrip() -> UInt64 {
             client.flush(sendBuffer, now: now)
             carry()
@@ -118,7 +120,7 @@ enum RangeScenarios {
     static func commands(_ count: Int, batch: Int) -> UInt64 {
         let loop = Loop()
         var sum: UInt64 = 0
-        // All to one range, as one session's or one connection's commands are.
+        // All keys are in one range, like the commands of one session or connection.
         let keys = (0..<64).map { key($0, bucket: 0x1234) }
         let command = [UInt8](repeating: 7, count: 64)
         var done = 0
@@ -161,7 +163,7 @@ enum RangeScenarios {
 
     enum EngineWork { case put, get, queue }
 
-    /// Entries of 1,000 queues in turn.
+    /// Keys for the entries of 1,000 queues, interleaved round-robin.
     private static let keys: [[UInt8]] = {
         var random = SeededRandom(seed: 1)
         let buckets = (0..<1000).map { _ in UInt16(random.below(65_536)) }
@@ -170,7 +172,7 @@ enum RangeScenarios {
 
     private static let value = [UInt8](repeating: 9, count: 100)
 
-    /// All keys with their values. Scenarios run one after the other, on one thread.
+    /// An engine that holds all keys and values. Scenarios run sequentially on one thread.
     private nonisolated(unsafe) static let full: MemoryEngine = {
         let engine = MemoryEngine()
         for key in keys { put(key, value, engine) }
@@ -185,7 +187,8 @@ enum RangeScenarios {
         switch work {
         case .put:
             for index in 0..<count {
-                // Every hundred thousand the engine starts anew, half full on average.
+                // Start with an empty engine every 100,000 keys, so that it is half full on
+                // average.
                 if index % size == 0 { engine = MemoryEngine() }
                 put(keys[index % size], value, engine)
             }

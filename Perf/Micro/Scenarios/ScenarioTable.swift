@@ -1,4 +1,5 @@
-/// Every scenario that `apus-bench` knows. A module adds a file with its rows and names it here.
+/// All scenarios of `apus-bench`. To add a module's scenarios, put them in a new file and list them
+/// here.
 enum ScenarioTable {
     static let all: [Scenario] =
         CodecScenarios.all + TopicScenarios.all + SessionScenarios.all + WorkerScenarios.all

@@ -2,7 +2,7 @@ import Base
 import Broker
 import MQTT
 
-/// The session machine alone: windows of both directions.
+/// Benchmarks of the session state machine alone: the inbound and outbound windows.
 enum SessionScenarios {
     static let all: [Scenario] = [
         Scenario(

@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// Topic names and filters.
+/// Benchmarks of topic names and filters.
 enum TopicScenarios {
     static let all: [Scenario] = [
         Scenario(
@@ -58,7 +58,7 @@ enum TopicScenarios {
     private static func match(_ count: Int) -> UInt64 {
         let filter = Array("plant/+/line/#".utf8)
         let span = filter.span.bytes
-        // More than one topic, so that the answer is not a constant.
+        // Alternate between two topics, so that the result is not a constant.
         let topics = CodecScenarios.topic + Array("plant/7/lime/23/sensor/temperatur".utf8)
         let bytes = topics.span.bytes
         var sum: UInt64 = 0

@@ -3,7 +3,8 @@ import EventLoops
 import Glibc
 import MQTT
 
-/// The whole way through a worker: bytes in, machine, plan, delivery, bytes out.
+/// Benchmarks of the whole path through a worker: input bytes, session machine, route plan,
+/// delivery, output bytes.
 enum WorkerScenarios {
     static let all: [Scenario] = [
         Scenario(
@@ -55,7 +56,7 @@ enum WorkerScenarios {
 
     static let topic = String(decoding: CodecScenarios.topic, as: UTF8.self)
 
-    /// Publishes as they stand in one read, with packet ids from 1.
+    /// Encodes PUBLISH packets as they appear in one read, with packet ids from 1.
     static func publishes(
         _ count: Int, _ version: ProtocolVersion, _ qos: QoS, topic: [UInt8] = CodecScenarios.topic
     ) -> [UInt8] {
@@ -82,14 +83,15 @@ enum WorkerScenarios {
         return writer.array
     }
 
-    /// Answers to the publishes in `bytes`, which all have the same size.
+    /// Builds acknowledgements for the packets in `bytes`, which all have the same size.
     private static func respond(
         _ bytes: UnsafeRawBufferPointer, _ type: PacketType, _ count: Int,
         _ position: ResponseTarget
     ) -> UnsafeRawBufferPointer {
         let size = bytes.count / count
         for index in 0..<count {
-            // Two bytes of header, the topic with its length, the packet id; or an acknowledgement.
+            // In a PUBLISH, the packet id follows the two header bytes and the length-prefixed
+            // topic. In an acknowledgement, it follows the header.
             let offset = index * size + (size == 4 ? 2 : 4 + CodecScenarios.topic.count)
             let packetID = bytes.loadUnaligned(fromByteOffset: offset, as: UInt16.self)
             _ = AckEncoding.write(
@@ -123,7 +125,7 @@ enum WorkerScenarios {
         }
     }
 
-    /// One batch of publishes with everything that its QoS asks for.
+    /// One batch of publishes, with all the acknowledgements that its QoS requires.
     private struct Exchange {
         let publisher: StageClient
         let subscriber: StageClient
@@ -177,7 +179,8 @@ enum WorkerScenarios {
             for _ in 0..<(count / 20) {
                 publisher.send(block)
                 publisher.receive(80)
-                // Who has how many of them depends on the members' runs.
+                // The number that each member gets depends on how the broker batches its
+                // round-robin.
                 var left = 20
                 for member in members {
                     let delivered = member.take()
@@ -221,7 +224,7 @@ enum WorkerScenarios {
             var sum: UInt64 = 0
             for _ in 0..<(count / 20) {
                 publisher.send(block)
-                // The answer to a PINGREQ behind them says that they were handled.
+                // The response to the trailing PINGREQ proves that the publishes were handled.
                 sum &+= UInt64(publisher.receive(2)[0])
             }
             withExtendedLifetime(stage) {}

@@ -5,11 +5,11 @@ import Glibc
 import MQTT
 import Policy
 
-/// A node whose loops are turned by hand on one thread, and clients with real sockets: the whole
-/// way of a packet, without threads and without waiting, so that it does the same every time.
+/// A node whose loops are driven manually on one thread, with clients on real sockets. It covers
+/// the whole path of a packet without threads or waiting, so every run does the same work.
 ///
-/// A step sends, lets every loop take a turn, and reads. What the clients do costs a system call
-/// each way for a batch, and nothing per message.
+/// Each step sends, runs one turn of every loop, and reads. The clients cost one system call in
+/// each direction per batch, and nothing per message.
 final class WorkerStage {
     private let loops: [EventLoop]
     private let fabric: MailFabric
@@ -48,21 +48,21 @@ final class WorkerStage {
         }
     }
 
-    /// Stages are made on one thread only.
+    /// Instances are created on one thread only.
     private nonisolated(unsafe) static var stageCount = 0
 
     deinit { unlink(path) }
 
-    /// Every loop takes one turn.
+    /// Runs one turn of every loop.
     func turn() { for loop in loops { loop.turn(waitingAtMost: .zero) } }
 
-    /// A client that is connected to this worker.
+    /// Returns a client that is connected to the given worker.
     func client(
         on worker: Int = 0, _ version: ProtocolVersion = .v5, expirySeconds: UInt32 = 0
     ) -> StageClient {
         clientCount += 1
         let client = StageClient(self, version, path: path)
-        // Only this loop accepts.
+        // Run only this loop, so that it is the one that accepts the connection.
         turn(worker, untilCountIs: loops[worker].connectionCount + 1)
         var packet = ConnectPacket(
             version: version, cleanStart: true, keepAlive: 0,
@@ -72,7 +72,7 @@ final class WorkerStage {
         return client
     }
 
-    /// Turns until a client of this worker that has said goodbye is gone.
+    /// Runs the worker's loop until a client that sent DISCONNECT has been removed.
     func leave(_ worker: Int) {
         turn(worker, untilCountIs: loops[worker].connectionCount - 1)
     }
@@ -85,11 +85,11 @@ final class WorkerStage {
         Output.fail("timed out waiting for the connection count to reach \(count)")
     }
 
-    /// What does not happen within so many turns does not happen.
+    /// The number of turns after which a wait fails.
     let turnsMax = 10_000
 }
 
-/// One client of a stage.
+/// One client of a `WorkerStage`.
 final class StageClient {
     let version: ProtocolVersion
     private unowned let stage: WorkerStage
@@ -130,7 +130,8 @@ final class StageClient {
 
     func send(_ bytes: [UInt8]) { bytes.withUnsafeBytes { send($0) } }
 
-    /// Turns the loops until exactly so many bytes have come; they stay until the next call.
+    /// Runs the loops until exactly `count` bytes have arrived. The bytes are valid until the next
+    /// call.
     @discardableResult
     func receive(_ count: Int) -> UnsafeRawBufferPointer {
         var filled = 0
@@ -150,13 +151,13 @@ final class StageClient {
         return UnsafeRawBufferPointer(rebasing: input[..<filled])
     }
 
-    /// What has come by now; it stays until the next call.
+    /// Returns the bytes that have arrived so far. They are valid until the next call.
     func take() -> UnsafeRawBufferPointer {
         let count = max(recv(descriptor, input.baseAddress, input.count, 0), 0)
         return UnsafeRawBufferPointer(rebasing: input[..<count])
     }
 
-    /// Sends a packet and waits for its answer, of whatever size.
+    /// Sends a packet and waits for its response, which may have any size.
     func request(_ write: (inout ByteWriter) -> Void, response: PacketType) {
         var writer = ByteWriter()
         write(&writer)

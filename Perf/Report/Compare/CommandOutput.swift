@@ -1,12 +1,13 @@
 import Glibc
 
-/// What a short command prints, such as a broker asked for its version.
+/// Captures the output of a short command, such as a broker's version command.
 package enum CommandOutput {
     private static let bytesMax = 64 << 10
     private static let millisecondsMax = 5_000
 
-    /// Everything printed to both outputs; nil if the command cannot be started or takes too long.
-    /// Its exit status is not asked: some programs fail when asked for their version.
+    /// Returns the combined standard output and standard error, or nil if the command cannot be
+    /// started or times out. The exit status is ignored, because some programs exit with an error
+    /// after printing their version.
     package static func text(of words: [String]) -> String? {
         run(words).map(\.text)
     }
@@ -38,7 +39,7 @@ package enum CommandOutput {
         return (String(decoding: collected, as: UTF8.self), status)
     }
 
-    /// The first line that says something, without the spaces around it.
+    /// Returns the first non-blank line of the output, with surrounding spaces removed.
     package static func firstLine(of words: [String]) -> String? {
         let lines = text(of: words)?.split(whereSeparator: \.isNewline) ?? []
         return lines.lazy.map { $0.split(separator: " ").joined(separator: " ") }
@@ -46,10 +47,10 @@ package enum CommandOutput {
     }
 }
 
-/// Which commit a program was built from.
+/// Finds the commit that a program was built from.
 package enum SourceCommit {
-    /// The commit of the checkout in which a folder lies, `-dirty` at its end with changes; nil
-    /// outside of a checkout, or without git.
+    /// Returns the commit of the checkout that contains `folder`, with the suffix `-dirty` if it
+    /// has changes. Returns nil outside a checkout or without git.
     package static func find(in folder: String) -> String? {
         let words = ["git", "-C", folder, "describe", "--always", "--dirty", "--abbrev=12"]
         guard let (text, status) = CommandOutput.run(words), status == 0 else { return nil }
@@ -57,7 +58,8 @@ package enum SourceCommit {
         return line.flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    /// The checkout that this program lies in (`.build` is inside of it).
+    /// Returns the commit of the checkout that contains this executable. `.build` is inside the
+    /// checkout.
     package static func ofThisProgram() -> String? {
         var path = [CChar](repeating: 0, count: Int(PATH_MAX) + 1)
         let count = readlink("/proc/self/exe", &path, path.count - 1)
@@ -68,8 +70,8 @@ package enum SourceCommit {
     }
 }
 
-/// Two descriptors that speak to each other and that no other child gets: a pipe would be without
-/// that mark for a moment.
+/// A connected socket pair that other child processes do not inherit. A pipe would briefly lack the
+/// close-on-exec flag.
 enum LocalPair {
     static func open(_ ends: inout [Int32]) -> Bool {
         let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)

@@ -2,30 +2,30 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// Runs one scenario against several brokers in turn, so that whatever drifts on the machine meets
-/// all of them alike.
+/// Runs one scenario against several brokers in turn, so that drift on the host affects all of them
+/// equally.
 ///
-/// It starts the brokers and ends them, always: after each run, when a run fails, and when a signal
-/// asks the program to end. What a run is, the caller says.
+/// It starts the brokers and always stops them: after each run, when a run fails, and when a signal
+/// terminates the program. The caller defines what a run does.
 package struct Comparison: Sendable {
-    /// In which order the brokers of a round take their turns.
+    /// The order in which the brokers run within a round.
     package enum Order: String, Sendable, CaseIterable {
         /// A B, A B…
         case alternating
-        /// A B, B A…: what gets slower or faster steadily cancels out.
+        /// A B, B A…, which cancels out steady drift.
         case mirrored
     }
 
-    /// How often and how.
+    /// The number of rounds and how they are run.
     package struct Options: Sendable {
         package static let roundsMax = 1_000
         /// Each round runs every broker once.
         package var rounds: Int
         package var order: Order
-        /// Every broker is started once and kept, instead of anew for each run. Memory then tells
-        /// of all runs before.
+        /// Whether each broker is started once and kept, instead of restarted for each run. Its
+        /// memory use then reflects all earlier runs.
         package var keepsBrokers: Bool
-        /// Where the brokers' directories are made.
+        /// The parent of the brokers' directories.
         package var directory: String
 
         package init(
@@ -39,7 +39,7 @@ package struct Comparison: Sendable {
         }
     }
 
-    /// Measures a broker that runs; `number` counts the runs from 1.
+    /// Measures a running broker. `number` counts the runs from 1.
     package typealias Run = (_ broker: StartedBroker, _ number: Int) throws -> RunRecord
 
     package let brokers: [BrokerSpec]
@@ -50,7 +50,7 @@ package struct Comparison: Sendable {
         self.options = options
     }
 
-    /// Which broker has its turn when, by index.
+    /// The indices of the brokers, in the order in which they run.
     package var turns: [Int] {
         let rounds = min(max(options.rounds, 1), Options.roundsMax)
         return (0..<rounds).flatMap { round in
@@ -62,13 +62,13 @@ package struct Comparison: Sendable {
         }
     }
 
-    /// All runs in the order in which they were made. The facts of the broker are filled in. On
-    /// SIGINT, SIGTERM or SIGHUP the brokers are ended and the program with them.
+    /// Returns all runs in execution order, with the broker's metadata filled in. SIGINT, SIGTERM
+    /// or SIGHUP stops the brokers and exits the program.
     package func run(_ measure: Run) throws -> [RunRecord] {
         try run(signals: [SIGINT, SIGTERM, SIGHUP], onSignal: { _exit(128 + $0) }, measure)
     }
 
-    /// `onSignal` is called when the brokers are gone.
+    /// `onSignal` is called after the brokers have stopped.
     package func run(
         signals: [Int32], onSignal: @escaping @Sendable (Int32) -> Void, _ measure: Run
     ) throws -> [RunRecord] {
@@ -98,12 +98,12 @@ package struct Comparison: Sendable {
     }
 }
 
-/// The brokers that are running. The thread that compares starts and ends them; the one that hears
-/// signals ends them all, after which none is started any more.
+/// The running brokers. The comparison thread starts and stops them. The signal thread stops all of
+/// them, after which no broker can be started.
 private final class RunningTable: Sendable {
     private struct Contents {
         var brokers: [String: StartedBroker] = [:]
-        /// One is on its way that is not among them yet.
+        /// Whether a broker is starting and is not in `brokers` yet.
         var isStarting = false
         var isEnding = false
     }
@@ -111,7 +111,7 @@ private final class RunningTable: Sendable {
     private let contents = Mutex(Contents())
     private static let startMillisecondsMax = 30_000
 
-    /// The one that runs, or a new one.
+    /// Returns the running broker for `spec`, or starts one.
     func broker(_ spec: BrokerSpec, in directory: String) throws -> StartedBroker {
         if let running = contents.withLock({ $0.brokers[spec.name] }) { return running }
         contents.withLock { $0.isStarting = true }
@@ -123,7 +123,8 @@ private final class RunningTable: Sendable {
         return broker
     }
 
-    /// It stays in the table until it has ended: a signal meanwhile must find it.
+    /// Stops a broker. It stays in the table until it has exited, so that a concurrent signal still
+    /// finds it.
     func end(_ name: String) {
         contents.withLock { $0.brokers[name] }?.end()
         contents.withLock { _ = $0.brokers.removeValue(forKey: name) }

@@ -5,7 +5,7 @@ package struct ComparisonFile: Sendable, Equatable {
     package static let brokersMax = 16
     package static let bytesMax = 1 << 20
 
-    /// The first is what the others are compared with.
+    /// The first broker is the baseline for the others.
     package var brokers: [BrokerSpec]
 
     package init(brokers: [BrokerSpec]) { self.brokers = brokers }
@@ -21,7 +21,7 @@ package struct ComparisonFile: Sendable, Equatable {
         return try parse(bytes, path: path)
     }
 
-    /// Reads and checks the contents of a file; `path` is for errors.
+    /// Parses and validates the contents of a file. `path` is used in error messages.
     package static func parse(
         _ bytes: Data, path: String
     ) throws(ComparisonError) -> ComparisonFile {
@@ -40,7 +40,7 @@ package struct ComparisonFile: Sendable, Equatable {
         return file
     }
 
-    /// What is wrong with it; nil if nothing is.
+    /// The first validation error, or nil if the file is valid.
     private var fault: String? {
         guard !brokers.isEmpty else { return "lists no brokers" }
         guard brokers.count <= Self.brokersMax else {
@@ -65,7 +65,7 @@ package struct ComparisonFile: Sendable, Equatable {
         case .typeMismatch(_, let context), .valueNotFound(_, let context):
             return "\(path(context)) has the wrong type"
         case .dataCorrupted(let context):
-            // Ours name a key.
+            // Errors from `StrictKey` begin with a quoted key.
             return context.codingPath.isEmpty && !context.debugDescription.hasPrefix("\"")
                 ? "is not JSON" : "\(path(context)): \(context.debugDescription)"
         @unknown default: return "is not JSON"
@@ -73,25 +73,26 @@ package struct ComparisonFile: Sendable, Equatable {
     }
 }
 
-/// One broker of a comparison: how to start it, and how to know that it is ready.
+/// One broker of a comparison: how to start it, and how to detect that it is ready.
 package struct BrokerSpec: Sendable, Equatable {
-    /// What it is called in tables and reports.
+    /// The broker's name in tables and reports.
     package var name: String
-    /// Program and arguments. `{port}`, `{data}` and `{name}` are replaced: the port it is to
-    /// listen on at 127.0.0.1, its own empty directory, and its name. It is the broker itself, not
-    /// something that starts it: processor time and memory are read by its process number.
+    /// The program and its arguments. `{port}` is replaced by the port to listen on at 127.0.0.1,
+    /// `{data}` by the broker's own empty directory, and `{name}` by its name. The program must be
+    /// the broker itself and not a launcher, because CPU time and memory are read by its PID.
     package var start: [String]
-    /// Files written into the directory first, by name; the same words are replaced in them.
+    /// Files to write into the directory before the start, by name. The same placeholders are
+    /// replaced in them.
     package var files: [String: String] = [:]
-    /// Set beside what is inherited.
+    /// Variables to set in addition to the inherited environment.
     package var environment: [String: String] = [:]
     /// A command that prints the version.
     package var version: [String] = []
-    /// It is ready when the port accepts; after this time it never will be.
+    /// The startup timeout. The broker is ready once its port accepts connections.
     package var readySeconds = 15.0
-    /// After this time it is not asked to end any more.
+    /// The shutdown timeout, after which the broker is killed.
     package var endSeconds = 10.0
-    /// What a report is to say of it.
+    /// Values that reports show for the broker.
     package var loops: Int?
     package var poller: String?
 
@@ -100,7 +101,7 @@ package struct BrokerSpec: Sendable, Equatable {
         self.start = start
     }
 
-    /// What is wrong with it; nil if nothing is.
+    /// The first validation error, or nil if the entry is valid.
     fileprivate var fault: String? {
         guard !name.isEmpty, name.utf8.count <= 64 else { return "a name must be 1 to 64 bytes" }
         guard start.first?.isEmpty == false else { return "\(name): \"start\" has no program" }
@@ -121,7 +122,7 @@ package struct BrokerSpec: Sendable, Equatable {
     }
 }
 
-/// Words in braces that are replaced at the start of a broker.
+/// The placeholders in braces that are replaced when a broker is started.
 enum Placeholder {
     static let known = ["port", "data", "name"]
     static var list: String { known.map { "{\($0)}" }.joined(separator: ", ") }
@@ -132,7 +133,7 @@ enum Placeholder {
         return result
     }
 
-    /// The first word in braces that looks like one of ours and is not.
+    /// Returns the first word in braces that looks like a placeholder but is not a known one.
     static func unknown(in text: String) -> String? {
         for part in text.split(separator: "{", omittingEmptySubsequences: false).dropFirst() {
             guard let end = part.firstIndex(of: "}") else { continue }
@@ -144,9 +145,9 @@ enum Placeholder {
     }
 }
 
-/// Why a comparison cannot be made.
+/// The reason why a comparison cannot be run.
 package struct ComparisonError: Error, Equatable, CustomStringConvertible {
-    /// A file, or a broker.
+    /// The file or broker that the error concerns.
     package var subject: String
     package var reason: String
 
@@ -195,8 +196,8 @@ extension BrokerSpec: Decodable {
     }
 }
 
-/// A file that a person writes has no unknown keys: a key with a slip in it is told, not passed
-/// over.
+/// Rejects unknown keys. The file is written by hand, so a misspelled key is reported instead of
+/// ignored.
 private struct StrictKey: CodingKey {
     var stringValue: String
     var intValue: Int? { nil }

@@ -1,16 +1,16 @@
-/// What a comparison says: for each figure, one broker over another, round by round.
+/// The result of a comparison: for each metric, the ratio of one broker to another, round by round.
 ///
-/// The n-th run of a broker is set against the n-th run of the first: they were made one after the
-/// other, on the machine as it was then. The ratio told is the median of these ratios, with the
-/// smallest and the largest, and how many of them lie above one.
+/// The n-th run of a broker is compared with the n-th run of the first broker, because they ran
+/// back to back under the same host conditions. The table reports the median of these ratios, the
+/// minimum and maximum, and how many are above one.
 package struct RatioTable: Sendable {
-    /// Median, smallest and largest.
+    /// Median, minimum and maximum.
     package struct Spread: Sendable, Equatable {
         package var median: Double
         package var low: Double
         package var high: Double
 
-        /// Nil of nothing.
+        /// Returns nil if there are no values.
         init?(_ values: [Double]) {
             guard let median = Statistics.median(values), let low = values.min(),
                 let high = values.max()
@@ -21,34 +21,34 @@ package struct RatioTable: Sendable {
         }
     }
 
-    /// One figure of one broker beside the first.
+    /// One metric of one broker, compared with the first broker.
     package struct Row: Sendable {
         package var metric: Metric
         package var base: Spread
         package var other: Spread
-        /// Nil if the first broker's figure is zero.
+        /// Nil if the first broker's value is zero.
         package var ratio: Spread?
         package var above = 0
         package var below = 0
-        /// How likely so uneven a split would be by chance.
+        /// The p-value of the sign test: the probability of a split this uneven by chance.
         package var chance: Double { Statistics.signTest(above: above, below: below) }
     }
 
-    /// All figures of one broker beside the first.
+    /// All metrics of one broker, compared with the first broker.
     package struct Block: Sendable {
         package var broker: String
         package var rounds: Int
         package var rows: [Row]
     }
 
-    /// With fewer rounds no split is uneven enough to be told from chance at one in twenty.
+    /// With fewer rounds, the sign test cannot reach significance at the 5 % level.
     package static let roundsForSignTest = 6
 
     package let base: String
     package let blocks: [Block]
     private let verdicts: [(broker: String, words: String)]
 
-    /// The first record's broker is what the others are compared with.
+    /// The broker of the first record is the baseline for the others.
     package init(_ records: [RunRecord]) {
         var order: [String] = []
         var byBroker: [String: [RunRecord]] = [:]
@@ -99,7 +99,7 @@ package struct RatioTable: Sendable {
         return words
     }
 
-    /// Lines for a terminal.
+    /// Formats the table for a terminal.
     package func text() -> String {
         var lines: [String] = []
         for block in blocks {
@@ -121,7 +121,8 @@ package struct RatioTable: Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Medians, ratio, spread, rounds above one, chance.
+    /// The cells of a row: both medians, the ratio, its spread, the rounds above one, and the
+    /// p-value.
     static func cells(_ row: Row) -> [String] {
         let spread = row.ratio.map {
             "\(NumberText.number($0.low)) … \(NumberText.number($0.high))"
@@ -135,7 +136,7 @@ package struct RatioTable: Sendable {
         ]
     }
 
-    /// The first column left, the others right.
+    /// Aligns the first column left and the others right.
     private static func aligned(_ rows: [[String]]) -> [String] {
         let widths = (rows.first ?? []).indices.map { column in
             rows.map { $0[column].count }.max() ?? 0
@@ -148,7 +149,7 @@ package struct RatioTable: Sendable {
         }
     }
 
-    /// What is compared.
+    /// The metrics that are compared.
     package enum Metric: CaseIterable, Sendable {
         case received, p50, p99, p999, cpu, cpuUser, syscalls, cores, memory, bytesPerConnection
         case connects

@@ -2,12 +2,13 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// Does something when a signal asks the program to end, on a thread of its own: a handler itself
-/// may do next to nothing.
+/// Runs an action when a termination signal arrives. The action runs on a separate thread, because
+/// a signal handler can safely do almost nothing.
 ///
-/// One at a time; the old handlers are in force again after `cancel`.
+/// Only one guard can exist at a time. `cancel` restores the previous handlers.
 final class SignalGuard: Sendable {
-    /// The handler's end of the pipe. Written before the handlers are set, read by them alone.
+    /// The handler's end of the socket pair. Stored before the handlers are installed, and read
+    /// only by them.
     private static let descriptor = Atomic<Int32>(-1)
     private static let isTaken = Atomic<Bool>(false)
 
@@ -17,10 +18,10 @@ final class SignalGuard: Sendable {
     private let signals: [Int32]
     private let saved: [Int32: sigaction]
     private let writeEnd: Int32
-    /// Signalled by the thread at its end.
+    /// Signalled when the thread exits.
     private let finished = DispatchSemaphore(value: 0)
 
-    /// Nil if another guard stands, or no descriptor is left.
+    /// Returns nil if another guard is active or no file descriptor is available.
     init?(_ signals: [Int32], _ action: @escaping @Sendable (Int32) -> Void) {
         guard !Self.isTaken.exchange(true, ordering: .acquiringAndReleasing) else { return nil }
         var ends: [Int32] = [-1, -1]
@@ -35,7 +36,8 @@ final class SignalGuard: Sendable {
         for number in signals {
             var old = sigaction()
             sigaction(number, nil, &old)
-            // Whoever started this program in the background has it ignore what a key sends.
+            // Leave ignored signals alone. A program started in the background is set to ignore
+            // keyboard signals.
             guard unsafeBitCast(old.__sigaction_handler.sa_handler, to: Int.self) != Self.ignore
             else { continue }
             var new = sigaction()
@@ -59,14 +61,14 @@ final class SignalGuard: Sendable {
         }
     }
 
-    /// Ends it. Not from within the action.
+    /// Removes the guard. Must not be called from within the action.
     func cancel() {
         for number in signals {
             guard var old = saved[number] else { continue }
             sigaction(number, &old, nil)
         }
         Self.descriptor.store(-1, ordering: .releasing)
-        // A number that no signal has.
+        // Zero is not a signal number, so it tells the thread to exit.
         var byte: UInt8 = 0
         write(writeEnd, &byte, 1)
         finished.wait()
@@ -74,7 +76,7 @@ final class SignalGuard: Sendable {
         Self.isTaken.store(false, ordering: .releasing)
     }
 
-    /// In the handler: one system call, and errno as it was.
+    /// Runs in the signal handler. Makes one system call and preserves errno.
     private static func tell(_ number: Int32) {
         let saved = errno
         var byte = UInt8(truncatingIfNeeded: number)

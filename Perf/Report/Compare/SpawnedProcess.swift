@@ -2,23 +2,24 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// A program that was started here and is ended here, by its number, whatever happens.
+/// A child process that this object starts and always terminates, by its PID.
 ///
-/// It leads a process group of its own: a key press at the terminal does not reach it, so that the
-/// one who started it decides when it ends; and what it started itself goes with it. It inherits
-/// nothing but the descriptors given.
+/// The child leads its own process group. Keyboard signals from the terminal therefore do not reach
+/// it, so the parent decides when it stops, and its own children are killed with it. It inherits
+/// only the given file descriptors.
 ///
-/// Any thread may ask for its end; the lock decides who collects its status, and keeps its number
-/// from being used once it may be another's.
+/// Any thread may stop the process. The lock ensures that one thread reaps it, and that its PID is
+/// not used after it may have been reassigned.
 package final class SpawnedProcess: Sendable {
     package let pid: Int32
-    /// The exit status, negative for the signal that ended it; nil while it runs.
+    /// The exit status, or the negated number of the signal that killed the process. Nil while it
+    /// runs.
     private let collected = Mutex<Int32?>(nil)
 
     private static let pollMilliseconds: Int32 = 5
     private static let killMilliseconds = 5_000
 
-    /// Both outputs go to `output`, which the caller keeps.
+    /// Standard output and standard error go to `output`, which the caller continues to own.
     package init(
         _ words: [String], environment: [String: String] = [:], output: Int32
     ) throws(SpawnError) {
@@ -35,7 +36,7 @@ package final class SpawnedProcess: Sendable {
 
     package var isRunning: Bool { exitStatus == nil }
 
-    /// The exit status if it has ended.
+    /// The exit status, if the process has exited.
     package var exitStatus: Int32? {
         collected.withLock { status in
             if status == nil { status = reap() }
@@ -43,7 +44,7 @@ package final class SpawnedProcess: Sendable {
         }
     }
 
-    /// The exit status, or nil if it runs on after that time.
+    /// Waits for the exit status. Returns nil if the process is still running after the timeout.
     package func waitForExit(withinMilliseconds limit: Int) -> Int32? {
         let deadline = MonotonicClock.milliseconds() + limit
         while true {
@@ -53,8 +54,8 @@ package final class SpawnedProcess: Sendable {
         }
     }
 
-    /// Asks it to end, and after that time does not ask any more. What it started and left behind
-    /// in its group ends with it.
+    /// Sends SIGTERM, and SIGKILL after the timeout. Any children left in its process group are
+    /// killed too.
     @discardableResult
     package func end(withinMilliseconds limit: Int) -> Int32? {
         if limit > 0 {
@@ -64,7 +65,7 @@ package final class SpawnedProcess: Sendable {
                 poll(nil, 0, Self.pollMilliseconds)
             }
         }
-        // Its number names the group until its status is collected.
+        // The PID identifies the process group until the process is reaped.
         signal(SIGKILL, toGroup: true)
         return waitForExit(withinMilliseconds: Self.killMilliseconds)
     }
@@ -78,7 +79,7 @@ package final class SpawnedProcess: Sendable {
 
     private var isUnreaped: Bool { collected.withLock { $0 == nil } }
 
-    /// Whether it has ended, without collecting its status.
+    /// Whether the process has exited. Does not reap it.
     private var hasEnded: Bool {
         collected.withLock { status in
             guard status == nil else { return true }
@@ -93,7 +94,7 @@ package final class SpawnedProcess: Sendable {
         var result: Int32 = 0
         repeat { result = waitpid(pid, &word, WNOHANG) } while result < 0 && errno == EINTR
         guard result != 0 else { return nil }
-        // Somebody else collected it: it is gone all the same.
+        // Other code has reaped the process, so it has exited with an unknown status.
         guard result == pid else { return -1 }
         return word & 0x7F == 0 ? word >> 8 & 0xFF : -(word & 0x7F)
     }
@@ -110,7 +111,7 @@ package struct SpawnError: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// Time that only moves forward.
+/// The system's monotonic clock.
 enum MonotonicClock {
     static func milliseconds() -> Int {
         var time = timespec()
@@ -133,14 +134,15 @@ extension SpawnedProcess {
         posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
         posix_spawn_file_actions_adddup2(&actions, output, 1)
         posix_spawn_file_actions_adddup2(&actions, output, 2)
-        // Those that are gone by then do no harm.
+        // Descriptors that are already closed when the child starts do no harm.
         for descriptor in openDescriptors() where descriptor > 2 {
             posix_spawn_file_actions_addclose(&actions, descriptor)
         }
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
-        // It hears every signal, whatever the threads here have blocked or ignore.
+        // Reset the child's signal mask and dispositions, whatever this process has blocked or
+        // ignored.
         var signals = sigset_t()
         sigemptyset(&signals)
         posix_spawnattr_setsigmask(&attributes, &signals)

@@ -1,10 +1,11 @@
 import Foundation
 import Glibc
 
-/// A broker of a comparison that is running: its address, its process, its directory.
+/// A running broker of a comparison: its address, its process and its directory.
 ///
-/// It was started on a port that the kernel chose, in a directory of its own, and accepts
-/// connections. `end` stops it and removes the directory, once; so does letting go of it.
+/// The broker listens on a port that the kernel chose, has its own directory, and accepts
+/// connections. `end` stops it and removes the directory, and is idempotent. Deinitialization does
+/// the same.
 package final class StartedBroker: Sendable {
     package let spec: BrokerSpec
     package let host = "127.0.0.1"
@@ -16,7 +17,8 @@ package final class StartedBroker: Sendable {
     package var pid: Int32 { process.pid }
     package var isRunning: Bool { process.isRunning }
 
-    /// Another program may take a port between its choice and its use.
+    /// The start is retried because another program may take the port between choosing and binding
+    /// it.
     private static let attempts = 3
     private static let logBytesShown = 2_000
 
@@ -32,7 +34,8 @@ package final class StartedBroker: Sendable {
         description.loops = spec.loops
         description.poller = spec.poller
         description.version = spec.version.isEmpty ? nil : CommandOutput.firstLine(of: spec.version)
-        // As it stands in the file: ports and directories differ from run to run.
+        // Record the configuration before placeholder substitution, because ports and directories
+        // differ between runs.
         let files = spec.files.sorted { $0.key < $1.key }.map { "# \($0.key)\n\($0.value)" }
         description.configuration = ([spec.start.joined(separator: " ")] + files).joined(
             separator: "\n")
@@ -41,7 +44,8 @@ package final class StartedBroker: Sendable {
 
     deinit { end() }
 
-    /// Starts it and waits until its port accepts. `isCancelled` is asked meanwhile.
+    /// Starts the broker and waits until its port accepts connections. `isCancelled` is polled
+    /// during the wait.
     package static func start(
         _ spec: BrokerSpec, in parent: String, isCancelled: () -> Bool = { false }
     ) throws(ComparisonError) -> StartedBroker {
@@ -59,13 +63,13 @@ package final class StartedBroker: Sendable {
         throw failure
     }
 
-    /// Ends it, and removes its directory. Only the first call does something.
+    /// Stops the broker and removes its directory. Later calls have no effect.
     package func end() {
         process.end(withinMilliseconds: Int(spec.endSeconds * 1_000))
         try? FileManager.default.removeItem(atPath: directory)
     }
 
-    /// The end of what it printed.
+    /// The tail of the broker's output.
     package var log: String { Self.log(in: directory) }
 
     private static let endedEarly = "exited before it was ready"
@@ -164,7 +168,7 @@ package final class StartedBroker: Sendable {
 
 /// Ports of 127.0.0.1.
 enum LoopbackPort {
-    /// One that nobody listens on, chosen by the kernel.
+    /// Returns an unused port, chosen by the kernel.
     static func free() -> UInt16? {
         let descriptor = stream()
         guard descriptor >= 0 else { return nil }
@@ -179,7 +183,7 @@ enum LoopbackPort {
         return code == 0 ? UInt16(bigEndian: address.sin_port) : nil
     }
 
-    /// Whether somebody does.
+    /// Whether the port accepts connections.
     static func accepts(_ port: UInt16) -> Bool {
         let descriptor = stream()
         guard descriptor >= 0 else { return false }

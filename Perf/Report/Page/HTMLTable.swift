@@ -1,11 +1,11 @@
-/// A table of figures: the first column names the row, the others are set right.
+/// A table of metrics. The first column names the row, and the others are right-aligned.
 struct HTMLTable {
     var caption: String
     var columns: [String]
     /// Cells of the columns after the first.
     var rows: [(title: Markup, cells: [String])] = []
 
-    /// A column in which nothing is known is left out.
+    /// Omits columns that have no values.
     func markup() -> Markup {
         let shown = columns.indices.filter { column in
             column == 0 || rows.contains { $0.cells[column - 1] != NumberText.none }
@@ -25,13 +25,13 @@ struct HTMLTable {
         return result
     }
 
-    /// The name of a run with the sample of its line.
+    /// The name of a run, preceded by a swatch of its line style.
     static func name(_ title: String, _ style: SeriesStyle) -> Markup {
         "\(PlotDrawing.swatch(style))<bdi>\(title)</bdi>"
     }
 }
 
-/// A plot with its heading, its legend, a few words and the table of its figures.
+/// A plot with its heading, its legend, a short explanation and the table of its values.
 struct PlotSection {
     struct LegendEntry {
         var label: String
@@ -44,7 +44,7 @@ struct PlotSection {
     var legend: [LegendEntry] = []
     var notes: [Markup] = []
     var tables: [HTMLTable] = []
-    /// A long table is folded away.
+    /// A long table, which is collapsed by default.
     var foldedTable: HTMLTable?
 
     func markup() -> Markup {

@@ -1,6 +1,7 @@
-/// Latency against offered load: where the curve turns up is what the broker can carry.
+/// Plots latency against offered load. The point where the curve bends upwards is the broker's
+/// capacity.
 enum LoadSection {
-    /// A run that received less than this share of what was due did not keep up.
+    /// A run that received less than this fraction of the expected deliveries did not keep up.
     private static let sharePassed = 0.99
 
     private struct Step {
@@ -11,7 +12,7 @@ enum LoadSection {
             Statistics.median(entries.compactMap { $0.record.end }.compactMap(value))
         }
 
-        /// Whether the deliveries came as fast as they were due, and all of them.
+        /// Whether the expected deliveries arrived, and at the offered rate.
         var keptUp: Bool {
             entries.allSatisfy { entry in
                 guard let end = entry.record.end, end.sent > 0 else { return false }
@@ -23,7 +24,7 @@ enum LoadSection {
         }
     }
 
-    /// Nil unless some runs differ in their offered rate alone.
+    /// Returns nil unless some runs differ only in their offered rate.
     static func make(_ runs: ReportRuns) -> PlotSection? {
         let groups = runs.groups(leavingOut: [.rate]).map { ($0, steps($0)) }.filter {
             $0.1.count > 1
@@ -61,7 +62,7 @@ enum LoadSection {
             tables: [table(groups)])
     }
 
-    /// By rate, repetitions together.
+    /// Groups the runs by rate, so that repetitions form one step.
     private static func steps(_ group: ReportRuns.Group) -> [Step] {
         let offered = group.entries.filter {
             ($0.record.head.offeredPerSecond ?? 0) > 0 && $0.record.end != nil

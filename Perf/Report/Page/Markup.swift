@@ -1,5 +1,5 @@
-/// Text of an HTML page. What stands in the source is markup; what is put in by interpolation is
-/// escaped, unless it is markup itself: a name from a run file cannot become an element.
+/// HTML text. String literals are taken as markup. Interpolated values are escaped unless they are
+/// `Markup` themselves, so a name from a run file cannot inject an element.
 package struct Markup: ExpressibleByStringInterpolation, Sendable, Equatable {
     package private(set) var html: String
 
@@ -11,7 +11,7 @@ package struct Markup: ExpressibleByStringInterpolation, Sendable, Equatable {
         html = parts.map(\.html).joined(separator: separator.html)
     }
 
-    /// Nothing but the text, escaped.
+    /// Creates markup from plain text by escaping it.
     package init(text: String) { html = Self.escaped(text) }
 
     package static func += (left: inout Markup, right: Markup) { left.html += right.html }
@@ -49,7 +49,7 @@ package struct Markup: ExpressibleByStringInterpolation, Sendable, Equatable {
         return result
     }
 
-    /// Control characters and the marks that turn the direction of what follows are not.
+    /// False for control characters and bidirectional formatting marks.
     private static func isShown(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.value {
         case 0x09, 0x0A: true

@@ -1,13 +1,14 @@
-/// Memory against connections: the slope is what one more connection costs.
+/// Plots memory against connections. The slope is the cost of one additional connection.
 enum MemorySection {
     private struct Cloud {
         var group: ReportRuns.Group
-        /// By connections; of several figures for one number, their median.
+        /// Sorted by connection count. Several values for the same count are reduced to their
+        /// median.
         var points: [(x: Double, y: Double)]
         var line: Statistics.Line?
     }
 
-    /// Nil unless memory is known at two numbers of connections.
+    /// Returns nil unless memory is known for at least two connection counts.
     static func make(_ runs: ReportRuns) -> PlotSection? {
         let traits: Set<RunTrait> = [.rate, .publishers, .subscribers]
         let clouds = runs.groups(leavingOut: traits).map(cloud).filter { $0.line != nil }
@@ -46,7 +47,8 @@ enum MemorySection {
                 else { continue }
                 found[Double(connections), default: []].append(Double(bytes))
             }
-            // Messages need memory too: the ends tell of connections alone only without them.
+            // Messages use memory too, so the totals measure connections alone only in runs without
+            // messages.
             guard let end = record.end, end.sent == 0, end.received == 0,
                 let connections = end.connections, connections > 0
             else { continue }

@@ -1,6 +1,7 @@
-/// Figures as people read them. The same on every machine: no locale is asked.
+/// Formats numbers for people. The output does not depend on the locale, so it is the same on every
+/// host.
 package enum NumberText {
-    /// What stands for a figure that is not there.
+    /// The placeholder for a missing value.
     package static let none = "–"
 
     /// `1,234,567`.
@@ -14,7 +15,7 @@ package enum NumberText {
         return result
     }
 
-    /// Three digits that count: `0.0123`, `1.23`, `12.3`, `123`, `1,234`.
+    /// Three significant digits: `0.0123`, `1.23`, `12.3`, `123`, `1,234`.
     package static func number(_ value: Double?) -> String {
         guard let value, value.isFinite, value.magnitude < 1e15 else { return none }
         if value == 0 { return "0" }
@@ -27,7 +28,7 @@ package enum NumberText {
         return fixed(value, addresses)
     }
 
-    /// A number with so many digits after the point; zeros at the end are left out.
+    /// Formats a number with up to `addresses` decimals. Trailing zeros are omitted.
     package static func fixed(_ value: Double, _ addresses: Int) -> String {
         guard value.isFinite, value.magnitude < 1e15 else { return none }
         var scale = 1
@@ -44,7 +45,7 @@ package enum NumberText {
         return value < 0 && scaled > 0 ? "−" + text : text
     }
 
-    /// Microseconds in the unit that suits them: `85 µs`, `1.2 ms`, `3 s`.
+    /// Formats microseconds in a suitable unit: `85 µs`, `1.2 ms`, `3 s`.
     package static func latency(_ microseconds: Double?) -> String {
         guard let microseconds, microseconds.isFinite else { return none }
         if microseconds < 999.5 { return number(microseconds) + " µs" }
@@ -77,7 +78,7 @@ package enum NumberText {
         return fixed(seconds / 3_600, 2) + " h"
     }
 
-    /// `99.9%` without a rounding to 100 that would not be true.
+    /// Formats a percentile such as `99.9%`, with enough decimals that it does not round to 100.
     package static func percentile(_ value: Double) -> String {
         if value >= 100 { return "max" }
         for addresses in 0...7 where (fixed(value, addresses) != "100") {
@@ -89,7 +90,7 @@ package enum NumberText {
         return fixed(value, 7) + "%"
     }
 
-    /// A place in a drawing, to a tenth.
+    /// Formats a plot coordinate to one decimal.
     static func coordinate(_ value: Double) -> String {
         guard value.isFinite, value.magnitude < 1e9 else { return "0" }
         let tenths = Int((value.magnitude * 10).rounded())
@@ -97,7 +98,7 @@ package enum NumberText {
         return sign + String(tenths / 10) + (tenths % 10 == 0 ? "" : ".\(tenths % 10)")
     }
 
-    /// The beginning of a text that may be of any length.
+    /// Truncates a text of arbitrary length.
     package static func short(_ text: String, _ scalarsMax: Int = 64) -> String {
         guard text.unicodeScalars.count > scalarsMax else { return text }
         return String(String.UnicodeScalarView(text.unicodeScalars.prefix(scalarsMax - 1))) + "…"

@@ -1,8 +1,8 @@
-/// Where the broker's memory is, by what owns it.
+/// The breakdown of the broker's memory by owner.
 enum OwnerSection {
     private static let ownersMax = 40
 
-    /// Nothing for runs that do not say.
+    /// Returns empty markup if no run has a breakdown.
     static func make(_ runs: ReportRuns) -> Markup {
         let entries = runs.entries.filter { $0.record.end?.bytesByOwner?.isEmpty == false }
         guard !entries.isEmpty else { return "" }

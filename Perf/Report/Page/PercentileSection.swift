@@ -1,4 +1,4 @@
-/// Latency by percentile, as histograms are read: how bad are the worst of ten, of a hundred…
+/// Plots latency by percentile, to show the tail: the worst 1 in 10, 1 in 100, and so on.
 enum PercentileSection {
     private static let tabled = [50, 75, 90, 99, 99.9, 99.99, 99.999]
 
@@ -32,7 +32,7 @@ enum PercentileSection {
         entry.record.end?.latency
     }
 
-    /// The slowest message stands where one of so many is.
+    /// The slowest of N messages is plotted at the percentile of 1 in N.
     private static func points(_ entry: ReportRuns.Entry) -> [PlotSeries.Point] {
         guard let curve = curve(entry) else { return [] }
         let last = PlotAxis.nines(100 - 100 / Double(max(curve.count, 2)))
@@ -57,7 +57,7 @@ enum PercentileSection {
         )
         for entry in entries {
             guard let curve = curve(entry) else { continue }
-            // Beyond the last message there is no percentile.
+            // Omit percentiles that need more messages than the run has.
             let cells = tabled.map {
                 Double(curve.count) * (100 - $0) >= 100
                     ? NumberText.latency(curve.value(at: $0)) : NumberText.none
@@ -74,7 +74,7 @@ enum PercentileSection {
         return table
     }
 
-    /// One entry for each key, with the number of runs behind it.
+    /// One entry for each group of repetitions, with its number of runs.
     static func legend(
         _ runs: ReportRuns, _ entries: [ReportRuns.Entry]
     ) -> [PlotSection.LegendEntry] {

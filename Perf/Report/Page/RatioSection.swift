@@ -1,6 +1,7 @@
-/// Brokers that took turns under one scenario: their ratios.
+/// The ratios between brokers that ran the same scenario in turn.
 enum RatioSection {
-    /// Nothing unless the runs differ in their broker alone, and each was run more than once.
+    /// Returns empty markup unless the runs differ only in their broker and each broker ran more
+    /// than once.
     static func make(_ runs: ReportRuns) -> Markup {
         let ofBroker: Set<RunTrait> = [.broker, .version, .loops, .poller]
         let counts = Dictionary(grouping: runs.entries) { $0.record.head.broker.name }

@@ -1,10 +1,10 @@
-/// One HTML page about one or several runs: everything in it, nothing fetched, no script.
+/// A self-contained HTML page about one or more runs, without external resources or scripts.
 ///
-/// The drawings are made here. The page is well-formed, says so by a policy that forbids it to load
-/// anything, follows the reader's colour scheme and can be printed.
+/// Plots are rendered when the page is generated. The page is well-formed, has a content security
+/// policy that forbids loading anything, follows the reader's colour scheme, and can be printed.
 package struct ReportPage {
     package var title: String
-    /// When the page was written, as text; it is said at its foot.
+    /// When the page was written, as text for the footer.
     package var writtenAt: String
     private let runs: ReportRuns
 
@@ -52,13 +52,13 @@ package struct ReportPage {
             """
     }
 
-    /// Brokers and times.
+    /// The brokers' names and the start time.
     private var subtitle: String {
         let heads = runs.entries.map(\.record.head)
         var brokers: [String] = []
         for head in heads {
             let (name, version) = (head.broker.name, head.broker.version ?? "")
-            // Some say their name with their version.
+            // Some brokers include their name in their version string.
             let words = version.hasPrefix(name) ? [version] : [name, version]
             let text = NumberText.short(
                 words.filter { !$0.isEmpty }.joined(separator: " "), 40)

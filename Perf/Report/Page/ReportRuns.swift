@@ -1,22 +1,22 @@
-/// The runs of a report with what tells them apart: a label and a style for each.
+/// The runs of a report, each with a label and a style that distinguish it.
 ///
-/// The label holds only what differs: two runs of one scenario against two brokers are called
-/// `apus` and `mosquitto`. Repetitions, between which nothing differs, share label and style.
+/// A label contains only what differs: two runs of one scenario against two brokers are labelled
+/// `apus` and `mosquitto`. Repetitions with identical settings share a label and a style.
 struct ReportRuns: Sendable {
     struct Entry: Sendable {
         /// From 1, in the order given.
         var number: Int
         var record: RunRecord
-        /// Equal for repetitions, and for them alone.
+        /// Equal for two runs exactly if they are repetitions.
         var key: String
-        /// The key, cut to a length that can be shown.
+        /// The key, truncated for display.
         var label: String
         var style: SeriesStyle
-        /// The label, with the number if others share it.
+        /// The label, followed by the run's number if other runs share the label.
         var title: String
     }
 
-    /// Entries with one label.
+    /// The entries that share a label.
     struct Group: Sendable {
         var label: String
         var style: SeriesStyle
@@ -41,10 +41,10 @@ struct ReportRuns: Sendable {
         }
     }
 
-    /// By label, in the order of the first run of each.
+    /// The entries grouped by label, ordered by the first run of each group.
     var groups: [Group] { Self.grouped(entries) }
 
-    /// Groups of what would be one but for a trait, such as the offered rate.
+    /// Groups the runs that differ only in the given traits, such as the offered rate.
     func groups(leavingOut traits: Set<RunTrait>) -> [Group] {
         let keys = RunTrait.keys(of: entries.map(\.record), leavingOut: traits)
         var renamed = entries
@@ -53,7 +53,8 @@ struct ReportRuns: Sendable {
             renamed[index].label = Self.label(keys[index], renamed[index].record)
         }
         var groups = Self.grouped(renamed)
-        // Colours of their own: the curve of a group is not that of one of its runs.
+        // Assign new colours, because a group's curve does not represent any single one of its
+        // runs.
         for index in groups.indices { groups[index].style = SeriesStyle(index: index) }
         return groups
     }
@@ -72,19 +73,20 @@ struct ReportRuns: Sendable {
         return groups
     }
 
-    /// The key, or if nothing differs the name of the broker.
+    /// Returns the key, or the broker's name if the runs do not differ.
     private static func label(_ key: String, _ record: RunRecord) -> String {
         let names = [key, record.head.broker.name, record.head.name, "run"]
         return NumberText.short(names.first { !$0.isEmpty } ?? "run", 80)
     }
 }
 
-/// What can tell two runs apart, in the order in which a label names it.
+/// The properties that can distinguish two runs, in the order in which a label lists them.
 enum RunTrait: CaseIterable, Sendable {
     case broker, version, name, scenario, loops, poller, protocolVersion, transport, qos, payload
     case publishers, subscribers, generatorLoops, rate
 
-    /// Texts made of the traits that differ among these runs; empty if none does.
+    /// Returns a key for each run, built from the traits that differ among the runs. The keys are
+    /// empty if no trait differs.
     static func keys(of runs: [RunRecord], leavingOut left: Set<RunTrait>) -> [String] {
         let telling = allCases.filter { !left.contains($0) && $0.differs(among: runs) }
         return runs.map { run in
@@ -93,7 +95,8 @@ enum RunTrait: CaseIterable, Sendable {
     }
 
     private func differs(among runs: [RunRecord]) -> Bool {
-        // Two brokers have two versions, which tells nothing more.
+        // Different brokers always have different versions, so compare versions only within one
+        // broker.
         let parts =
             self == .version
             ? Dictionary(grouping: runs) { $0.head.broker.name }.map(\.value) : [runs]

@@ -1,5 +1,5 @@
-/// A run as a page can show it: whatever a file held, figures are numbers of a size that arithmetic
-/// stands, and times lie within a few months. What does not is left out.
+/// Sanitizes a run for display. Whatever the file contained, metrics are small enough for safe
+/// arithmetic and times are within a few months. Other values are left out.
 extension RunRecord {
     private static let metricMax = 1e14
     private static let secondsMax = 1e7

@@ -1,4 +1,5 @@
-/// Throughput against the broker's loops, beside what it would be if each did as much as the first.
+/// Plots throughput against the broker's number of loops, together with ideal linear scaling from
+/// the first step.
 enum ScalingSection {
     private struct Step {
         var loops: Int
@@ -6,9 +7,9 @@ enum ScalingSection {
         var cpu: Double?
     }
 
-    /// Nil unless some runs differ in the broker's loops alone.
+    /// Returns nil unless some runs differ only in the broker's number of loops.
     static func make(_ runs: ReportRuns) -> PlotSection? {
-        // A pool of more loops is often given more load.
+        // Ignore the load settings too, because a broker with more loops is often given more load.
         let traits: Set<RunTrait> = [.loops, .generatorLoops, .rate]
         let groups = runs.groups(leavingOut: traits).map { ($0, steps($0)) }.filter {
             $0.1.count > 1

@@ -1,4 +1,5 @@
-/// How the runs were made: what they have in common once, what differs side by side.
+/// Describes the setup of the runs. Common settings are listed once, and differing ones for each
+/// group.
 enum SetupSection {
     private static let valueScalarsMax = 4_000
 
@@ -34,7 +35,7 @@ enum SetupSection {
 
     private static let repetitionsShown = 20
 
-    /// What repetitions have in common once, what they have not in the order of the runs.
+    /// Returns the value if all repetitions share it, otherwise a list of the values in run order.
     private static func joined(_ values: [String?]) -> String {
         let texts = values.map { $0 ?? NumberText.none }
         if Set(texts).count <= 1 { return texts.first ?? NumberText.none }
@@ -54,7 +55,7 @@ enum SetupSection {
         return result
     }
 
-    /// What is not known is left out.
+    /// Unknown values are omitted.
     private static func description(of run: RunRecord) -> [(name: String, value: String)] {
         let (head, machine) = (run.head, run.head.machine)
         let optional: [(String, String?)] =

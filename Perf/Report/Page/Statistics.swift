@@ -1,8 +1,8 @@
 import Foundation
 
-/// The little arithmetic that reports and comparisons need.
+/// The few statistics that reports and comparisons need.
 package enum Statistics {
-    /// The middle value, or the mean of the two in the middle; nil of nothing.
+    /// The middle value, or the mean of the two middle values. Nil if there are no values.
     package static func median(_ values: [Double]) -> Double? {
         let sorted = values.filter(\.isFinite).sorted()
         guard !sorted.isEmpty else { return nil }
@@ -10,7 +10,7 @@ package enum Statistics {
         return sorted.count % 2 == 1 ? sorted[middle] : (sorted[middle - 1] + sorted[middle]) / 2
     }
 
-    /// A straight line through points by least squares.
+    /// A least-squares regression line.
     package struct Line: Sendable, Equatable {
         package var slope: Double
         package var intercept: Double
@@ -18,7 +18,7 @@ package enum Statistics {
         package func value(at x: Double) -> Double { intercept + slope * x }
     }
 
-    /// Nil unless there are two different abscissae.
+    /// Returns nil unless there are at least two distinct x values.
     package static func line(through points: [(x: Double, y: Double)]) -> Line? {
         let points = points.filter { $0.x.isFinite && $0.y.isFinite }
         let count = Double(points.count)
@@ -31,8 +31,8 @@ package enum Statistics {
         return Line(slope: slope, intercept: meanY - slope * meanX)
     }
 
-    /// How likely a split at least this uneven is if both outcomes are equally likely: the
-    /// two-sided sign test. Pairs that are equal are left out by the caller.
+    /// The two-sided sign test: the probability of a split at least this uneven if both outcomes
+    /// are equally likely. The caller must exclude ties.
     package static func signTest(above: Int, below: Int) -> Double {
         let count = above + below
         guard count > 0 else { return 1 }

@@ -1,4 +1,4 @@
-/// How a report looks: one column, small rules, figures of equal width.
+/// The style sheet of a report: one column, thin rules and tabular digits.
 enum Stylesheet {
     static let text: Markup = """
         :root{--paper:#fff;--ink:#1b1f24;--soft:#59636e;--rule:#d8dde3;--grid:#e9ecf0;\

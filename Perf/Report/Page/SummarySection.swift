@@ -1,4 +1,4 @@
-/// What came out, at one glance: first whether every message arrived, then the figures.
+/// The summary of the results: first whether every message arrived, then the metrics.
 enum SummarySection {
     static func make(_ runs: ReportRuns) -> Markup {
         """
@@ -31,7 +31,8 @@ enum SummarySection {
         return result
     }
 
-    /// Whether all is well (nil: there is nothing to judge), and the words for it.
+    /// Returns whether the run passed, or nil if there is nothing to check, together with a
+    /// description.
     static func verdict(_ run: RunRecord) -> (Bool?, String) {
         guard let end = run.end else { return (false, "the run did not finish: no totals") }
         guard end.sent > 0 || end.received > 0 || end.expected > 0 else {
@@ -112,7 +113,7 @@ enum SummarySection {
         return table.markup()
     }
 
-    /// Why a figure is missing.
+    /// Notes that explain why a metric is missing.
     private static func reasons(_ runs: ReportRuns) -> Markup {
         var reasons: [String] = []
         for entry in runs.entries where hasMessages(entry) {
@@ -127,7 +128,7 @@ enum SummarySection {
             })
     }
 
-    /// Only for runs that say something of connections or memory.
+    /// Includes only runs that report connections or memory.
     private static func memory(_ runs: ReportRuns) -> Markup {
         let entries = runs.entries.filter {
             $0.record.end?.memoryAfterBytes != nil || $0.record.end?.connections != nil

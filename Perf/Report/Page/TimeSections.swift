@@ -1,7 +1,7 @@
-/// Throughput, latency and the broker's use of the machine, second by second, with what was done to
-/// it meanwhile.
+/// Plots throughput, latency and CPU use second by second, with markers for injected faults.
 struct TimeSections {
-    /// More points than this are no longer seen apart; several seconds are then drawn as one.
+    /// More points than this cannot be distinguished, so several seconds are then merged into one
+    /// point.
     private static let pointsMax = 400
     private static let markersMax = 40
     private static let rowsMax = 30
@@ -105,7 +105,7 @@ struct TimeSections {
             })
     }
 
-    // MARK: parts
+    // MARK: Helpers
 
     private func plot(
         _ title: String, _ yTitle: String, values: [Double], label: (Double) -> String
@@ -174,7 +174,7 @@ struct TimeSections {
         return [rest > 0 ? "\(list); and \(rest) more, not drawn." : "\(list)."]
     }
 
-    /// A row for each stretch of time, a column for each run.
+    /// One row for each time interval, and one column for each run.
     private func table(_ caption: String, _ text: ([RunSample]) -> String) -> HTMLTable {
         let times = entries.flatMap { $0.record.samples.map(\.atSeconds) }
         let (low, high) = ((times.min() ?? 1) - 1, times.max() ?? 1)
@@ -184,7 +184,7 @@ struct TimeSections {
             repeating: [[RunSample]](repeating: [], count: entries.count), count: rowCount)
         for (column, entry) in entries.enumerated() {
             for sample in entry.record.samples {
-                // A second is told by its end.
+                // A sample's timestamp is the end of its second.
                 let row = Int(((sample.atSeconds - low) / width).rounded(.up)) - 1
                 cells[min(max(row, 0), rowCount - 1)][column].append(sample)
             }

@@ -1,13 +1,13 @@
-/// A drawing: curves over two axes.
+/// A plot of curves over two axes.
 struct Plot: Sendable {
     var title: String
-    /// Said by a screen reader in place of the drawing.
+    /// The text that a screen reader reads in place of the plot.
     var summary: String
     var x: PlotAxis
     var y: PlotAxis
     var series: [PlotSeries] = []
     var markers: [PlotMarker] = []
-    /// The part of the horizontal axis below zero is the warm-up.
+    /// Whether the part of the horizontal axis below zero is marked as the warm-up.
     var showsWarmUp = false
 }
 
@@ -20,15 +20,15 @@ struct PlotSeries: Sendable {
         case lineWithDots
         case thinLineWithDots
         case dots
-        /// What would be if…
+        /// A hypothetical reference line, such as ideal scaling.
         case ideal
     }
 
     struct Point: Sendable {
         var x: Double
-        /// Not a number: the line is interrupted here.
+        /// NaN makes a gap in the line.
         var y: Double
-        /// Drawn hollow: the figure is not one of a healthy run.
+        /// Whether the point is drawn hollow, to show that its run was not healthy.
         var isHollow = false
     }
 
@@ -37,7 +37,7 @@ struct PlotSeries: Sendable {
     var points: [Point] = []
 }
 
-/// Colour and dashes of a curve: 24 that can be told apart.
+/// The colour and dash pattern of a curve. There are 24 distinguishable styles.
 struct SeriesStyle: Sendable, Equatable {
     static let colours = 8
     static let dashes = ["", "7 4", "2 4"]
@@ -49,7 +49,7 @@ struct SeriesStyle: Sendable, Equatable {
     var dash: String { Self.dashes[index / Self.colours % Self.dashes.count] }
 }
 
-/// A line across a plot, with a number that a list beneath explains.
+/// A vertical line across a plot, with a number that refers to a list below it.
 struct PlotMarker: Sendable {
     var x: Double
     var number: Int

@@ -18,7 +18,7 @@ struct PlotAxis: Sendable {
     var high: Double
     var ticks: [Tick] = []
 
-    /// 0 at the low end, 1 at the high end; beyond them at the nearer end.
+    /// Maps a value to 0 at the low end and 1 at the high end. Values outside the axis are clamped.
     func position(_ value: Double) -> Double {
         let part =
             switch scale {
@@ -30,7 +30,8 @@ struct PlotAxis: Sendable {
 }
 
 extension PlotAxis {
-    /// From zero (or below it, if values are) to a round number above the largest.
+    /// A linear axis from zero, or from below zero if there are negative values, to a round number
+    /// above the largest value.
     static func linear(
         _ title: String, values: [Double], ticksMax: Int = 6, label: (Double) -> String
     ) -> PlotAxis {
@@ -48,8 +49,8 @@ extension PlotAxis {
             })
     }
 
-    /// Whole decades, or between them 1, 2 and 5 if there are few. Zero and below lie at the low
-    /// end.
+    /// A logarithmic axis with ticks at powers of ten, and also at 2 and 5 if it spans few decades.
+    /// Zero and negative values map to the low end.
     static func log(
         _ title: String, values: [Double], label: (Double) -> String
     ) -> PlotAxis {
@@ -64,7 +65,7 @@ extension PlotAxis {
         }
         let decades = log10(high / low)
         let kept: [Double] = isWide ? [1] : [1, 2, 5]
-        // Of many decades every second, third… is labelled.
+        // With many decades, label only every second or third one, and so on.
         let stride = Swift.max(1, Int((decades / 8).rounded(.up)))
         var ticks: [Tick] = []
         for exponent in Int(log10(low).rounded(.down))...Int(log10(high).rounded(.up))
@@ -78,11 +79,11 @@ extension PlotAxis {
         return PlotAxis(title: title, scale: .log, low: low, high: high, ticks: ticks)
     }
 
-    /// Seconds, with ticks where a clock has them.
+    /// A time axis in seconds, with ticks at intervals that are natural on a clock.
     static func time(_ title: String, values: [Double]) -> PlotAxis {
         let finite = values.filter(\.isFinite)
         let low = min(finite.min() ?? 0, 0)
-        // A second that ended a little early, or late, ended on time.
+        // Treat a sample that ended slightly early or late as ending on the whole second.
         let high = max(((finite.max() ?? 1) - 0.1).rounded(.up), low + 1)
         let steps: [Double] = [
             1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 21_600, 43_200,
@@ -98,11 +99,11 @@ extension PlotAxis {
             })
     }
 
-    /// Percentiles by their number of nines: 90, 99 and 99.9 are as far from each other as 0 and
-    /// 90. Values are from `nines`.
+    /// A percentile axis scaled by the number of nines: 0, 90, 99 and 99.9 are equally spaced. Use
+    /// `nines` to compute its values.
     static func percentiles(_ title: String, ninesMax: Double) -> PlotAxis {
         let high = min(max(ninesMax, 2), 9)
-        // Long labels need room: of many nines every second is named.
+        // Long labels need room, so label only every second tick if there are many nines.
         let step = high > 7 ? 2 : 1
         let percentiles =
             (step == 1 ? [0, 50] : [0])
@@ -117,7 +118,7 @@ extension PlotAxis {
     /// log10(1 / (1 - p)); infinite at 100.
     static func nines(_ percentile: Double) -> Double { -log10(1 - percentile / 100) }
 
-    /// 1, 2, 2.5 or 5 times a power of ten, at least this.
+    /// The smallest step of 1, 2, 2.5 or 5 times a power of ten that is at least `value`.
     private static func roundStep(_ value: Double) -> Double {
         guard value > 0, value.isFinite else { return 1 }
         let decade = pow(10, log10(value).rounded(.down))

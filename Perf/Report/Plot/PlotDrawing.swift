@@ -1,4 +1,4 @@
-/// Draws a plot as SVG, once, when the page is written: a reader needs no script.
+/// Renders a plot as static SVG when the page is generated, so the page needs no script.
 struct PlotDrawing {
     private let plot: Plot
     private let width = 880.0
@@ -72,7 +72,7 @@ struct PlotDrawing {
         """
     }
 
-    /// Numbers that would lie on each other are set in two rows.
+    /// Marker numbers that would overlap are placed in two rows.
     private var markers: Markup {
         var result: Markup = ""
         var ends = [-1e9, -1e9]
@@ -111,7 +111,7 @@ struct PlotDrawing {
                 continue
             }
             let (h, v) = (x(point.x), y(point.y))
-            // A stroke to where it stands shows a point between two gaps.
+            // A zero-length stroke makes an isolated point between two gaps visible.
             commands += isAfterGap ? "M\(h) \(v)L\(h) \(v)" : "L\(h) \(v)"
             isAfterGap = false
         }
@@ -132,7 +132,7 @@ struct PlotDrawing {
             })
     }
 
-    /// The sample of a line that stands in a legend.
+    /// A short sample of a line, for a legend.
     static func swatch(_ style: SeriesStyle, _ shape: PlotSeries.Shape = .line) -> Markup {
         let classes =
             switch shape {

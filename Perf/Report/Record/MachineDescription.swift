@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
 
-/// The machine a run was made on: what changes figures without anybody having touched the broker.
+/// Describes the host of a run: the properties that affect results independently of the broker.
 package struct MachineDescription: Sendable, Equatable, Codable {
     package var kernel = ""
     package var cpuModel = ""
@@ -9,7 +9,7 @@ package struct MachineDescription: Sendable, Equatable, Codable {
     package var cpuCount = 0
     package var memoryBytes: Int?
     package var cpuGovernor: String?
-    /// Cores' worth of time that the control group grants; nil without a limit.
+    /// The CPU quota of the control group, in cores; nil if there is no limit.
     package var cpuQuotaCores: Double?
     package var openFilesMax: Int?
     /// By name, as `sysctl` prints them.
@@ -30,7 +30,7 @@ package struct MachineDescription: Sendable, Equatable, Codable {
 }
 
 extension MachineDescription {
-    /// Settings of the kernel that decide how many connections fit and how fast bytes move.
+    /// Kernel settings that affect the connection capacity and the network throughput.
     package static let sysctlNames = [
         "fs.file-max", "fs.nr_open", "kernel.io_uring_disabled", "kernel.perf_event_paranoid",
         "net.core.busy_poll", "net.core.netdev_max_backlog", "net.core.rmem_max",
@@ -40,7 +40,7 @@ extension MachineDescription {
         "net.netfilter.nf_conntrack_max", "vm.overcommit_memory", "vm.swappiness",
     ]
 
-    /// This machine. What cannot be read is left out. `root` is for tests.
+    /// Describes this host. Values that cannot be read are omitted. `root` is for tests.
     package static func gather(root: String = "") -> MachineDescription {
         var description = MachineDescription()
         let kernel = ["ostype", "osrelease", "version"].compactMap {
@@ -72,7 +72,7 @@ extension MachineDescription {
         return Int(clamping: limit.rlim_cur)
     }
 
-    /// `cpu.max` holds `max 100000` or microseconds of time and of the period.
+    /// `cpu.max` contains either `max 100000`, or the quota and the period in microseconds.
     private static func quota(_ path: String) -> Double? {
         let parts = word(path)?.split(separator: " ") ?? []
         guard parts.count == 2, let time = Double(parts[0]), let period = Double(parts[1]),
@@ -81,7 +81,7 @@ extension MachineDescription {
         return time / period
     }
 
-    /// A small file in one line.
+    /// Reads a small file and joins its contents into one line.
     private static func word(_ path: String) -> String? {
         guard let text = try? String(contentsOfFile: path, encoding: .utf8) else { return nil }
         let words = text.split(whereSeparator: \.isWhitespace)

@@ -1,31 +1,32 @@
-/// What came out of a run, over the time measured (without its warm-up).
+/// The results of a run over its measured interval, which excludes the warm-up.
 package struct RunEnd: Sendable, Equatable, Codable {
     package var durationSeconds = 0.0
     package var sent = 0
-    /// Deliveries that should have come: what loss is counted of.
+    /// The number of expected deliveries, against which loss is counted.
     package var expected = 0
     package var received = 0
     package var lost = 0
     package var duplicates = 0
     package var orderViolations = 0
-    /// Deliveries to somebody who did not ask for them, and deliveries that were altered.
+    /// Deliveries to a client that did not subscribe to them, and deliveries whose payload was
+    /// altered.
     package var misrouted: Int?
     package var corrupt: Int?
     package var receivedPerSecond = 0.0
     /// Nil for a run without messages.
     package var latency: LatencyCurve?
-    /// How late the generator itself was; part of every latency.
+    /// The generator's own delay in sending, which is included in every latency.
     package var sendDelay: LatencySummary?
-    /// The broker's, per message received.
+    /// The broker's CPU time per message received.
     package var cpuPerMessage: CPUPerMessage?
-    /// What storing cost, where messages wait for their receivers.
+    /// The cost of storing, in scenarios where messages wait for their receivers.
     package var storing: StoringCost?
     package var syscallsPerMessage: Double?
-    /// Why there is no such figure.
+    /// The reason why `syscallsPerMessage` is missing.
     package var syscallsUnavailable: String?
     package var brokerCPUCores: Double?
     package var generatorCPUCores: Double?
-    /// The generator, not the broker, was the limit.
+    /// Whether the generator, not the broker, was the bottleneck.
     package var isGeneratorBound: Bool?
     package var memoryBeforeBytes: Int?
     package var memoryAfterBytes: Int?
@@ -33,7 +34,7 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var connectsPerSecond: Double?
     package var bytesPerConnection: Double?
     package var bytesByOwner: [OwnerBytes]?
-    /// Sentences a reader of the figures must know.
+    /// Caveats that a reader of the results needs to know.
     package var warnings: [String]?
 
     package init() {}
@@ -63,7 +64,7 @@ package struct RunEnd: Sendable, Equatable, Codable {
     }
 }
 
-/// Processor time of the broker for one message, in microseconds.
+/// The broker's CPU time for one message, in microseconds.
 package struct CPUPerMessage: Sendable, Equatable, Codable {
     package var user: Double
     package var system: Double
@@ -75,12 +76,13 @@ package struct CPUPerMessage: Sendable, Equatable, Codable {
     }
 }
 
-/// Messages that a broker took, acknowledged and kept.
+/// The rate and cost of messages that a broker accepted, acknowledged and stored.
 package struct StoringCost: Sendable, Equatable, Codable {
     package var perSecond: Double
-    /// The broker's processor time for one, in microseconds.
+    /// The broker's CPU time per message, in microseconds.
     package var cpuPerMessage: Double?
-    /// Bytes that the broker had written to disk for one by its last acknowledgement.
+    /// The bytes per message that the broker had written to disk by the time of its last
+    /// acknowledgement.
     package var diskBytesPerMessage: Double?
 
     package init(perSecond: Double) { self.perSecond = perSecond }
@@ -92,12 +94,12 @@ package struct StoringCost: Sendable, Equatable, Codable {
     }
 }
 
-/// A row of the table that says where the broker's memory is.
+/// One row of the breakdown of the broker's memory.
 package struct OwnerBytes: Sendable, Equatable, Codable {
     /// `session`, `connection`, `receive buffers`…
     package var owner: String
     package var bytes: Int
-    /// How many of them there are, if they can be counted.
+    /// The number of objects of this owner, if they can be counted.
     package var count: Int?
 
     package init(owner: String, bytes: Int, count: Int? = nil) {
@@ -109,11 +111,11 @@ package struct OwnerBytes: Sendable, Equatable, Codable {
 
 /// The latencies of a whole run: value by percentile, in microseconds.
 package struct LatencyCurve: Sendable, Equatable, Codable {
-    /// Messages whose latency was taken.
+    /// The number of messages whose latency was recorded.
     package var count: Int
     package var mean: Double
     package var max: Double
-    /// Rising in both fields.
+    /// Sorted in ascending order of both percentile and value.
     package var points: [PercentilePoint]
 
     package init(count: Int, mean: Double, max: Double, points: [PercentilePoint]) {
@@ -123,14 +125,15 @@ package struct LatencyCurve: Sendable, Equatable, Codable {
         self.points = points
     }
 
-    /// Points between two halvings of the rest: 50, 75, 87.5 are one halving apart.
+    /// The number of points for each halving of the remaining tail. 50, 75 and 87.5 are each one
+    /// halving apart.
     private static let pointsPerHalving = 5
     private static let pointsMax = 200
 
     /// The curve of a histogram, given as a function from percentile (0 to 100) to microseconds.
     package init(count: Int, mean: Double, max: Double, valueAt: (Double) -> Double) {
         self.init(count: count, mean: mean, max: max, points: [])
-        // No percentile beyond which less than one message lies.
+        // Stop when the remaining tail holds less than one message.
         var rest = 1.0
         while rest * Double(count) >= 1, points.count < Self.pointsMax {
             let step = rest / 2 / Double(Self.pointsPerHalving)
@@ -143,13 +146,13 @@ package struct LatencyCurve: Sendable, Equatable, Codable {
         if count > 0 { points.append(PercentilePoint(percentile: 100, value: max)) }
     }
 
-    /// The value at a percentile: the first point that covers it. Nil without points.
+    /// The value of the first point at or above the percentile. Nil if there are no points.
     package func value(at percentile: Double) -> Double? {
         (points.first { $0.percentile >= percentile } ?? points.last)?.value
     }
 }
 
-/// So many per cent of the latencies are at most this.
+/// One point of a latency curve: `percentile` per cent of the latencies are at most `value`.
 package struct PercentilePoint: Sendable, Equatable, Codable {
     /// 0 to 100.
     package var percentile: Double

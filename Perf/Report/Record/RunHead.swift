@@ -1,21 +1,24 @@
 import Foundation
 
-/// How a run was set up: what a reader needs to repeat it, and to judge whether two runs may be
-/// compared.
+/// The setup of a run: everything needed to repeat it and to decide whether two runs are
+/// comparable.
 package struct RunHead: Sendable, Equatable, Codable {
-    /// The newest form that this program writes and reads. It rises when the meaning of a field
-    /// changes or a required field is added; optional fields are added without it.
+    /// The newest file format version that this program writes and reads. It increases when the
+    /// meaning of a field changes or a required field is added. Optional fields are added without a
+    /// new version.
     package static let formatMax = 1
 
     package var format = formatMax
-    /// Runs with one name and different offered rates (or loops) form one curve in a report.
+    /// Runs with the same name and different offered rates (or loop counts) form one curve in a
+    /// report.
     package var name = ""
     package var scenario = ""
     /// ISO 8601, in UTC.
     package var startedAt = ""
     package var broker = BrokerDescription()
     package var machine = MachineDescription()
-    /// Of the checkout that the generator was built from; `-dirty` at its end with changes.
+    /// The commit that the generator was built from, with the suffix `-dirty` if the checkout had
+    /// changes.
     package var commit: String?
     /// The command line of apus-perf, without the program's name and without its password.
     package var options: [String] = []
@@ -25,7 +28,8 @@ package struct RunHead: Sendable, Equatable, Codable {
     package var transport = "tcp"
     package var qos = 0
     package var payloadBytes = 0
-    /// Messages to be sent each second by all publishers together; nil: as many as go.
+    /// The offered rate in messages per second of all publishers together; nil for as fast as
+    /// possible.
     package var offeredPerSecond: Double?
     package var publishers: Int?
     package var subscribers: Int?
@@ -52,7 +56,7 @@ package struct RunHead: Sendable, Equatable, Codable {
 
 /// The broker under test, as far as it is known.
 package struct BrokerDescription: Sendable, Equatable, Codable {
-    /// `apus`, `mosquitto`…: the colour of a curve follows it.
+    /// The broker's name, such as `apus` or `mosquitto`. It determines the colour of a curve.
     package var name = ""
     package var version: String?
     /// Its configuration file or its command line.
@@ -67,8 +71,8 @@ package struct BrokerDescription: Sendable, Equatable, Codable {
 
     private static let commandLineMax = 4_096
 
-    /// What the system knows of a broker that somebody else started: its name and command line.
-    /// What is said already stays.
+    /// Fills in the name and command line of an externally started broker from `/proc`. A name or
+    /// configuration that is already set is kept.
     package mutating func describe(process pid: Int32) {
         func read(_ file: String) -> String? {
             guard let bytes = FileManager.default.contents(atPath: "/proc/\(pid)/\(file)") else {

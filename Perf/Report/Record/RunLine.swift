@@ -1,6 +1,6 @@
 import Foundation
 
-/// One line of a run file. The field `line` says of what kind it is.
+/// One line of a run file. The JSON field `line` gives its kind.
 package enum RunLine: Sendable, Equatable {
     case head(RunHead)
     case sample(RunSample)
@@ -18,19 +18,20 @@ package enum RunLine: Sendable, Equatable {
     }
 }
 
-/// JSON has no such numbers, and one division by nothing must not cost the whole run.
+/// String encodings for numbers that JSON cannot represent, so that one division by zero does not
+/// lose the whole run.
 private enum NonFinite {
     static let positive = "infinity"
     static let negative = "-infinity"
     static let nan = "nan"
 }
 
-/// What is wrong with a run file, and where.
+/// An error in a run file, with its location.
 package struct RunRecordError: Error, Equatable, CustomStringConvertible {
     package enum Problem: Sendable, Equatable {
         case notJSON(String)
         case newerFormat(Int)
-        /// A line of a run before the line that begins one.
+        /// A sample, fault or end line precedes the first `run` line.
         case noHead
         case tooLong
         case unreadable
@@ -58,13 +59,13 @@ package struct RunRecordError: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// Reads run files. Unknown fields and unknown kinds of lines are passed over.
+/// Reads run files. Unknown fields and unknown kinds of lines are ignored.
 package enum RunRecordReader {
-    /// A day of seconds is about 30 MiB.
+    /// A day of per-second samples takes about 30 MiB.
     package static let bytesMax = 256 << 20
     package static let runsMax = 1_000
 
-    /// The runs in a text; `file` is for errors.
+    /// Parses the runs in a text. `file` is used in error messages.
     package static func read(
         _ text: String, file: String
     ) throws(RunRecordError) -> [RunRecord] {
@@ -103,7 +104,7 @@ package enum RunRecordReader {
         return try read(String(decoding: bytes, as: UTF8.self), file: path)
     }
 
-    /// False for a line that has no run to belong to.
+    /// Returns false if the line does not belong to any run.
     private static func append(_ line: RunLine?, to runs: inout [RunRecord]) -> Bool {
         switch line {
         case .head(let head):
@@ -131,7 +132,8 @@ package enum RunRecordReader {
             nan: NonFinite.nan)
         do {
             let mark = try decoder.decode(LineMark.self, from: bytes)
-            // Before the rest: a newer form may be unlike anything that is known here.
+            // Check the version first, because a newer format may have a completely different
+            // structure.
             if let format = mark.format, format > RunHead.formatMax {
                 throw RunRecordError.Problem.newerFormat(format)
             }
@@ -164,13 +166,13 @@ package enum RunRecordReader {
 
 extension RunRecordError.Problem: Error {}
 
-/// What every line has.
+/// The fields that identify the kind and format version of a line.
 private struct LineMark: Decodable {
     var line: String
     var format: Int?
 }
 
-/// The fields of a line beside its kind, all in one object.
+/// Encodes a line's kind and its fields in one flat JSON object.
 private struct LineBody: Codable {
     enum Kind: String, Codable {
         case run, second, fault, end

@@ -1,15 +1,15 @@
-/// Everything that is known about one run of `apus-perf`: how it was set up, what each second
-/// brought, what was done to the broker meanwhile, and what came out.
+/// The complete record of one `apus-perf` run: its setup, its per-second samples, the injected
+/// faults and the results.
 ///
-/// On disk it is text, one JSON object a line (`RunLine`): a `run` line, then `second` and `fault`
-/// lines as they happen, then one `end` line. A file may hold several runs, one after the other. A
-/// run that was cut short has no `end`; it can be read and shown all the same.
+/// On disk a run is text with one JSON object per line (`RunLine`): a `run` line, then `second` and
+/// `fault` lines as they occur, then one `end` line. A file may hold several runs in sequence. An
+/// interrupted run has no `end` line but can still be read and shown.
 package struct RunRecord: Sendable, Equatable {
     package var head: RunHead
-    /// In the order of time.
+    /// In chronological order.
     package var samples: [RunSample] = []
     package var faults: [RunFault] = []
-    /// Nil if the run did not come to its end.
+    /// Nil if the run did not finish.
     package var end: RunEnd?
 
     package init(head: RunHead) { self.head = head }
@@ -26,19 +26,21 @@ package struct RunRecord: Sendable, Equatable {
 
 /// One second of a run.
 package struct RunSample: Sendable, Equatable, Codable {
-    /// Since the end of the warm-up, at the end of this second; negative while warming up.
+    /// The end of this second, in seconds since the end of the warm-up. Negative during the
+    /// warm-up.
     package var atSeconds = 0.0
     /// Messages in this second. A delivery to each of ten subscribers counts ten times.
     package var sent = 0
     package var received = 0
     package var receivedPerSecond = 0.0
-    /// Of the messages received in this second; nil if there were none.
+    /// The latency of the messages received in this second; nil if there were none.
     package var latency: LatencySummary?
-    /// Processor time over time: 1 is one core, always busy.
+    /// CPU time divided by elapsed time. 1 means one fully busy core.
     package var brokerCPUCores: Double?
     package var generatorCPUCores: Double?
     package var brokerMemoryBytes: Int?
-    /// Open at the end of this second. With `brokerMemoryBytes` it gives bytes per connection.
+    /// The connections that were open at the end of this second. With `brokerMemoryBytes` this
+    /// gives the bytes per connection.
     package var connections: Int?
 
     package init() {}
@@ -56,11 +58,11 @@ package struct RunSample: Sendable, Equatable, Codable {
     }
 }
 
-/// Something that was done to the broker on purpose, such as the end of a node.
+/// A fault that was injected into the broker, such as stopping a node.
 package struct RunFault: Sendable, Equatable, Codable {
-    /// On the clock of `RunSample.atSeconds`.
+    /// Uses the same time axis as `RunSample.atSeconds`.
     package var atSeconds: Double
-    /// A few words: they stand beside a line in the plots.
+    /// A short description, shown with the fault's marker in the plots.
     package var text: String
 
     package init(atSeconds: Double, text: String) {
@@ -74,7 +76,7 @@ package struct RunFault: Sendable, Equatable, Codable {
     }
 }
 
-/// Latency in microseconds, counted from the moment when a message should have been sent.
+/// Latency in microseconds, measured from a message's intended send time.
 package struct LatencySummary: Sendable, Equatable, Codable {
     package var p50: Double
     package var p90: Double

@@ -1,7 +1,7 @@
 import Base
 import Broker
 
-/// The nodes of the cluster: who they are, and how they go.
+/// Endpoints that list the cluster's nodes and ranges, and that drain and remove nodes.
 enum ClusterEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
@@ -24,14 +24,15 @@ enum ClusterEndpoint {
         return .json(["ranges": .list(ranges.map(\.json))])
     }
 
-    /// An empty node that waits for its seeds begins a cluster, which they join.
+    /// Bootstraps a new cluster on an empty node that is waiting for its seeds. The seeds then join
+    /// it.
     static func initialize(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.clusterInit)
         return .json(["node": request.client.adminGateway.node.json], status: .created)
     }
 
-    /// The node gives away its leadership and its clients, and stays a member.
+    /// Moves leadership and clients away from the node, which remains a member.
     static func drain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: true))
@@ -44,15 +45,15 @@ enum ClusterEndpoint {
         return .nothing
     }
 
-    /// Others take over what the node has; then its process ends.
+    /// Removes a running node: other nodes take over its data and work, then its process exits.
     static func leave(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         _ = try await request.client.demand(.nodeLeave(try node(of: request)))
         return APIResponse(status: .accepted, contentType: nil)
     }
 
-    /// A dead node does not come back: nobody counts on it any more. With `force` also if a range
-    /// needs it.
+    /// Permanently evicts a dead node. With `force`, does so even if a range needs the node for its
+    /// quorum.
     static func remove(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("force")
         let isForced = try request.flag("force") ?? false

@@ -1,14 +1,14 @@
 import Base
 import Broker
 
-/// Whether the node is alive and whether it serves.
+/// The liveness and readiness endpoints.
 enum HealthEndpoint {
-    /// The process runs and answers; nothing is asked of the loops.
+    /// Liveness: succeeds if the process responds at all. It does not query the loops.
     static func live(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         .json(["status": "ok"])
     }
 
-    /// Whether clients should be sent here, and every reason why not.
+    /// Readiness: reports whether clients should be routed to this node, and every reason why not.
     static func ready(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         let responses = await request.client.askAll(.health)
         let reasons = reasons(request.client.adminGateway, responses)

@@ -3,7 +3,7 @@ import Broker
 import Foundation
 import Policy
 
-/// Everything that the loops count, in Prometheus' text format.
+/// Serves the metrics of all loops in the Prometheus text format.
 enum MetricsEndpoint {
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -24,7 +24,7 @@ enum MetricsEndpoint {
     }
 }
 
-/// The page of metrics being written.
+/// Builds the body of the metrics response.
 struct MetricsPage {
     private(set) var text = ""
 
@@ -59,7 +59,7 @@ struct MetricsPage {
         return escaped
     }
 
-    // MARK: The process
+    // MARK: Process metrics
 
     mutating func add(_ admin: AdminState, silent: Int) {
         head("build_info", "gauge", "Always 1. The version label gives the running version.")
@@ -85,7 +85,7 @@ struct MetricsPage {
         return "\(milliseconds / 1_000)." + String(repeating: "0", count: 3 - rest.count) + rest
     }
 
-    // MARK: The loops
+    // MARK: Loop metrics
 
     mutating func add(_ snapshot: [MetricsSnapshot]) {
         for row in MetricTable.rows {
@@ -112,7 +112,7 @@ struct MetricsPage {
         addTenants(Self.merged(snapshot))
     }
 
-    /// One metric, a label for each owner.
+    /// Writes memory usage as one metric with an `owner` label.
     private mutating func addMemory(_ snapshot: [MetricsSnapshot]) {
         head("memory_bytes", "gauge", "Memory used by all loops, by owner.")
         for row in MetricTable.memoryRows {
@@ -124,8 +124,8 @@ struct MetricsPage {
         snapshot.reduce(0) { $0 &+ $1[metric] }
     }
 
-    /// Tenants of all loops by name. Connections are the node's in each: the largest number is the
-    /// latest.
+    /// Merges the tenant metrics of all loops by tenant name. Every loop reports the node-wide
+    /// connection count, so the counts are not summed: the largest is taken as the latest.
     private static func merged(_ snapshot: [MetricsSnapshot]) -> [MetricsSnapshot.Tenant] {
         var tenants: [String: MetricsSnapshot.Tenant] = [:]
         for tenant in snapshot.flatMap(\.tenants) {
@@ -165,9 +165,9 @@ struct MetricsPage {
     }
 }
 
-/// What the kernel says of this process.
+/// Process statistics from the kernel.
 enum ProcessStatistics {
-    /// Nil where the system does not tell.
+    /// The resident set size, or nil if the system does not report it.
     static var residentBytes: Int? {
         guard let text = try? FileBytes.read("/proc/self/statm") else { return nil }
         let fields = String(decoding: text, as: UTF8.self).split(separator: " ")

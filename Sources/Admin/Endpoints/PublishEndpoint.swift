@@ -3,8 +3,8 @@ import Broker
 import MQTT
 import Policy
 
-/// Publishing on the node's behalf. The answer comes when the outcome is known: with QoS 1 and 2
-/// every receiver has the message stored, or in its queue, by then.
+/// Publishes a message through the API. The response is sent when the outcome is known. For QoS 1
+/// and 2, the message has by then been stored or queued for every receiver.
 enum PublishEndpoint {
     private static let members: Set<String> = [
         "tenant", "topic", "qos", "retain", "payload", "payloadBase64", "messageExpiryInterval",
@@ -16,7 +16,7 @@ enum PublishEndpoint {
         try request.allowQuery()
         let document = try request.object(members)
         let publish = try AdminPublish(document)
-        // The topic chooses the worker, so that what is published in order arrives in order.
+        // Choose the worker by topic, so that messages published in order are delivered in order.
         let topic = BucketHash.hash(publish.message.topic)
         guard
             case .published(let outcome) = try await request.client.demand(
@@ -72,14 +72,14 @@ extension AdminProperties {
             guard let items = value.list else { throw .member("userProperties", "a list") }
             for item in items { userProperties.append(try Pair(item)) }
         }
-        // The wire has two bytes for a length.
+        // MQTT encodes these lengths in two bytes.
         let parts =
             userProperties.flatMap { [$0.name, $0.value] }
             + [contentType, responseTopic, correlationData].compactMap { $0 }
         guard parts.allSatisfy({ $0.count <= 0xFFFF }) else { throw Problem(.propertyInvalid) }
     }
 
-    /// As the API shows them.
+    /// The properties as JSON members of an API response.
     var members: [JSONMember] {
         var members: [JSONMember] = []
         if let payloadFormat {
@@ -116,13 +116,13 @@ extension AdminProperties.Pair {
 }
 
 extension [UInt8] {
-    /// As text; what is not UTF-8 is repaired.
+    /// The bytes as text. Invalid UTF-8 is replaced with U+FFFD.
     var text: String { String(decoding: self, as: UTF8.self) }
     var base64: String { String(decoding: Base64.encode(self), as: UTF8.self) }
 }
 
 extension Problem {
-    /// A publish that was refused with a reason code of MQTT.
+    /// Maps the MQTT reason code of a rejected publish to an HTTP error.
     init(_ code: ReasonCode, isRetained: Bool) {
         if code == .quotaExceeded {
             let retained =

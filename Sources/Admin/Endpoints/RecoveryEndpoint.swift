@@ -2,7 +2,7 @@ import Base
 import Broker
 import KV
 
-/// Recovery of ranges that have lost their majority for good.
+/// Recovers ranges that have permanently lost their majority.
 enum RecoveryEndpoint {
     private static let warning =
         "The listed ranges continue from their most up-to-date surviving replica. Data that only "

@@ -2,7 +2,7 @@ import Base
 import Broker
 import Policy
 
-/// Retained messages: by filter, one by one, and away with them.
+/// Endpoints that list, show and delete retained messages.
 enum RetainedEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "filter", "limit", "cursor")
@@ -71,7 +71,7 @@ enum RetainedEndpoint {
 }
 
 extension [JSONMember] {
-    /// A time in milliseconds since 1970; nothing for 0.
+    /// Returns a member with a time in milliseconds since 1970, or no member if the time is 0.
     static func time(_ name: String, _ milliseconds: UInt64) -> [JSONMember] {
         milliseconds == 0 ? [] : [JSONMember(name, .integer(Int(clamping: milliseconds)))]
     }

@@ -3,11 +3,12 @@ import Broker
 import MQTT
 import Policy
 
-/// Sessions: lists, details, and their end.
+/// Endpoints that list, show, disconnect and discard sessions.
 enum SessionEndpoint {
     // MARK: List
 
-    /// Stored sessions first, from the ranges; then the transient ones of each node in turn.
+    /// Lists persistent sessions first, from the ranges, and then the transient sessions of each
+    /// node in turn.
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "prefix", "online", "limit", "cursor")
         var list = AdminList(tenant: try request.tenant())
@@ -41,7 +42,7 @@ enum SessionEndpoint {
             let known = await client.ask(
                 .connectedSessions(list), .address(WorkerAddress(node: node, worker: cursor.worker))
             )
-            // The node has ended, and what was connected to it.
+            // The node has stopped, so its connections no longer exist.
             if known == .refused(.moved) { return AdminSessionPage() }
             if case .refused(let refusal) = known { throw Problem(refusal) }
             response = known
@@ -52,7 +53,7 @@ enum SessionEndpoint {
         return page
     }
 
-    /// Nil behind the last page.
+    /// Returns the cursor of the next page, or nil after the last page.
     private static func next(
         _ position: PageCursor, _ inner: [UInt8], _ presence: AdminList.Presence,
         _ client: AdminClient
@@ -62,14 +63,15 @@ enum SessionEndpoint {
         guard case .nodes(let nodes) = try await client.demand(.nodes) else {
             throw Problem(.unavailable)
         }
-        // In the order of their numbers; what was connected to one that is down has gone.
+        // Visit nodes in ID order. Skip nodes that are down, because their connections no longer
+        // exist.
         let next = nodes.first { node in
             node.state != .down && position.node.map { $0 < node.node } ?? true
         }
         return next.map { PageCursor(node: $0.node, inner: []) }
     }
 
-    // MARK: One
+    // MARK: Show
 
     static func name(_ request: AdminRequest) throws(Problem) -> AdminSessionName {
         let clientID = Array(request.parameters[0].utf8)
@@ -95,7 +97,7 @@ enum SessionEndpoint {
             let connection = AdminConnectionName(session: name, token: owner.token)
             let response = await request.client.ask(
                 .connection(connection), .address(owner.address))
-            // It may have ended since: then there is nothing to show of it.
+            // The connection may have closed since the lookup. In that case omit its details.
             if case .connection(let shown) = response {
                 members.append(JSONMember("connection", .object(shown.members(owner))))
                 if !session.isStored {
@@ -109,7 +111,8 @@ enum SessionEndpoint {
         return .json(.object(members))
     }
 
-    /// At most a page of them, and what the session's place tells.
+    /// Returns up to `AdminLimits.pageMax` of the session's subscriptions. If a query fails,
+    /// returns those found so far.
     private static func subscriptions(
         of name: AdminSessionName, _ session: AdminSession, _ client: AdminClient
     ) async -> [AdminSubscription] {
@@ -134,9 +137,9 @@ enum SessionEndpoint {
         return Array(found.prefix(AdminLimits.pageMax))
     }
 
-    // MARK: End
+    // MARK: Disconnect
 
-    /// Disconnects; with `discard` a stored session ends for good.
+    /// Disconnects the session's client. With `discard`, also deletes a persistent session.
     static func end(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "discard", "will")
         let name = try name(request)

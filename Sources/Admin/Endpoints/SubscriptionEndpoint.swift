@@ -3,7 +3,7 @@ import Broker
 import MQTT
 import Policy
 
-/// Subscribing and unsubscribing on behalf of a session.
+/// Endpoints that subscribe and unsubscribe on behalf of a session.
 enum SubscriptionEndpoint {
     private static let members: Set<String> = [
         "filter", "qos", "noLocal", "retainAsPublished", "subscriptionIdentifier",

@@ -1,8 +1,8 @@
-/// XXH64 with seed 0: the hash that decides in which bucket, hence range, a key lies.
+/// XXH64 with seed 0. This hash determines a key's bucket, and therefore its range.
 ///
-/// Part of the stored format: it never changes within a format version and has no seed. Tables in
-/// memory use `TableHash` instead, which an attacker cannot predict.
-/// Source: the xxHash specification (XXH64), https://github.com/Cyan4973/xxHash, doc.
+/// It is part of the storage format, so it is unseeded and never changes within a format version.
+/// In-memory tables use `TableHash` instead, which an attacker cannot predict. Source: the xxHash
+/// specification (XXH64), https://github.com/Cyan4973/xxHash, doc.
 @usableFromInline
 package enum BucketHash {
     @usableFromInline static let prime1: UInt64 = 0x9E37_79B1_85EB_CA87

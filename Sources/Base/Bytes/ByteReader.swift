@@ -1,11 +1,12 @@
-/// The bytes did not have the shape that was asked for. Callers translate it to their own fault.
+/// The input was too short for the requested read. Callers translate this into their own error.
 @usableFromInline
 package struct ByteShortage: Error, Equatable {
     @inlinable
     package init() {}
 }
 
-/// Part of a buffer by position, so that a decoded value refers to bytes without holding them.
+/// A part of a buffer, given as offset and length, so that a decoded value can refer to bytes
+/// without owning them.
 @usableFromInline
 package struct ByteRange: Equatable, Sendable {
     @usableFromInline
@@ -30,10 +31,10 @@ package struct ByteRange: Equatable, Sendable {
     package var range: Range<Int> { Int(offset)..<end }
 }
 
-/// A cursor over bytes that came from outside: every read is checked, nothing is copied.
+/// A cursor over untrusted bytes. Every read is bounds-checked, and nothing is copied.
 ///
-/// Holds only the position; the bytes are passed to each call, so the cursor has no lifetime of
-/// its own and can live in any struct.
+/// The cursor holds only a position, and the bytes are passed to each call. It therefore has no
+/// lifetime constraint and can be stored in any struct.
 @usableFromInline
 package struct ByteReader: Sendable {
     /// Position of the next byte to read.
@@ -92,7 +93,7 @@ package struct ByteReader: Sendable {
         return I(bigEndian: value)
     }
 
-    /// Takes the next `count` bytes by position.
+    /// Consumes the next `count` bytes and returns their range.
     @inlinable
     package mutating func take(_ count: Int) throws(ByteShortage) -> ByteRange {
         guard count >= 0, remaining >= count else { throw ByteShortage() }
@@ -100,13 +101,13 @@ package struct ByteReader: Sendable {
         return ByteRange(offset: offset, count: count)
     }
 
-    /// Takes bytes behind a 16-bit length.
+    /// Consumes a 16-bit length and that many bytes, and returns the range of the bytes.
     @inlinable
     package mutating func takeLengthPrefixed16(_ bytes: RawSpan) throws(ByteShortage) -> ByteRange {
         try take(Int(readUInt16(bytes)))
     }
 
-    /// Takes bytes behind a 32-bit length.
+    /// Consumes a 32-bit length and that many bytes, and returns the range of the bytes.
     @inlinable
     package mutating func takeLengthPrefixed32(_ bytes: RawSpan) throws(ByteShortage) -> ByteRange {
         try take(Int(readUInt32(bytes)))
@@ -114,7 +115,7 @@ package struct ByteReader: Sendable {
 }
 
 extension RawSpan {
-    /// A copy of a part, for values that outlive the buffer.
+    /// Copies a part of the span, for values that outlive the buffer.
     @usableFromInline
     package func array(_ part: ByteRange) -> [UInt8] {
         extracting(part.range).array
@@ -126,7 +127,8 @@ extension RawSpan {
         withUnsafeBytes { [UInt8]($0) }
     }
 
-    /// A string of a part; invalid UTF-8 is repaired, so check first where it matters.
+    /// Decodes a part of the span as a string. Invalid UTF-8 is repaired, so validate first where
+    /// that matters.
     @usableFromInline
     package func string(_ part: ByteRange) -> String {
         extracting(part.range).withUnsafeBytes { String(decoding: $0, as: UTF8.self) }

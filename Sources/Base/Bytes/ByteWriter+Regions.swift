@@ -1,6 +1,6 @@
 extension ByteWriter {
-    /// Makes `count` bytes part of the written ones and lets `fill` write all of them in place:
-    /// for encoders that know their exact size beforehand.
+    /// Appends `count` bytes, all of which `fill` must write in place. For encoders that know their
+    /// exact size in advance.
     @inlinable
     package mutating func append(
         count: Int, filledBy fill: (UnsafeMutableRawPointer) -> Void
@@ -11,8 +11,8 @@ extension ByteWriter {
         countStorage &+= count
     }
 
-    /// Moves everything behind `offset` back by `count` bytes, so that a length which is known only
-    /// afterwards can be written in front. The gap holds arbitrary bytes until it is patched.
+    /// Inserts a gap of `count` bytes at `offset`, so that a length can be written in front of data
+    /// that has already been encoded. The gap's content is undefined until it is patched.
     package mutating func openGap(_ count: Int, at offset: Int) {
         invariant(
             count >= 0 && offset >= 0 && offset <= countStorage,

@@ -1,7 +1,8 @@
-/// A growing byte buffer with big-endian writers: how every format of the house is encoded.
+/// A growable byte buffer with big-endian append methods. All of Apus's own formats are encoded
+/// with it.
 ///
-/// Not copyable: one owner, freed with it. `removeAll` keeps the memory, so a writer that is
-/// reused for every message allocates only while it grows.
+/// The writer is noncopyable, and its memory is freed with its single owner. `removeAll` keeps the
+/// memory, so a writer that is reused for every message allocates only when it grows.
 @usableFromInline
 package struct ByteWriter: ~Copyable {
     @usableFromInline
@@ -46,21 +47,21 @@ package struct ByteWriter: ~Copyable {
     @inlinable
     package mutating func removeAll() { countStorage = 0 }
 
-    /// Drops everything behind the first `count` bytes.
+    /// Drops everything after the first `count` bytes.
     @inlinable
     package mutating func truncate(to count: Int) {
         invariant(count <= countStorage, "cannot truncate \(countStorage) bytes to \(count)")
         countStorage = count
     }
 
-    /// Drops the first `count` bytes; the others move.
+    /// Drops the first `count` bytes and moves the rest to the front.
     package mutating func removeFirst(_ count: Int) {
         invariant(count <= countStorage, "cannot remove \(count) of \(countStorage) bytes")
         countStorage -= count
         base.copyMemory(from: base + count, byteCount: countStorage)
     }
 
-    /// Makes room for `more` bytes behind the written ones.
+    /// Ensures that `more` bytes can be appended without reallocating.
     @inlinable
     package mutating func reserve(_ more: Int) {
         if countStorage &+ more > capacity { grow(more) }
@@ -117,7 +118,7 @@ package struct ByteWriter: ~Copyable {
         string.withUTF8 { append(UnsafeRawBufferPointer($0)) }
     }
 
-    /// Appends a 16-bit length and the bytes; the caller has checked that they fit.
+    /// Appends a 16-bit length and the bytes. The caller must have checked that the length fits.
     @inlinable
     package mutating func append(lengthPrefixed16 bytes: RawSpan) {
         invariant(bytes.byteCount <= 0xFFFF, "\(bytes.byteCount) bytes exceed a 16-bit length")
@@ -125,7 +126,7 @@ package struct ByteWriter: ~Copyable {
         append(bytes)
     }
 
-    /// Appends a 16-bit length and the bytes; the caller has checked that they fit.
+    /// Appends a 16-bit length and the bytes. The caller must have checked that the length fits.
     @inlinable
     package mutating func append(lengthPrefixed16 bytes: [UInt8]) {
         invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes exceed a 16-bit length")
@@ -140,7 +141,7 @@ package struct ByteWriter: ~Copyable {
         append(bytes)
     }
 
-    /// Overwrites bytes written before, for lengths known only afterwards.
+    /// Overwrites bytes that were written earlier, such as a length that was not yet known.
     @inlinable
     package mutating func patch<I: FixedWidthInteger & BitwiseCopyable>(
         bigEndian value: I, at offset: Int

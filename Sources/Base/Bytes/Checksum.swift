@@ -1,10 +1,11 @@
 import CLinux
 
-/// CRC32C: finds every flipped bit and nearly every other damage in what was stored or sent.
+/// CRC32C, which detects every single-bit error and nearly all other corruption in stored or
+/// transmitted data.
 ///
-/// Part of the formats on disk. Not for secrets, and not for hash tables.
+/// It is part of the on-disk formats. Do not use it for security or for hash tables.
 package enum Checksum {
-    /// Goes on from the checksum of the bytes before these.
+    /// Computes the checksum, continuing from `before`, the checksum of the preceding bytes.
     package static func crc32c(_ bytes: UnsafeRawBufferPointer, from before: UInt32 = 0) -> UInt32 {
         guard let base = bytes.baseAddress else { return before }
         return apus_crc32c(before, base, bytes.count)

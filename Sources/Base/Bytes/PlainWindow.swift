@@ -1,20 +1,22 @@
-/// Where decoded bytes lie in a buffer that is decoded in place: plain ones in front, then what
-/// decoding has left behind, then bytes that are not decoded yet.
+/// Tracks the layout of a buffer that is decoded in place: decoded (plain) bytes first, then a gap
+/// left by decoding, then raw bytes that are not decoded yet.
 ///
 /// ```
-///  | plain | gap | raw |        decoding moves payload from raw down to the end of plain
+///   | plain | gap | raw |        decoding moves payload from raw down to the end of plain
 /// ```
-/// For protocols under the packets (WebSocket frames, TLS records). The buffer belongs to a
-/// connection that keeps what is not consumed and presents it again with more behind it, and
-/// consumption is from the front only. So plain bytes that stay (the start of a packet) are moved
-/// up to the raw ones, but only when the gap has become large against them: the moving then costs
-/// a bounded factor over the bytes received, however small the pieces are.
+/// Used for the transport protocols below MQTT (WebSocket frames, TLS records). The buffer belongs
+/// to a connection, which keeps unconsumed bytes and delivers them again with later input. Bytes
+/// can only be consumed from the front.
+///
+/// To close the gap, leftover plain bytes (the start of a packet) are moved up to the raw bytes.
+/// This happens only once the gap is large relative to the plain bytes. The total copying is
+/// therefore a bounded multiple of the bytes received, however small the pieces are.
 @usableFromInline
 package struct PlainWindow: Equatable, Sendable {
     /// Plain bytes at the front of the buffer.
     @usableFromInline
     package var plain: UInt32 = 0
-    /// Dropped bytes behind them.
+    /// The number of discarded bytes between the plain and the raw bytes.
     @usableFromInline
     package var gap: UInt32 = 0
 
@@ -25,20 +27,21 @@ package struct PlainWindow: Equatable, Sendable {
     @inlinable
     package var rawStart: Int { Int(plain) &+ Int(gap) }
 
-    /// Most bytes a buffer can have in use for `plain` plain and `raw` raw bytes: what a
-    /// connection must be allowed to keep.
+    /// The most bytes that a buffer with `plain` plain and `raw` raw bytes can occupy, including
+    /// the gap. A connection must be allowed to buffer this many.
     @usableFromInline
     package static func keptBytesMax(plain: Int, raw: Int) -> Int { plain + plain / 4 + raw }
 
-    /// `count` more bytes are plain, moved from raw bytes of which `dropped` more were left out.
+    /// Records that `count` raw bytes became plain and that `dropped` further raw bytes were
+    /// discarded.
     @inlinable
     package mutating func grow(_ count: Int, dropping dropped: Int) {
         plain &+= UInt32(truncatingIfNeeded: count)
         gap &+= UInt32(truncatingIfNeeded: dropped)
     }
 
-    /// The reader took `consumed` plain bytes. Returns how many bytes to drop from the front of
-    /// the buffer: these, and the gap if it was closed.
+    /// Records that the reader consumed `consumed` plain bytes. Returns how many bytes to drop from
+    /// the front of the buffer: the consumed bytes, plus the gap if it was closed.
     @inlinable
     package mutating func settle(
         _ buffer: UnsafeMutableRawBufferPointer, consumed: Int

@@ -1,7 +1,7 @@
-/// Compares `left.count` bytes, eight at a time; `right` has at least as many.
+/// Compares `left.count` bytes, eight at a time. `right` must be at least as long.
 ///
-/// For keys of a few dozen bytes on the way of a message, where a call of `memcmp` would cost more
-/// than the comparison.
+/// Intended for keys of a few dozen bytes on the per-message path, where calling `memcmp` would
+/// cost more than the comparison.
 @inlinable @inline(__always)
 package func equalBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
     let count = left.count
@@ -16,12 +16,12 @@ package func equalBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBuffer
         }
         offset &+= 8
     }
-    // The last eight bytes, some of them perhaps a second time.
+    // Compare the last eight bytes, which may overlap the previous word.
     return left.loadUnaligned(fromByteOffset: count &- 8, as: UInt64.self)
         == right.loadUnaligned(fromByteOffset: count &- 8, as: UInt64.self)
 }
 
-/// Up to seven bytes: two overlapping words, or byte by byte.
+/// Compares up to seven bytes, either as two overlapping words or byte by byte.
 @inlinable @inline(__always)
 func equalShortBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
     let count = left.count
@@ -42,7 +42,8 @@ func equalShortBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPoi
 }
 
 extension RawSpan {
-    /// Whether the `count` bytes at two offsets are the same; false if either part leaves the span.
+    /// Whether the `count` bytes at two offsets are equal. Returns false if either part is out of
+    /// bounds.
     @inlinable @inline(__always)
     package func hasEqualBytes(_ first: Int, _ second: Int, count: Int) -> Bool {
         guard first >= 0, second >= 0, count >= 0, first &+ count <= byteCount,

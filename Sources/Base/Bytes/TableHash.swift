@@ -1,10 +1,10 @@
-/// The keyed hash of tables in memory: 128-bit multiply folding over eight bytes at a time.
+/// The keyed hash for in-memory tables. It uses 128-bit multiply folding over eight-byte words.
 ///
-/// The key comes from the system (from the simulator in tests), so that nobody outside can choose
-/// colliding topics or client ids. Never stored: see `BucketHash` for what is.
+/// The key is random (supplied by the simulator in tests), so an attacker cannot choose colliding
+/// topics or client ids. These hashes are never stored. Stored data uses `BucketHash`.
 @usableFromInline
 package struct TableHash: Sendable {
-    /// Two secret words; odd, so that multiplication loses nothing.
+    /// Two secret words. They are odd, so that multiplication loses no information.
     @usableFromInline let key: (UInt64, UInt64)
 
     @usableFromInline

@@ -1,12 +1,14 @@
 import COpenSSL
 
-/// AES-256-GCM under one key: who has not got it can neither read the bytes nor change them unseen.
+/// AES-256-GCM with one key. Without the key, the data can be neither read nor modified
+/// undetectably.
 ///
-/// Used by one thread. The caller never seals twice under one number, or the key is given away; so
-/// each sender has a key of its own, and counts.
+/// An instance is used by one thread. The caller must never encrypt twice with the same `number`
+/// (the nonce), because that compromises the key. Each sender therefore has its own key and uses a
+/// counter.
 package final class AuthenticatedCipher {
     package static let keyByteCount = 32
-    /// What sealing adds.
+    /// The size of the authentication tag that encryption adds.
     package static let tagByteCount = 16
     private static let nonceByteCount = 12
 
@@ -28,8 +30,8 @@ package final class AuthenticatedCipher {
         EVP_CIPHER_CTX_free(opening)
     }
 
-    /// Appends `plain` sealed, and its tag. `bound` is not hidden, but whoever opens must name the
-    /// same.
+    /// Appends the ciphertext of `plain` and its tag. `bound` is associated data: it is not
+    /// encrypted, but decryption must supply the same bytes.
     package func seal(
         _ plain: RawSpan, number: UInt64, bound: RawSpan, into writer: inout ByteWriter
     ) {
@@ -58,7 +60,7 @@ package final class AuthenticatedCipher {
         }
     }
 
-    /// The plain bytes of what `seal` appended, or nil if anything differs.
+    /// Decrypts the output of `seal`. Returns nil if authentication fails.
     package func open(_ sealed: RawSpan, number: UInt64, bound: RawSpan) -> [UInt8]? {
         let count = sealed.byteCount - Self.tagByteCount
         guard count >= 0 else { return nil }

@@ -4,7 +4,7 @@ package enum Base64 {
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
     private static let padding = UInt8(ascii: "=")
 
-    /// The characters of `bytes`, in groups of four.
+    /// Encodes `bytes` as groups of four characters.
     package static func encode(_ bytes: [UInt8]) -> [UInt8] {
         var text: [UInt8] = []
         text.reserveCapacity((bytes.count + 2) / 3 * 4)
@@ -23,8 +23,8 @@ package enum Base64 {
         return text
     }
 
-    /// The bytes, or nil if the text has a foreign character, a wrong length or padding, or
-    /// bits set that do not belong to a byte (so that each value has one text).
+    /// Decodes `text`. Returns nil for an invalid character, length or padding. Also returns nil if
+    /// unused trailing bits are set, so that each value has exactly one encoding.
     package static func decode(_ text: [UInt8]) -> [UInt8]? {
         guard text.count % 4 == 0 else { return nil }
         let padded = text.suffix(2).reversed().prefix { $0 == padding }.count

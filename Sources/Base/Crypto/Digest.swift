@@ -1,15 +1,15 @@
 import COpenSSL
 
-/// Hash functions of OpenSSL, one call for one value.
+/// One-shot wrappers for OpenSSL's hash functions.
 ///
-/// For handshakes, fingerprints and passwords, not for tables (`TableHash`) or keys on disk
-/// (`BucketHash`): a call allocates its result.
+/// Intended for handshakes, fingerprints and passwords. Each call allocates its result, so use
+/// `TableHash` for tables and `BucketHash` for stored keys.
 package enum Digest {
-    /// 20 bytes. Only where a protocol asks for it (the WebSocket handshake): it is broken as a
-    /// protection.
+    /// Returns 20 bytes. SHA-1 is cryptographically broken, so use it only where a protocol
+    /// requires it (the WebSocket handshake).
     package static func sha1(_ bytes: RawSpan) -> [UInt8] { run(bytes, EVP_sha1(), count: 20) }
 
-    /// 20 bytes; see `sha1(_:)` of a span.
+    /// Returns 20 bytes. See the `RawSpan` overload of `sha1(_:)`.
     package static func sha1(_ bytes: [UInt8]) -> [UInt8] { bytes.withRawSpan { sha1($0) } }
 
     /// 32 bytes.

@@ -1,11 +1,11 @@
 import COpenSSL
 
-/// Hashes under a key: for SCRAM, for cached verdicts, for signed values.
+/// Keyed hashes, used for SCRAM, cached authentication results and signed values.
 package enum KeyedDigest {
     /// HMAC-SHA256 (RFC 2104), 32 bytes.
     package static func hmacSHA256(key: [UInt8], _ bytes: [UInt8]) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 32)
-        // A null key means "as before" to OpenSSL, so an empty one gets an address.
+        // OpenSSL treats a null key as "reuse the previous key", so give an empty key an address.
         let key = key.isEmpty ? [0] : key
         let result = HMAC(
             EVP_sha256(), key, Int32(key.count), bytes, bytes.count, &digest, nil)
@@ -13,7 +13,8 @@ package enum KeyedDigest {
         return digest
     }
 
-    /// PBKDF2 with HMAC-SHA256 (RFC 8018), 32 bytes: the `Hi` of SCRAM. Slow by intention.
+    /// PBKDF2 with HMAC-SHA256 (RFC 8018), which is SCRAM's `Hi` function. Returns 32 bytes.
+    /// Deliberately slow.
     package static func pbkdf2SHA256(
         password: [UInt8], salt: [UInt8], iterations: Int
     ) -> [UInt8]? {

@@ -1,17 +1,19 @@
 import CArgon2
 import COpenSSL
 
-/// Slow hashes of passwords. Each call takes milliseconds by intention: never on a loop.
+/// Password hashing functions. Each call deliberately takes milliseconds, so never call them on a
+/// loop.
 ///
-/// Nil means that the parameters are out of the function's range or need more memory than
-/// allowed; parameters may come from a password file, so this is a result and not a fault of ours.
+/// A nil result means that the parameters are out of range or need more memory than allowed.
+/// Parameters may come from a password file, so this is an ordinary result and not an invariant
+/// violation.
 package enum PasswordHash {
-    /// Iterations above this are refused: one wrong digit in a file must not stop a node.
+    /// Higher iteration counts are rejected, so that a typo in a file cannot stall a node.
     package static let iterationsMax = 100_000_000
-    /// Memory that one scrypt call may take, unless the caller says otherwise.
+    /// The default memory limit of one scrypt call.
     package static let scryptBytesMax = 64 << 20
 
-    /// PBKDF2 with HMAC-SHA512 (RFC 8018): what mosquitto's `$7$` entries hold.
+    /// PBKDF2 with HMAC-SHA512 (RFC 8018), as used by mosquitto's `$7$` entries.
     package static func pbkdf2SHA512(
         password: [UInt8], salt: [UInt8], iterations: Int, count: Int
     ) -> [UInt8]? {
@@ -57,7 +59,8 @@ package enum PasswordHash {
         return status == ARGON2_OK.rawValue ? key : nil
     }
 
-    /// OpenSSL takes passwords as characters, and a null pointer means something else to it.
+    /// Passes the password as a non-null `CChar` buffer, because OpenSSL gives a null pointer a
+    /// special meaning.
     private static func withCharacters(
         _ password: [UInt8], _ body: (UnsafeBufferPointer<CChar>) -> Int32
     ) -> Int32 {

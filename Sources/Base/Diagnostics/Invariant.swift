@@ -1,9 +1,10 @@
 import CLinux
 
-/// Stops the process when one of our own assumptions is broken, in every build configuration.
+/// Stops the process if an internal assumption is violated. Active in every build configuration.
 ///
-/// For faults that are ours alone. Bytes from outside and failures of the world never reach an
-/// invariant: the first are values with a reason code, the second are typed results.
+/// Use it only for bugs in Apus. Invalid input and environment failures must never reach an
+/// invariant: invalid input is a value with a reason code, and an environment failure is a typed
+/// result.
 @inlinable
 package func invariant(
     _ condition: @autoclosure () -> Bool, _ state: @autoclosure () -> String,
@@ -20,8 +21,9 @@ package func invariantFailed(
     fatalError("invariant broken at \(file):\(line): \(state)")
 }
 
-/// Ends the process because the world has failed it and going on would break a promise: a disk that
-/// did not keep what it took. At once, so that nothing more is acknowledged; says why.
+/// Exits the process after an environment failure that would make it unsafe to continue, such as a
+/// disk losing data that it had accepted. Prints the reason and exits immediately, so that nothing
+/// more is acknowledged.
 package func endProcess(because reason: String) -> Never {
     var text = "apus is exiting: \(reason)\n"
     text.withUTF8 { _ = write(STDERR_FILENO, $0.baseAddress, $0.count) }

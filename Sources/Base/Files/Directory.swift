@@ -1,8 +1,8 @@
 import CLinux
 
-/// Directories: what is in them, and how much their disk still holds. Blocking.
+/// Directory operations and free-space queries. All calls block.
 package enum Directory {
-    /// Room on the file system that a path lies on.
+    /// The space on the file system that contains a path.
     package struct Space: Equatable, Sendable {
         /// Bytes that this process may still write.
         package var available: UInt64
@@ -14,8 +14,8 @@ package enum Directory {
         }
     }
 
-    /// Creates a directory and its missing parents, durably. Does nothing if it exists. Only its
-    /// owner may enter a new one.
+    /// Durably creates a directory and its missing parents. Does nothing if the directory exists. A
+    /// new directory is accessible only to its owner.
     package static func create(_ path: String) throws(FileError) { try create(path, mode: 0o700) }
 
     private static func create(_ path: String, mode: UInt32) throws(FileError) {
@@ -40,7 +40,8 @@ package enum Directory {
         return path.hasPrefix("/") ? "/" + parent : parent.isEmpty ? "." : parent
     }
 
-    /// Creates a private directory whose path is `prefix` and a random suffix; returns the path.
+    /// Creates a private directory whose path is `prefix` plus a random suffix, and returns the
+    /// path.
     package static func createUnique(prefix: String) throws(FileError) -> String {
         var template = Array((prefix + "XXXXXX").utf8CString)
         guard mkdtemp(&template) != nil else {
@@ -49,7 +50,7 @@ package enum Directory {
         return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Where a relative path leads from the working directory; nil for an absolute path.
+    /// Resolves a relative path against the working directory. Returns nil for an absolute path.
     static func absolute(_ path: String) -> String? {
         guard !path.hasPrefix("/"), let directory = getcwd(nil, 0) else { return nil }
         defer { free(directory) }
@@ -58,7 +59,7 @@ package enum Directory {
         return (start == "/" ? "" : start) + "/" + rest
     }
 
-    /// Names in byte order.
+    /// Returns the names of the directory's entries, sorted bytewise.
     package static func names(in path: String) throws(FileError) -> [String] {
         var names: [String] = []
         let code = withUnsafeMutablePointer(to: &names) { names in
@@ -74,7 +75,7 @@ package enum Directory {
         return names.sorted { Array($0.utf8).lexicographicallyPrecedes(Array($1.utf8)) }
     }
 
-    /// Names made and removed inside survive a power cut from here on.
+    /// Fsyncs the directory, so that entries created or removed in it survive a power failure.
     package static func sync(_ path: String) throws(FileError) {
         let descriptor = apus_file_open(path, O_RDONLY | O_DIRECTORY, 0)
         guard descriptor >= 0 else {
@@ -82,11 +83,11 @@ package enum Directory {
         }
         defer { close(descriptor) }
         let code = apus_file_sync(descriptor)
-        // Some file systems have nothing to sync of a directory, and say so.
+        // Some file systems do not support fsync on a directory and return EINVAL.
         if code != -EINVAL { try check(code, path, "sync") }
     }
 
-    /// Gives a file another name; what had that name is gone.
+    /// Renames a file, replacing any existing file with the new name.
     package static func move(file path: String, to name: String) throws(FileError) {
         if rename(path, name) < 0 {
             throw FileError(path: path, doing: "rename", code: apus_file_error())
@@ -99,7 +100,7 @@ package enum Directory {
         }
     }
 
-    /// It must be empty.
+    /// Removes a directory, which must be empty.
     package static func remove(folder path: String) throws(FileError) {
         if rmdir(path) < 0 {
             throw FileError(path: path, doing: "remove", code: apus_file_error())
@@ -113,13 +114,13 @@ package enum Directory {
         return space
     }
 
-    /// Takes every right from group and others, if the directory belongs to this process's user.
+    /// Removes all group and other permissions, if the directory belongs to this process's user.
     package static func makePrivate(_ path: String) throws(FileError) {
         let mode = apus_file_permissions(path)
         try check(mode, path, "stat")
         guard mode & 0o077 != 0 else { return }
         let code = apus_file_set_permissions(path, UInt32(mode) & 0o700)
-        // The root of a volume may be somebody else's. What is made in it is private by itself.
+        // The root of a volume may belong to another user. Files created in it are private anyway.
         if code != -EPERM { try check(code, path, "restrict permissions") }
     }
 

@@ -1,18 +1,18 @@
 import CLinux
 
-/// Why a file could not be read or written. Names the file and what the system said.
+/// Why a file could not be read or written. Names the file and the system's error.
 package struct FileError: Error, Equatable, CustomStringConvertible {
     package var path: String
     package var problem: String
-    /// What kind of refusal of the system it was, if its user must act by it.
+    /// The category of the system error, for callers that must react to it.
     package var cause = Cause.other
 
-    /// Refusals that have an answer of their own.
+    /// The errors that callers handle specially.
     package enum Cause: Sendable {
         case other
-        /// The disk or the quota is used up.
+        /// The disk is full or the quota is exhausted.
         case full
-        /// Neither this process nor, it may be, anybody may write here.
+        /// This process may not write here: permission is denied or the file system is read-only.
         case readOnly
         case missing
     }
@@ -37,8 +37,8 @@ package struct FileError: Error, Equatable, CustomStringConvertible {
     package var description: String { "\(path): \(problem)" }
 }
 
-/// Small whole files: configuration, passwords, rules, keys. Blocking: never from a loop's turn
-/// while it serves.
+/// Reads and writes small files as a whole: configuration, passwords, rules and keys. The calls
+/// block, so never use them on a loop that is serving.
 package enum FileBytes {
     package static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
@@ -67,9 +67,10 @@ package enum FileBytes {
         }
     }
 
-    /// Replaces a file at once: readers see the old contents or the new, also after a power cut.
-    /// Owner and permissions stay, whoever replaces it. A new file, or one that may not be given
-    /// away, has those of `mode`; what holds secrets is 0600.
+    /// Replaces a file atomically: readers see either the old or the new content, even after a
+    /// power failure. The owner and permissions are preserved, whichever user replaces the file.
+    /// `mode` applies to a new file, and to one whose owner cannot be preserved. Use 0600 for
+    /// secrets.
     package static func replace(
         _ path: String, with bytes: [UInt8], mode: UInt32 = 0o600
     ) throws(FileError) {
@@ -99,7 +100,7 @@ package enum FileBytes {
             unlink(temporary)
             throw FileError(path: path, doing: "replace", code: code)
         }
-        // The new name survives a power cut only if its directory is synced too.
+        // The rename survives a power failure only if the directory is fsynced too.
         let slash = path.lastIndex(of: "/")
         try Directory.sync(
             slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? ".")

@@ -1,8 +1,9 @@
 import CLinux
 
-/// One open file that is written in place or at its end, and synced when its owner says so.
+/// An open file that is overwritten in place or appended to, and fsynced on request.
 ///
-/// Blocking: for threads of storage, never for a loop. Closed with its owner.
+/// The calls block, so use them on storage threads and never on a loop. The file is closed when the
+/// value is destroyed.
 package struct OpenFile: ~Copyable {
     /// What the file is opened for.
     package enum Purpose: Sendable {
@@ -10,7 +11,7 @@ package struct OpenFile: ~Copyable {
         case reading
         /// Must exist.
         case writing
-        /// Must not exist; only its owner may read it.
+        /// The file must not exist. Only its owner may read the new file.
         case creating
         /// May exist.
         case locking
@@ -38,7 +39,7 @@ package struct OpenFile: ~Copyable {
 
     deinit { close(descriptor) }
 
-    /// Writes all parts, one behind the other, from the offset on.
+    /// Writes all parts consecutively, starting at `offset`.
     package func write(_ parts: [UnsafeRawBufferPointer], at offset: Int) throws(FileError) {
         let code = withUnsafeTemporaryAllocation(of: iovec.self, capacity: parts.count) { vector in
             for (index, part) in parts.enumerated() {
@@ -61,7 +62,7 @@ package struct OpenFile: ~Copyable {
         try check(code, "write")
     }
 
-    /// The bytes from the offset on, fewer at the end of the file.
+    /// Reads `count` bytes starting at `offset`, or fewer at the end of the file.
     package func read(_ count: Int, at offset: Int) throws(FileError) -> [UInt8] {
         var result: Int64 = 0
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { buffer, initialized in
@@ -78,26 +79,27 @@ package struct OpenFile: ~Copyable {
         return Int(size)
     }
 
-    /// What was written survives a power cut from here on. Never to be tried again if it fails:
-    /// the kernel may have forgotten what it could not write.
+    /// Makes the written data durable (fdatasync). Never retry after a failure, because the kernel
+    /// may have discarded the data that it could not write.
     package func syncData() throws(FileError) {
         try check(apus_file_sync_data(descriptor), "sync")
     }
 
-    /// Like `syncData`, with everything about the file.
+    /// Like `syncData`, but also makes all of the file's metadata durable (fsync).
     package func sync() throws(FileError) { try check(apus_file_sync(descriptor), "sync") }
 
-    /// Also gives back what was reserved behind the end.
+    /// Truncates the file, and releases any space that was reserved past its end.
     package func truncate(to size: Int) throws(FileError) {
         try check(apus_file_truncate(descriptor, Int64(size)), "truncate")
     }
 
-    /// Takes disk space for a file of that size beforehand; its end stays where it is.
+    /// Preallocates disk space for `size` bytes without changing the file's length.
     package func reserve(_ size: Int) throws(FileError) {
         try check(apus_file_reserve(descriptor, Int64(size)), "reserve space")
     }
 
-    /// False if somebody else holds the lock, which ends with the open file, or its process.
+    /// Takes the file's lock, or returns false if it is held elsewhere. The lock is released when
+    /// the file is closed or the process exits.
     package func tryLock() throws(FileError) -> Bool {
         let code = apus_file_lock(descriptor)
         if code == -EAGAIN { return false }

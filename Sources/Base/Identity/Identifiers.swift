@@ -1,4 +1,5 @@
-/// A node of the cluster: one process with its data. Outlives restarts and addresses.
+/// Identifies a cluster node, which is one process together with its data. The id stays the same
+/// across restarts and address changes.
 @usableFromInline
 package struct NodeID: Hashable, Comparable, Sendable {
     @usableFromInline
@@ -9,7 +10,8 @@ package struct NodeID: Hashable, Comparable, Sendable {
     package static func < (left: NodeID, right: NodeID) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// A cluster, from its founding on: data of one is never taken by another.
+/// Identifies a cluster from its bootstrap onwards. A cluster never accepts data that belongs to
+/// another.
 package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
     package var high: UInt64
     package var low: UInt64
@@ -19,7 +21,7 @@ package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
         self.low = low
     }
 
-    /// Of a node that belongs to no cluster yet.
+    /// The id held by a node that does not belong to a cluster yet.
     package static let none = ClusterID(high: 0, low: 0)
 
     /// 32 hexadecimal digits.
@@ -31,7 +33,7 @@ package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// A worker loop of one node: one thread, one core.
+/// Identifies a worker loop within a node. Each worker is one thread on one core.
 @usableFromInline
 package struct WorkerIndex: Hashable, Comparable, Sendable {
     @usableFromInline
@@ -45,11 +47,12 @@ package struct WorkerIndex: Hashable, Comparable, Sendable {
 }
 
 extension WorkerIndex {
-    /// The cluster loop of any node, whatever number it has there.
+    /// Addresses a node's cluster loop, regardless of the loop's actual index on that node.
     package static let consensus = WorkerIndex(0xFFFE)
 }
 
-/// Where something lives: a worker of a node. Receivers are grouped by place, never by subscriber.
+/// The address of a worker in the cluster: its node and its index. Receivers are grouped by worker
+/// address, never by subscriber.
 @usableFromInline
 package struct WorkerAddress: Hashable, Sendable {
     @usableFromInline
@@ -63,8 +66,9 @@ package struct WorkerAddress: Hashable, Sendable {
     }
 }
 
-/// A fencing number of a node's life: routes and ownership carry it, and are void once it is
-/// fenced. Rises with every start of the node. 1 on a node that was never fenced.
+/// A node epoch, which serves as a fencing token. Routes and ownership records carry it and become
+/// invalid once it is fenced. It increases with every start of the node, and is 1 on a node that
+/// has never been fenced.
 @usableFromInline
 package struct LivenessEpoch: Hashable, Comparable, Sendable {
     @usableFromInline
@@ -77,7 +81,8 @@ package struct LivenessEpoch: Hashable, Comparable, Sendable {
     }
 }
 
-/// A fencing number of a client id's owner: rises with every connection that takes it.
+/// The fencing token of a client id's owner. It increases each time a connection claims the client
+/// id.
 @usableFromInline
 package struct OwnerEpoch: Hashable, Comparable, Sendable {
     @usableFromInline
@@ -92,7 +97,7 @@ package struct OwnerEpoch: Hashable, Comparable, Sendable {
     }
 }
 
-/// The four stores, each a sorted key space cut into ranges.
+/// The four stores. Each is a sorted key space that is split into ranges.
 @usableFromInline
 package enum StoreKind: UInt8, CaseIterable, Sendable {
     case dist = 1
@@ -101,7 +106,7 @@ package enum StoreKind: UInt8, CaseIterable, Sendable {
     case system = 4
 }
 
-/// A range: one replicated part of a store's key space. Never reused.
+/// Identifies a range, which is one replicated part of a store's key space. Ids are never reused.
 @usableFromInline
 package struct RangeID: Hashable, Comparable, Sendable {
     @usableFromInline

@@ -1,34 +1,35 @@
-/// Blocks of any size in stable memory, addressed by 31-bit handles in units of eight bytes.
+/// An allocator for variable-size blocks at stable addresses. Blocks are addressed by 31-bit
+/// handles, in units of eight bytes.
 ///
 /// ```
-///  chunk (1 MiB): [block][block][free][block] ... [never used yet]   (never moved, never shrunk)
-///  handle:        chunk number | unit within the chunk; 0 means none
-///  free lists:    one per size up to 1 KiB, then one per power of two up to 1 MiB
+///   chunk (1 MiB): [block][block][free][block] ... [never used yet]   (never moved, never shrunk)
+///   handle:        chunk number | unit within the chunk; 0 means none
+///   free lists:    one per size up to 1 KiB, then one per power of two up to 1 MiB
 /// ```
-/// Owned by one loop. The size of a block is known to who frees it (from the block's own header),
-/// so a block costs no bytes beside its own. A free block of the right size is taken first, then
-/// fresh memory, then part of a larger small one. The owner bounds `byteCount` by a limit of its
-/// own before it allocates.
+/// Owned by one loop. The caller passes a block's size when freeing it (taken from the block's own
+/// header), so the arena adds no per-block overhead. An allocation tries a free block of the right
+/// size first, then unused memory, then part of a larger free block from the exact size classes.
+/// The owner must check `byteCount` against its own limit before it allocates.
 @usableFromInline
 package struct BlockArena: ~Copyable {
     @usableFromInline static var chunkShift: Int { 17 }
     static var chunkUnits: Int { 1 << chunkShift }
-    /// Sizes in units that have a free list of their own.
+    /// The number of exact size classes. Each size up to this many units has its own free list.
     static var exactClasses: Int { 128 }
     static var classCount: Int { exactClasses + 10 }
-    /// The largest block, in bytes.
+    /// The maximum block size in bytes.
     package static var blockBytesMax: Int { chunkUnits * 8 }
-    /// Bytes that handles can address: 2^30 units.
+    /// The number of bytes that handles can address: 2^30 units.
     package static var byteCountMax: Int { 1 << 33 }
 
     @usableFromInline var chunks: UnsafeMutablePointer<UnsafeMutableRawPointer>
     var chunkCount = 0
     var chunkCapacity = 8
-    /// Fresh memory of the newest chunk, in units from the beginning of all chunks.
+    /// The unused part of the newest chunk, in units from the start of the first chunk.
     var freshNext = 0
     var freshEnd = 0
     let freeHeads: UnsafeMutablePointer<UInt32>
-    /// Which of the exact classes have free blocks.
+    /// A bitmap of the exact size classes that have free blocks.
     var exactFree: (UInt64, UInt64) = (0, 0)
     /// Bytes in blocks that are in use, rounded up to units.
     package private(set) var liveBytes = 0
@@ -45,25 +46,27 @@ package struct BlockArena: ~Copyable {
         freeHeads.deallocate()
     }
 
-    /// Bytes held, in use or not.
+    /// The allocated size in bytes, including free blocks.
     package var byteCount: Int { chunkCount * Self.blockBytesMax }
 
-    /// Bytes held that were ever used: what the system has really given.
+    /// The allocated bytes that have ever been used, and that the kernel has therefore backed with
+    /// memory.
     package var touchedBytes: Int { (freshNext - (freshEnd - chunkCount * Self.chunkUnits)) * 8 }
 
-    /// The block's address; stable until it is freed.
+    /// The block's address, which is stable until the block is freed.
     @inlinable
     package subscript(handle: UInt32) -> UnsafeMutableRawPointer {
         chunks[Int(handle) &>> Self.chunkShift]
             + (Int(handle) & (1 &<< Self.chunkShift &- 1)) &* 8
     }
 
-    /// The arena for reading: what a closure on a hot path captures instead of its owner. Valid
-    /// until the next allocation.
+    /// A read-only view of the arena, which a closure on a hot path can capture instead of the
+    /// arena's owner. Valid until the next allocation.
     @inlinable
     package var view: BlockView { BlockView(chunks: chunks) }
 
-    /// Takes a block of at least `bytes` bytes, not cleared. At most `blockBytesMax`.
+    /// Allocates an uninitialized block of at least `bytes` bytes. `bytes` must not exceed
+    /// `blockBytesMax`.
     package mutating func allocate(_ bytes: Int) -> UInt32 {
         let (index, units) = Self.sizeClass(bytes)
         liveBytes += units * 8
@@ -78,7 +81,7 @@ package struct BlockArena: ~Copyable {
         return takeFresh(units)
     }
 
-    /// Gives a block back; `bytes` as at its allocation.
+    /// Frees a block. `bytes` must be the size that was passed to `allocate`.
     package mutating func free(_ handle: UInt32, _ bytes: Int) {
         let (index, units) = Self.sizeClass(bytes)
         liveBytes -= units * 8
@@ -132,7 +135,8 @@ package struct BlockArena: ~Copyable {
         return high == 0 ? nil : 64 + high.trailingZeroBitCount
     }
 
-    /// Puts a run of units on the free lists; runs beyond the exact classes are cut into pieces.
+    /// Puts a contiguous run of units on the free lists. A run larger than the largest exact size
+    /// class is split into pieces.
     private mutating func pushFree(_ handle: UInt32, units: Int) {
         var handle = handle
         var rest = units
@@ -156,14 +160,14 @@ package struct BlockArena: ~Copyable {
         }
         invariant(byteCount < Self.byteCountMax, "arena of \(byteCount) bytes is full")
         chunks[chunkCount] = .allocate(byteCount: Self.blockBytesMax, alignment: 16)
-        // Handle 0 means none, so the very first unit is never given out.
+        // Handle 0 means none, so the very first unit is never allocated.
         freshNext = chunkCount << Self.chunkShift + (chunkCount == 0 ? 1 : 0)
         chunkCount += 1
         freshEnd = chunkCount << Self.chunkShift
     }
 }
 
-/// The blocks of an arena by handle, without the arena.
+/// Resolves an arena's handles to addresses without holding the arena.
 @usableFromInline
 package struct BlockView {
     @usableFromInline let chunks: UnsafeMutablePointer<UnsafeMutableRawPointer>

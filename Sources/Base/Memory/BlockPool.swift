@@ -1,15 +1,16 @@
-/// Memory for bytes in transit, in a few sizes, kept for reuse: one pool per loop.
+/// A pool of reusable buffers, in a few size classes, for bytes in transit. Each loop has one pool.
 ///
 /// ```
-///  classes: 512, 4 Ki, 16 Ki, 64 Ki, 256 Ki bytes, each with a free list through the blocks
-///  larger:  next power of two, straight from malloc and back
+///   classes: 512, 4 Ki, 16 Ki, 64 Ki, 256 Ki bytes, each with an intrusive free list
+///   larger:  rounded up to a power of two, allocated and freed directly with malloc
 /// ```
-/// A block is address and capacity; the capacity alone tells its class. Any pool may take back
-/// any block, since each is its own allocation: blocks of mail are taken from one loop's pool and
-/// given to another's. Limit: `keepMax` bytes kept per class; the rest goes back to malloc.
+/// A block is an address and a capacity, and the capacity alone determines its class. Each block is
+/// a separate allocation, so it may be returned to any pool: mail blocks are taken from one loop's
+/// pool and returned to another's. The pool keeps at most `keepMax` bytes per class and frees the
+/// rest.
 @usableFromInline
 package struct BlockPool: ~Copyable {
-    /// One class: the first free block, and how many there are.
+    /// The free list of one size class: its first block and its length.
     @usableFromInline struct FreeList {
         @usableFromInline var head: UnsafeMutableRawPointer?
         @usableFromInline var count: Int
@@ -19,8 +20,8 @@ package struct BlockPool: ~Copyable {
 
     @usableFromInline let lists: UnsafeMutablePointer<FreeList>
     @usableFromInline let keepMax: Int
-    /// Bytes handed out and not given back (blocks of other pools given to this one count
-    /// negative, so the sum over all loops is right).
+    /// The bytes taken from this pool and not returned. A block from another pool counts as
+    /// negative when it is returned here, so the sum over all loops is correct.
     @inlinable
     package var bytesInUse: Int { bytesInUseStorage }
     @usableFromInline var bytesInUseStorage: Int
@@ -63,7 +64,7 @@ package struct BlockPool: ~Copyable {
         index == 0 ? 512 : 1024 &<< (index &* 2)
     }
 
-    /// The capacity of the block that `take(atLeast: count)` gives.
+    /// The capacity of the block that `take(atLeast: count)` returns.
     @inlinable
     package static func capacity(holding count: Int) -> Int {
         let index = classIndex(holding: count)
@@ -87,7 +88,7 @@ package struct BlockPool: ~Copyable {
         return .allocate(byteCount: capacity, alignment: 16)
     }
 
-    /// Takes back a block of some pool.
+    /// Returns a block, which may come from any pool, to this pool.
     @inlinable
     package mutating func give(_ block: UnsafeMutableRawPointer, capacity: Int) {
         bytesInUseStorage &-= capacity

@@ -1,15 +1,16 @@
-/// Open addressing from a 32-bit hash to a 32-bit handle: the index of tables whose keys lie in
-/// blocks of their own.
+/// An open-addressing hash table from a 32-bit hash to a 32-bit handle. It indexes tables whose
+/// keys are stored in separate blocks.
 ///
 /// ```
-///  slot: tag u32 (the hash) | handle u32 (0: empty)          home of a slot: tag & mask
+///   slot: tag u32 (the hash) | handle u32 (0: empty)          home of a slot: tag & mask
 /// ```
-/// Linear probing, filled to at most seven eighths; removal shifts back, so there are no graves;
-/// it shrinks at one eighth. Keys are compared by the caller, only where the tag is equal. The tag
-/// must come from a keyed hash (`TableHash`) if outsiders choose keys. Bounded by its owner.
+/// The table uses linear probing. It is at most seven eighths full and shrinks below one eighth.
+/// Removal shifts entries back, so there are no tombstones. The caller compares keys, and only
+/// where the tags match. If keys are untrusted input, the tag must come from a keyed hash
+/// (`TableHash`). The owner bounds the size.
 @usableFromInline
 package struct HandleTable: ~Copyable {
-    /// A handle with the hash that led to it.
+    /// A handle and its hash.
     @usableFromInline
     package struct Slot: BitwiseCopyable {
         @usableFromInline var tag: UInt32
@@ -22,10 +23,10 @@ package struct HandleTable: ~Copyable {
     }
 
     @usableFromInline var slots: UnsafeMutablePointer<Slot>
-    /// Number of slots less one; a power of two less one.
+    /// The number of slots, which is a power of two, minus one.
     @usableFromInline var mask: Int
     @usableFromInline var liveCount = 0
-    /// Handles in the table.
+    /// The number of handles in the table.
     @inlinable
     package var count: Int { liveCount }
 
@@ -43,15 +44,16 @@ package struct HandleTable: ~Copyable {
     }
 
     package var byteCount: Int { (mask + 1) * MemoryLayout<Slot>.stride }
-    /// Slots, empty ones included: positions for `handle(at:)`.
+    /// The number of slots, including empty ones. This bounds the positions for `handle(at:)`.
     package var slotCount: Int { mask + 1 }
 
     /// The handle in a slot, 0 if empty. Positions change with every insertion and removal.
     @inlinable
     package func handle(at position: Int) -> UInt32 { slots[position & mask].handle }
 
-    /// The next handle whose tag is equal, 0 if there is none: the look-up for callers to whom a
-    /// closure over all their tables would be a copy of them. `position` begins as the tag.
+    /// Returns the next handle with a matching tag, or 0 if there is none. Initialize `position` to
+    /// the tag. This form of lookup takes no closure, because capturing the caller's tables would
+    /// copy them.
     @inlinable @inline(__always)
     package func candidate(_ tag: UInt32, _ position: inout Int) -> UInt32 {
         while true {
@@ -68,20 +70,20 @@ package struct HandleTable: ~Copyable {
         liveCount += 1
     }
 
-    /// Puts another handle in the place of one that is in the table, under the same tag.
+    /// Replaces the handle `old` with `new`, keeping its tag.
     package mutating func replace(_ tag: UInt32, _ old: UInt32, with new: UInt32) {
         guard let position = position(tag, old) else { return }
         slots[position].handle = new
     }
 
-    /// Removes a handle. Returns false if it was not there.
+    /// Removes a handle. Returns false if it was not in the table.
     @discardableResult
     package mutating func remove(_ tag: UInt32, _ handle: UInt32) -> Bool {
         guard var hole = position(tag, handle) else { return false }
         var next = (hole + 1) & mask
         while slots[next].handle != 0 {
             let home = Int(slots[next].tag) & mask
-            // A slot may move back into the hole unless its home lies behind the hole.
+            // An entry may move back into the hole unless its home position is after the hole.
             if (next &- home) & mask >= (next &- hole) & mask {
                 slots[hole] = slots[next]
                 hole = next

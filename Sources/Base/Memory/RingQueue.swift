@@ -1,7 +1,8 @@
-/// A growing first-in first-out queue of plain values, addressed by position from the head.
+/// A growable FIFO queue of bitwise-copyable values, indexed by position from the head.
 ///
-/// Capacity is a power of two; memory is allocated with the first element and freed when the queue
-/// runs empty at a large size, so that an idle owner holds nothing. The owner bounds the count.
+/// The capacity is a power of two. Memory is allocated for the first element, and a large buffer is
+/// freed when the queue becomes empty, so that an idle owner holds little or no memory. The owner
+/// bounds the count.
 @usableFromInline
 package struct RingQueue<Element: BitwiseCopyable>: ~Copyable {
     @usableFromInline var base: UnsafeMutablePointer<Element>?
@@ -84,7 +85,8 @@ package struct RingQueue<Element: BitwiseCopyable>: ~Copyable {
         storedCount = 0
     }
 
-    /// Keeps a small block, so that a queue that is used one element at a time does not allocate.
+    /// Called when the queue becomes empty. Keeps a small buffer, so that a queue that holds one
+    /// element at a time does not allocate repeatedly.
     @inlinable
     mutating func emptied() {
         head = 0

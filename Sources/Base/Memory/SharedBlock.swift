@@ -1,20 +1,22 @@
 import CLinux
 
-/// Immutable bytes shared by several holders, also on different threads: counted by hand.
+/// Immutable bytes with a manual reference count, shared by several holders, possibly on different
+/// threads.
 ///
 /// ```
-///  | references 4 | unused 4 | count 8 | bytes ... |
+///   | references 4 | unused 4 | count 8 | bytes ... |
 /// ```
-/// A plain handle of one word, so that it lies in arena records and mail without reference
-/// counting by the compiler. Whoever stores it retains; whoever lets go releases; the last release
-/// frees. Written only between `allocate` and the first hand-over.
+/// The handle is a single word, so it can be stored in arena records and mail without ARC. Code
+/// that stores the handle must call `retain`, and must call `release` when it is done. The last
+/// release frees the block. The bytes may be written only between `allocate` and the first
+/// hand-over.
 @usableFromInline
 package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     @usableFromInline let base: UnsafeMutableRawPointer
 
     @inlinable static var headerSize: Int { 16 }
 
-    /// The block with this address, as it travelled through mail.
+    /// Recreates the handle from an address that was sent in mail.
     @inlinable
     package init(address: UInt) {
         base = UnsafeMutableRawPointer(bitPattern: address).unsafelyUnwrapped
@@ -23,7 +25,7 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     @usableFromInline
     init(base: UnsafeMutableRawPointer) { self.base = base }
 
-    /// A block of `count` bytes with one reference, the caller's; to be filled through
+    /// Allocates a block of `count` bytes with one reference, owned by the caller. Fill it through
     /// `mutableBytes`.
     @inlinable
     package static func allocate(count: Int) -> SharedBlock {
@@ -51,7 +53,7 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
         UnsafeRawBufferPointer(start: base + Self.headerSize, count: count)
     }
 
-    /// For filling a new block before anyone else sees it.
+    /// For filling a new block before it is shared.
     @inlinable
     package var mutableBytes: UnsafeMutableRawBufferPointer {
         UnsafeMutableRawBufferPointer(start: base + Self.headerSize, count: count)
@@ -69,7 +71,8 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
         if before == 1 { base.deallocate() }
     }
 
-    /// References now: for tests and diagnostics, since it may change at once.
+    /// The current reference count. For tests and diagnostics only, because it may change at any
+    /// time.
     @usableFromInline
     package var references: Int { Int(apus_atomic_load_u32(counter)) }
 

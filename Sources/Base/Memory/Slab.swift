@@ -1,11 +1,13 @@
-/// Fixed-size cells in stable memory, addressed by 32-bit index, with a free list.
+/// A slab allocator: fixed-size cells at stable addresses, identified by a 32-bit index, with a
+/// free list.
 ///
 /// ```
-///  chunk 0: [cell 0 .. cell n-1]   chunk 1: [cell n .. 2n-1]   ...   (never moved, never shrunk)
-///  free:    head -> index -> index -> none     (the link lies in the free cell itself)
+///   chunk 0: [cell 0 .. cell n-1]   chunk 1: [cell n .. 2n-1]   ...   (never moved, never shrunk)
+///   free:    head -> index -> index -> none     (the link is stored in the free cell itself)
 /// ```
-/// Owned by one loop. A cell's generation, if stale references can exist, is the element's own
-/// field. Limit: 2^31 cells; the caller bounds the number by a named limit of its own.
+/// Owned by one loop. The slab has no generations: if stale references are possible, the element
+/// must carry its own. It holds at most 2^31 cells, and the caller must bound the count with its
+/// own named limit.
 @usableFromInline
 package struct Slab<Element: ~Copyable>: ~Copyable {
     @inlinable static var chunkShift: Int { 8 }
@@ -15,9 +17,9 @@ package struct Slab<Element: ~Copyable>: ~Copyable {
     @usableFromInline var chunkCount: Int
     @usableFromInline var chunkCapacity: Int
     @usableFromInline var freeHead: Int32
-    /// Cells ever handed out: indices below this are live or on the free list.
+    /// The number of cells ever allocated. Every lower index is either live or on the free list.
     @usableFromInline var highWater: Int32
-    /// Cells in use.
+    /// The number of cells in use.
     @inlinable
     package var count: Int { liveCount }
     @usableFromInline var liveCount: Int
@@ -32,7 +34,8 @@ package struct Slab<Element: ~Copyable>: ~Copyable {
         liveCount = 0
     }
 
-    /// Frees the memory. The owner has removed what needs its own clean-up.
+    /// Frees the memory without destroying elements. The owner must first remove any element that
+    /// needs cleanup.
     deinit {
         for index in 0..<chunkCount { chunks[index].deallocate() }
         chunks.deallocate()
@@ -42,7 +45,7 @@ package struct Slab<Element: ~Copyable>: ~Copyable {
         max(MemoryLayout<Element>.stride, MemoryLayout<Int32>.stride)
     }
 
-    /// Bytes held, in use or not.
+    /// The allocated size in bytes, including free cells.
     @usableFromInline
     package var byteCount: Int { chunkCount * Self.chunkSize * Self.stride }
 
@@ -97,7 +100,8 @@ package struct Slab<Element: ~Copyable>: ~Copyable {
         return element
     }
 
-    /// The element's stable address; valid until it is removed. The index must be in use.
+    /// The element's address, which is stable until the element is removed. The index must be in
+    /// use.
     @inlinable
     package subscript(pointer index: Int32) -> UnsafeMutablePointer<Element> {
         cell(index).assumingMemoryBound(to: Element.self)

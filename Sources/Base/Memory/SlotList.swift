@@ -1,12 +1,12 @@
-/// A list of 31-bit numbers that costs eight bytes while it has at most one: what a session keeps
-/// of its filters, of which most sessions have one.
+/// A list of 31-bit numbers that takes only eight bytes while it holds at most one. Sessions use it
+/// for their filters, because most sessions have just one.
 ///
 /// ```
-///  word:   0 empty | number << 1 | 1: the only one | address of a block
-///  block:  count u32 | capacity u32 | numbers u32 ...        doubled when full
+///   word:   0 if empty | (number << 1 | 1) for a single number | otherwise a block's address
+///   block:  count u32 | capacity u32 | numbers u32 ...        doubled when full
 /// ```
-/// The order of numbers is that of appending until one is removed: the last takes its place. The
-/// owner bounds the count.
+/// Numbers are in insertion order until one is removed, which moves the last number into its
+/// position. The owner bounds the count.
 package struct SlotList: ~Copyable {
     private static let headerWords = 2
     private static let firstCapacity = 4
@@ -28,7 +28,7 @@ package struct SlotList: ~Copyable {
 
     package var isEmpty: Bool { word == 0 }
 
-    /// Bytes beside the list itself.
+    /// The heap bytes used, excluding the list's own word.
     package var byteCount: Int { block.map { (Self.headerWords + Int($0[1])) * 4 } ?? 0 }
 
     package subscript(position: Int) -> UInt32 {
@@ -37,10 +37,10 @@ package struct SlotList: ~Copyable {
         return UInt32(truncatingIfNeeded: word >> 1)
     }
 
-    /// A copy, for those who change the list while they walk.
+    /// A copy of the numbers, for callers that modify the list while iterating.
     package var array: [UInt32] { (0..<count).map { self[$0] } }
 
-    /// Up to `limit` numbers from a position on.
+    /// Returns up to `limit` numbers, starting at position `start`.
     package func page(from start: Int, limit: Int) -> [UInt32] {
         let end = min(count, start + limit)
         return start < end ? (start..<end).map { self[$0] } : []
@@ -76,7 +76,7 @@ package struct SlotList: ~Copyable {
         return larger
     }
 
-    /// The last number takes the place of the one removed.
+    /// Removes a number by moving the last number into its position.
     package mutating func remove(at position: Int) {
         let count = count
         invariant(position >= 0 && position < count, "position \(position) not in 0..<\(count)")

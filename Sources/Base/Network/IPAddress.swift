@@ -1,7 +1,7 @@
-/// An IP address of either family: 128 bits, IPv4 as `::ffff:a.b.c.d`.
+/// An IPv4 or IPv6 address, stored in 128 bits. IPv4 is mapped to `::ffff:a.b.c.d`.
 ///
-/// So a dual-stack socket and an IPv4 socket give equal values for the same peer, and one set of
-/// rules serves both.
+/// A dual-stack socket and an IPv4 socket therefore yield equal values for the same peer, and one
+/// set of rules covers both.
 @usableFromInline
 package struct IPAddress: Hashable, Sendable {
     @usableFromInline
@@ -15,7 +15,7 @@ package struct IPAddress: Hashable, Sendable {
         self.low = low
     }
 
-    /// An IPv4 address, its first byte in the highest bits.
+    /// Creates an IPv4 address. Its first byte is in the highest bits of `v4`.
     @inlinable
     package init(v4: UInt32) {
         high = 0
@@ -25,7 +25,7 @@ package struct IPAddress: Hashable, Sendable {
     @inlinable
     package var isV4: Bool { high == 0 && low &>> 32 == 0xFFFF }
 
-    /// The last 32 bits: the IPv4 address, if it is one.
+    /// The low 32 bits, which hold the address if `isV4`.
     @inlinable
     package var v4: UInt32 { UInt32(truncatingIfNeeded: low) }
 
@@ -37,7 +37,7 @@ package struct IPAddress: Hashable, Sendable {
     @inlinable
     package var isLoopback: Bool { isV4 ? v4 &>> 24 == 127 : self == .v6Loopback }
 
-    /// The address with all bits behind the first `count` of 128 cleared.
+    /// Returns the address with all but the first `count` of its 128 bits cleared.
     @usableFromInline
     package func prefix(_ count: Int) -> IPAddress {
         func mask(_ bits: Int) -> UInt64 {
@@ -48,8 +48,8 @@ package struct IPAddress: Hashable, Sendable {
 }
 
 extension IPAddress {
-    /// Reads an address as people and proxies write it; nil for anything unusual: leading zeros
-    /// (octal to some readers), zones, ports, blanks.
+    /// Parses an address in the usual text form. Returns nil for anything unusual: leading zeros
+    /// (which some parsers read as octal), zones, ports or spaces.
     @usableFromInline
     package init?(_ text: some StringProtocol) {
         let bytes = Array(text.utf8)
@@ -83,7 +83,7 @@ extension IPAddress {
             guard let groups = groups(text), groups.count == 8 else { return nil }
             return IPAddress(groups: groups)
         }
-        // "::" stands for one or more groups of zeros, once.
+        // "::" stands for one or more groups of zeros and may appear only once.
         guard let front = gap == text.startIndex ? [] : groups(text[..<gap], isEnd: false),
             let back = gap + 2 == text.endIndex ? [] : groups(text[(gap + 2)...]),
             front.count + back.count <= 7
@@ -92,7 +92,8 @@ extension IPAddress {
         return IPAddress(groups: front + zeros + back)
     }
 
-    /// Groups of up to four hexadecimal digits; the last may be an IPv4 address, worth two.
+    /// Parses groups of up to four hexadecimal digits. The last part may be an IPv4 address, which
+    /// counts as two groups.
     private static func groups(_ text: ArraySlice<UInt8>, isEnd: Bool = true) -> [UInt16]? {
         let parts = text.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
         var groups: [UInt16] = []

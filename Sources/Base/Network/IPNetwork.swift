@@ -1,16 +1,17 @@
-/// All addresses with a common beginning, such as `10.0.0.0/8` or `fd00::/8`.
+/// A CIDR network, such as `10.0.0.0/8` or `fd00::/8`.
 package struct IPNetwork: Hashable, Sendable {
-    /// The first address: all bits behind the prefix are 0.
+    /// The network's first address. All bits after the prefix are 0.
     package let address: IPAddress
-    /// Common leading bits of 128; an IPv4 network has 96 more than its notation says.
+    /// The prefix length out of 128 bits. For an IPv4 network, this is 96 more than in its
+    /// notation.
     package let prefixCount: Int
 
-    /// Reads `address/count`, or one address alone. Nil also if bits behind the prefix are set,
-    /// because then one of the two numbers is not what was meant.
+    /// Parses `address/count` or a single address. Also returns nil if bits after the prefix are
+    /// set, because then either the address or the count is probably a mistake.
     package init?(_ text: String) {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count <= 2, let address = IPAddress(parts[0]) else { return nil }
-        // The family is that of the notation: `::ffff:10.0.0.0/104` counts all 128 bits.
+        // The notation determines the family: `::ffff:10.0.0.0/104` counts out of 128 bits.
         let isDotted = !parts[0].contains(":")
         var prefixCount = 128
         if parts.count == 2 {
@@ -25,7 +26,7 @@ package struct IPNetwork: Hashable, Sendable {
         self.prefixCount = prefixCount
     }
 
-    /// True if the address belongs to the network. `::/0` holds every address of both families.
+    /// Whether the address is in the network. `::/0` contains every address of both families.
     package func contains(_ other: IPAddress) -> Bool {
         other.prefix(prefixCount) == address
     }

@@ -1,11 +1,11 @@
-/// Where a listener waits: an address and port, or the path of a Unix socket.
+/// The address that a listener binds to: an IP address and port, or the path of a Unix socket.
 package enum ListenAddress: Equatable, Sendable, CustomStringConvertible {
-    /// Port 0 lets the kernel choose. `::` takes clients of both families.
+    /// With port 0, the kernel chooses the port. `::` accepts both IPv4 and IPv6 clients.
     case ip(IPAddress, port: UInt16)
     case unix(path: String)
 
-    /// Reads `127.0.0.1:1883`, `[::1]:1883`, `localhost:1883`, `:1883` and `*:1883` (every
-    /// address of the machine), `unix:/path`.
+    /// Parses `127.0.0.1:1883`, `[::1]:1883`, `localhost:1883`, `unix:/path`, and `:1883` or
+    /// `*:1883` (all of the host's addresses).
     package init?(_ text: String) {
         if text.hasPrefix("unix:") {
             let path = String(text.dropFirst(5))
@@ -46,12 +46,13 @@ package enum ListenAddress: Equatable, Sendable, CustomStringConvertible {
         return address
     }
 
-    /// `::` or `0.0.0.0`: every address of the machine, and none that others can connect to.
+    /// True for `::` and `0.0.0.0`, which listen on all of the host's addresses but cannot be used
+    /// by others to connect.
     package var isWildcard: Bool {
         ipAddress == IPAddress(high: 0, low: 0) || ipAddress == IPAddress(v4: 0)
     }
 
-    /// Reachable from this machine alone.
+    /// Whether the address is reachable only from this host.
     package var isLocal: Bool {
         switch self {
         case .ip(let address, _): address.isLoopback

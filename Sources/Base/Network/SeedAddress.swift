@@ -1,10 +1,11 @@
-/// A node of a cluster as an operator names it to another one: an address, or a name, whose
-/// addresses may change.
+/// The address of a seed node, as an operator configures it on another node. It is either a literal
+/// address or a host name, whose addresses may change.
 package enum SeedAddress: Equatable, Sendable, CustomStringConvertible {
     case address(ListenAddress)
     case name(String, port: UInt16)
 
-    /// Reads what `ListenAddress` does, and `broker-0.example.org:7947`, also with a final dot.
+    /// Parses everything that `ListenAddress` accepts, and host names such as
+    /// `broker-0.example.org:7947`, optionally with a trailing dot.
     package init?(_ text: String) {
         if let address = ListenAddress(text) {
             self = .address(address)
@@ -12,7 +13,8 @@ package enum SeedAddress: Equatable, Sendable, CustomStringConvertible {
         }
         guard let colon = text.lastIndex(of: ":") else { return nil }
         let (name, digits) = (text[..<colon], text[text.index(after: colon)...])
-        // Labels of letters, digits, hyphens and underscores; digits and dots alone are no name.
+        // Labels consist of letters, digits, hyphens and underscores. A name needs at least one
+        // letter.
         let labels = name.hasSuffix(".") ? name.dropLast() : name
         let isName =
             labels.utf8.count <= 253 && labels.contains(where: \.isLetter)
@@ -28,7 +30,7 @@ package enum SeedAddress: Equatable, Sendable, CustomStringConvertible {
         self = .name(String(name), port: port)
     }
 
-    /// The same for all spellings of a name: lower case, without a final dot.
+    /// A form that is equal for all spellings of a name: lower case, without a trailing dot.
     package var canonical: String {
         guard case .name(let name, let port) = self else { return description }
         return (name.hasSuffix(".") ? name.dropLast() : name[...]).lowercased() + ":\(port)"

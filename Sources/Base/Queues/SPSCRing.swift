@@ -1,20 +1,23 @@
 import CLinux
 
-/// A bounded ring of 64-bit words from one thread to one other: what loops hand each other.
+/// A bounded single-producer, single-consumer ring of 64-bit words. Loops use it to pass mail to
+/// each other.
 ///
 /// ```
-///  | tail, producer's copy of head | head, consumer's copy of tail | word 0 .. word n-1 |
-///    cache lines of the producer     cache lines of the consumer
+///   | tail, producer's copy of head | head, consumer's copy of tail | word 0 .. word n-1 |
+///     cache lines of the producer     cache lines of the consumer
 /// ```
-/// The words are usually addresses of blocks: whoever pops one owns it. The ring is a plain handle
-/// on memory that `allocate` makes and `free` gives back once both sides are gone. Limit: the
-/// capacity, a power of two; a full ring refuses, and the producer keeps what it has.
+/// The words are usually block addresses, and the consumer takes ownership of each block that it
+/// pops. The struct is a handle to memory that `allocate` creates and `free` releases once both
+/// sides are done. The capacity is a power of two. A push to a full ring fails, and the producer
+/// keeps the word.
 @usableFromInline
 package struct SPSCRing: @unchecked Sendable {
     @usableFromInline let memory: UnsafeMutablePointer<UInt64>
     @usableFromInline let mask: UInt64
 
-    // Word offsets; two cache lines apart, since lines are fetched in pairs.
+    // Offsets in words. The two sides are two cache lines apart, because the CPU fetches lines in
+    // pairs.
     @inlinable static var tail: Int { 0 }
     @inlinable static var headSeen: Int { 1 }
     @inlinable static var head: Int { 16 }
@@ -39,7 +42,7 @@ package struct SPSCRing: @unchecked Sendable {
         self.mask = mask
     }
 
-    /// Gives the memory back; both threads have ended their use.
+    /// Frees the memory. Both threads must have stopped using the ring.
     @usableFromInline
     package func free() { memory.deallocate() }
 

@@ -1,6 +1,8 @@
-/// Deterministic random numbers (SplitMix64): the only source of chance in Core code.
+/// A deterministic random number generator (SplitMix64). It is the only source of randomness in
+/// Core code.
 ///
-/// The shell seeds it from the system, tests and simulator from a printed seed. Not for secrets.
+/// The shell seeds it from the system. Tests and the simulator use a printed seed. It is not
+/// cryptographically secure.
 @usableFromInline
 package struct SeededRandom: RandomNumberGenerator, Sendable {
     @usableFromInline var state: UInt64
@@ -17,7 +19,8 @@ package struct SeededRandom: RandomNumberGenerator, Sendable {
         return mixed ^ (mixed &>> 31)
     }
 
-    /// A number in `0 ..< bound`, by multiplication; the bias is below 2^-32 for small bounds.
+    /// Returns a number in `0 ..< bound`, using multiplication instead of a modulus. The bias is
+    /// below 2^-32 for small bounds.
     @inlinable
     package mutating func below(_ bound: Int) -> Int {
         Int(next().multipliedFullWidth(by: UInt64(bound)).high)

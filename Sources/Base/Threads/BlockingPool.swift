@@ -1,18 +1,19 @@
 import CLinux
 
-/// A few threads for work that a loop must not do: password hashes, name resolution, files.
+/// A small thread pool for blocking work that must not run on a loop: password hashing, name
+/// resolution and file I/O.
 ///
-/// Bounded twice: `threadCount` jobs run at once, `queueLimit` wait; what comes then is refused,
-/// and the caller answers "server busy". Jobs run in the order of submission. Ends with `stop`,
-/// which lets running jobs finish and forgets waiting ones.
+/// At most `threadCount` jobs run at once, and at most `queueLimit` are queued. Further jobs are
+/// rejected, and the caller responds with "server busy". Jobs start in submission order. `stop`
+/// shuts the pool down: running jobs finish and queued jobs are dropped.
 package final class BlockingPool: @unchecked Sendable {
-    /// A piece of work; it hands its result on by itself.
+    /// A unit of work. The job is responsible for delivering its own result.
     package typealias Job = @Sendable () -> Void
 
     package let queueLimit: Int
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>
     private let wake: UnsafeMutablePointer<pthread_cond_t>
-    /// Guarded by the mutex, like all below.
+    /// Guarded by the mutex, as are all properties below.
     private var waiting: [Job] = []
     private var head = 0
     private var isStopping = false
@@ -37,7 +38,8 @@ package final class BlockingPool: @unchecked Sendable {
         mutex.deallocate()
     }
 
-    /// False if the queue is full or the pool has stopped: the job will not run.
+    /// Queues a job. Returns false if the queue is full or the pool has stopped, in which case the
+    /// job never runs.
     package func submit(_ job: @escaping Job) -> Bool {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
@@ -47,19 +49,20 @@ package final class BlockingPool: @unchecked Sendable {
         return true
     }
 
-    /// Lets the calling thread sleep: never one of a loop.
+    /// Puts the calling thread to sleep. Never call this on a loop.
     package static func pause(_ span: Duration) {
         if span > .zero { apus_pause(span.nanoseconds) }
     }
 
-    /// Jobs that wait for a thread.
+    /// The number of jobs that are waiting for a thread.
     package var waitingCount: Int {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         return waiting.count - head
     }
 
-    /// Waits for the running jobs; the threads are gone afterwards. Not from a job.
+    /// Drops queued jobs, waits for running jobs and joins the threads. Must not be called from a
+    /// job.
     package func stop() {
         pthread_mutex_lock(mutex)
         isStopping = true
@@ -72,7 +75,7 @@ package final class BlockingPool: @unchecked Sendable {
         for thread in ending { pthread_join(thread, nil) }
     }
 
-    /// Forgets waiting jobs and waits for nobody: each thread ends by itself after its job.
+    /// Drops queued jobs and returns without waiting. Each thread exits after its current job.
     package func abandon() {
         pthread_mutex_lock(mutex)
         isStopping = true
@@ -85,7 +88,7 @@ package final class BlockingPool: @unchecked Sendable {
     }
 
     private func startThread() {
-        // The thread holds the pool until `stop`, so a pool without `stop` lives for ever.
+        // The thread retains the pool until `stop`, so a pool that is never stopped is never freed.
         let context = Unmanaged.passRetained(self)
         var thread = pthread_t()
         let status = pthread_create(
@@ -114,7 +117,8 @@ package final class BlockingPool: @unchecked Sendable {
             pthread_cond_wait(wake, mutex)
         }
         let job = waiting[head]
-        // What it holds is freed when it has run, however long others wait.
+        // Clear the slot, so that the job's captures are freed once it has run, however long the
+        // other jobs wait.
         waiting[head] = {}
         head += 1
         if head == waiting.count || head >= 1_024 {

@@ -1,9 +1,10 @@
 import CLinux
 
-/// A value behind a lock, for what is shared on the control plane: configuration, recent events.
+/// A value protected by a mutex, for shared control plane state such as configuration and recent
+/// events.
 ///
-/// Never taken for a message, and never held over a call that may wait. What the data plane
-/// shares travels through mailboxes or lies in `AtomicCells`.
+/// The lock is never taken per message and never held across a call that may block. The data plane
+/// shares state through mail or `AtomicCells` instead.
 package final class Guarded<Value>: @unchecked Sendable {
     private var value: Value
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>

@@ -1,6 +1,6 @@
 import CLinux
 
-/// Lets threads wait for something that happens once.
+/// A one-shot event that threads can wait for.
 package final class Latch: @unchecked Sendable {
     // Safe to share: the flag is guarded by the mutex.
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>
@@ -21,7 +21,7 @@ package final class Latch: @unchecked Sendable {
         mutex.deallocate()
     }
 
-    /// It has happened.
+    /// Signals the event and wakes all waiting threads.
     package func open() {
         pthread_mutex_lock(mutex)
         isOpen = true
@@ -29,14 +29,14 @@ package final class Latch: @unchecked Sendable {
         pthread_mutex_unlock(mutex)
     }
 
-    /// Whether it has happened, without waiting.
+    /// Whether the latch is open. Does not wait.
     package var hasOpened: Bool {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         return isOpen
     }
 
-    /// Returns once it has happened.
+    /// Blocks until the latch is open.
     package func wait() {
         pthread_mutex_lock(mutex)
         while !isOpen { pthread_cond_wait(condition, mutex) }

@@ -1,7 +1,7 @@
-/// A point on this machine's boot clock, in nanoseconds.
+/// A point in time on this host's boot clock, in nanoseconds.
 ///
-/// The boot clock never steps and counts suspended time. Instants of different machines, or of
-/// different boots, cannot be compared; what crosses a node is remaining time.
+/// The boot clock never jumps and includes time spent suspended. Instants from different hosts or
+/// different boots are not comparable, so nodes send each other remaining durations instead.
 @usableFromInline
 package struct Instant: Comparable, Hashable, Sendable, CustomStringConvertible {
     /// Nanoseconds since boot.
@@ -13,7 +13,7 @@ package struct Instant: Comparable, Hashable, Sendable, CustomStringConvertible 
 
     @usableFromInline
     package static let zero = Instant(nanoseconds: 0)
-    /// Later than every instant that a clock can give: "never".
+    /// Later than any instant that a clock can return. It stands for "never".
     @usableFromInline
     package static let distantFuture = Instant(nanoseconds: .max)
 
@@ -35,15 +35,15 @@ package struct Instant: Comparable, Hashable, Sendable, CustomStringConvertible 
         return Instant(nanoseconds: overflow ? .max : sum)
     }
 
-    /// The span from `right` to `left`, zero if `right` is later.
+    /// The duration from `right` to `left`, or zero if `right` is later.
     @inlinable
     package static func - (left: Instant, right: Instant) -> Duration {
         left <= right
             ? .zero : .nanoseconds(Int64(clamping: left.nanoseconds - right.nanoseconds))
     }
 
-    /// The same in nanoseconds: a `Duration` counts attoseconds in 128 bits, which cost more than
-    /// all else that a turn does with time.
+    /// Like `-`, but returns nanoseconds. `Duration` counts attoseconds in 128 bits, and that
+    /// arithmetic costs more than all other time handling in a turn.
     @inlinable
     package func nanoseconds(since earlier: Instant) -> UInt64 {
         nanoseconds > earlier.nanoseconds ? nanoseconds &- earlier.nanoseconds : 0
@@ -65,9 +65,11 @@ extension Duration {
     }
 }
 
-/// Wall-clock time in milliseconds since 1970, as a value that was read by someone who may.
+/// A wall-clock time in milliseconds since 1970. It is a plain value, obtained by code that is
+/// allowed to read the clock.
 ///
-/// Carried in commands (a range's time) and in message records. No Core reads a clock.
+/// It is carried in commands (as a range's time) and in message records. Core code never reads a
+/// clock.
 @usableFromInline
 package struct WallTime: Comparable, Hashable, Sendable {
     @usableFromInline

@@ -1,16 +1,19 @@
-/// Wall-clock time that goes on evenly when somebody sets the clock.
+/// A wall clock that advances smoothly even when the system clock is set.
 ///
-/// Sessions, messages and wills live for a span, but are kept by the time at which they end. A
-/// clock that is set by a day would end them all, or none. So a loop reads the wall clock when it
-/// begins and goes on by the boot clock; where the two differ, it leans towards the wall clock by
-/// a hundredth of the time that passes: drift is followed, and a span is never wrong by more. Never
-/// goes back. Owned by one loop; time is an argument.
+/// Sessions, messages and wills last for a duration, but are stored with an absolute expiry time.
+/// Setting the system clock by a day would expire all of them, or none. A loop therefore reads the
+/// wall clock at startup and then advances by the boot clock. If the two diverge, this clock slews
+/// towards the wall clock by one hundredth of the elapsed time. It thus follows drift, and no
+/// duration is off by more than one hundredth. It never goes backwards.
+///
+/// Owned by one loop. The time is passed in as an argument.
 package struct SteadyClock {
-    /// Microseconds.
+    /// The interval between slew adjustments, in microseconds.
     private static var leanInterval: UInt64 { 1_000_000 }
     private static var leanPart: UInt64 { 100 }
 
-    /// When it last leaned, and its time then in microseconds since 1970.
+    /// The instant of the last adjustment, and this clock's time at that instant in microseconds
+    /// since 1970.
     private var anchor: Instant
     private var anchorTime: UInt64
 
@@ -19,7 +22,7 @@ package struct SteadyClock {
         anchorTime = wallTime.milliseconds &* 1_000
     }
 
-    /// The time at `now`; `readWallTime` is called once a second.
+    /// Returns the time at `now`. Calls `readWallTime` at most once a second.
     package mutating func time(at now: Instant, _ readWallTime: () -> WallTime) -> WallTime {
         let passed = now.nanoseconds(since: anchor) / 1_000
         var time = anchorTime &+ passed

@@ -1,42 +1,43 @@
-/// Names a timer of one wheel; void once the timer has fired or was cancelled.
+/// Identifies a timer in one wheel. It becomes invalid once the timer has fired or been cancelled.
 @usableFromInline
 package struct TimerID: Hashable, Sendable {
     @usableFromInline
     package var rawValue: UInt64
     @inlinable
     package init(rawValue: UInt64) { self.rawValue = rawValue }
-    /// Names no timer: cancelling it does nothing.
+    /// An id that matches no timer. Cancelling it does nothing.
     @usableFromInline
     package static let none = TimerID(rawValue: 0)
 }
 
-/// A timer that is due: what its owner left with it.
+/// An expired timer, with the token and kind that it was scheduled with.
 @usableFromInline
 package struct DueTimer: Equatable, Sendable {
     @usableFromInline
     package var token: UInt64
-    /// Separates the users of a wheel.
+    /// Distinguishes the different users of a wheel.
     @usableFromInline
     package var kind: UInt32
 }
 
-/// A hierarchical timer wheel: schedule, cancel and fire in constant time, ordered by tick, then
-/// by order of scheduling.
+/// A hierarchical timer wheel. Scheduling, cancelling and firing take constant time. Timers fire in
+/// order of their tick, then in the order in which they were scheduled.
 ///
 /// ```
-///  level 0: 64 slots of 1 tick     level 1: 64 slots of 64 ticks    ...   level 7: 64^7 ticks
-///  a timer lies on the level of the highest base-64 digit in which its tick differs from the
-///  current one; when time reaches its slot, it moves down a level, or is due
+///   level 0: 64 slots of 1 tick     level 1: 64 slots of 64 ticks    ...   level 7: 64^7 ticks
+///   a timer is on the level of the highest base-64 digit in which its tick differs from the
+///   current one; when time reaches its slot, it moves down a level or becomes due
 /// ```
-/// A tick is 2^20 ns (1.05 ms). A timer never fires early, and at most one tick late. Pure: time
-/// is an argument. Owned by one loop. Limit: 2^31 timers; each costs 32 bytes. Nodes lie in chunks
-/// that never move, so that growth neither copies nor leaves a hole of half their size behind.
+/// A tick is 2^20 ns (1.05 ms). A timer never fires early, and fires at most one tick late. The
+/// wheel reads no clock: the time is passed in as an argument. Owned by one loop. It holds at most
+/// 2^31 timers of 32 bytes each. Nodes are stored in chunks that never move, so growing neither
+/// copies them nor leaves behind a hole of half their size.
 @usableFromInline
 package struct TimerWheel: ~Copyable {
     struct Node {
         var tick: UInt64
         var token: UInt64
-        /// Odd while scheduled; the id carries it.
+        /// Odd while the timer is scheduled. The timer's id includes it.
         var generation: UInt32
         var next: Int32
         var previous: Int32
@@ -45,7 +46,7 @@ package struct TimerWheel: ~Copyable {
         var kind: UInt16
     }
 
-    /// A list of nodes in order of arrival.
+    /// A list of nodes in insertion order.
     struct List {
         var head: Int32
         var tail: Int32
@@ -65,9 +66,9 @@ package struct TimerWheel: ~Copyable {
     private let lists: UnsafeMutablePointer<List>
     /// A bit per slot that has timers.
     private let occupied: UnsafeMutablePointer<UInt64>
-    /// All timers of ticks up to this one are due or gone.
+    /// The current tick. Every timer up to and including this tick is due or has been removed.
     private var current: UInt64
-    /// Timers scheduled and not yet taken or cancelled.
+    /// The number of timers that are scheduled and have not been popped or cancelled.
     @usableFromInline
     package private(set) var count = 0
 
@@ -88,10 +89,10 @@ package struct TimerWheel: ~Copyable {
         occupied.deallocate()
     }
 
-    /// Bytes of one timer.
+    /// The size of one timer in bytes.
     package static var nodeBytes: Int { MemoryLayout<Node>.stride }
 
-    /// Bytes held, in use or not.
+    /// The allocated size in bytes, including free nodes.
     package var byteCount: Int {
         chunkCount * Self.chunkSize * MemoryLayout<Node>.stride
             + (Self.levels * 64 + 1) * MemoryLayout<List>.stride
@@ -101,7 +102,7 @@ package struct TimerWheel: ~Copyable {
         chunks[Int(index) &>> Self.chunkShift] + (Int(index) & (Self.chunkSize &- 1))
     }
 
-    /// Leaves `token` to be returned by `popDue` once time has reached `deadline`.
+    /// Schedules a timer. `popDue` returns its `token` once the time has reached `deadline`.
     @usableFromInline
     package mutating func schedule(
         at deadline: Instant, token: UInt64, kind: UInt32 = 0
@@ -121,7 +122,7 @@ package struct TimerWheel: ~Copyable {
         return TimerID(rawValue: UInt64(node.pointee.generation) << 32 | UInt64(index))
     }
 
-    /// False if the timer has fired or was cancelled before.
+    /// Cancels a timer. Returns false if it has already fired or been cancelled.
     @discardableResult
     @usableFromInline
     package mutating func cancel(_ id: TimerID) -> Bool {
@@ -136,7 +137,7 @@ package struct TimerWheel: ~Copyable {
         return true
     }
 
-    /// Moves every timer of `now` or before to the due ones.
+    /// Moves every timer whose deadline is at or before `now` to the due list.
     @usableFromInline
     package mutating func advance(to now: Instant) {
         let target = now.nanoseconds >> Self.tickShift
@@ -155,7 +156,7 @@ package struct TimerWheel: ~Copyable {
         current = max(current, target)
     }
 
-    /// The next due timer, or nil. It is gone from the wheel.
+    /// Removes and returns the next due timer, or nil.
     @usableFromInline
     package mutating func popDue() -> DueTimer? {
         let index = lists[Self.dueList].head
@@ -170,8 +171,8 @@ package struct TimerWheel: ~Copyable {
     @usableFromInline
     package var hasDue: Bool { lists[Self.dueList].head >= 0 }
 
-    /// When to call `advance` next: never later than the earliest timer, but perhaps earlier
-    /// (when timers have to move down a level). `distantFuture` if there is none.
+    /// When to call `advance` next, or `distantFuture` if there are no timers. This is never later
+    /// than the earliest timer, but may be earlier if timers must move down a level.
     @usableFromInline
     package var nextDeadline: Instant {
         if hasDue { return Instant(nanoseconds: current << Self.tickShift) }
@@ -179,8 +180,8 @@ package struct TimerWheel: ~Copyable {
         return Instant(nanoseconds: start << Self.tickShift)
     }
 
-    /// The occupied slot that time reaches first: on the lowest level that has one, since each
-    /// level spans one slot of the level above.
+    /// Returns the occupied slot that time reaches first. It is on the lowest occupied level,
+    /// because each level spans one slot of the level above.
     private func earliestSlot() -> (level: Int, position: Int, start: UInt64)? {
         for level in 0..<Self.levels where occupied[level] != 0 {
             let position = occupied[level].trailingZeroBitCount

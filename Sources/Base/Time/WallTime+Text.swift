@@ -1,5 +1,5 @@
 extension WallTime {
-    /// Reads `2026-12-31` or `2026-12-31T23:59:59Z`: a day of the Gregorian calendar, in UTC.
+    /// Parses `2026-12-31` or `2026-12-31T23:59:59Z` as a Gregorian date in UTC.
     package init?(utc text: String) {
         let bytes = Array(text.utf8)
         guard bytes.count == 10 || bytes.count == 20 && bytes[10] == 0x54 && bytes[19] == 0x5A,
@@ -8,7 +8,7 @@ extension WallTime {
             year >= 1970, (1...12).contains(month), (1...31).contains(day)
         else { return nil }
         var seconds = Self.days(year, month, day) * 86_400
-        // A day that the month does not have would be one of the next month.
+        // Reject a day that the month does not have, which would roll over into the next month.
         guard month == 12 || Self.days(year, month, day) < Self.days(year, month + 1, 1) else {
             return nil
         }
@@ -29,7 +29,8 @@ extension WallTime {
         }
     }
 
-    /// Days since 1970-01-01; years begin in March, so that the leap day is the last of one.
+    /// Returns the days since 1970-01-01. The calculation starts years in March, so that the leap
+    /// day is the last day of a year.
     private static func days(_ year: Int, _ month: Int, _ day: Int) -> Int {
         let shifted = month > 2 ? year : year - 1
         let dayOfYear = (153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1

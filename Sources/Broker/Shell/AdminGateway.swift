@@ -1,30 +1,31 @@
 import Base
 import EventLoops
 
-/// The one way to ask a node something from outside its loops: requests become letters to a
-/// worker, answers come back to whoever asked.
+/// The only way to send a request to a node from outside its loops. Requests are posted to a
+/// worker's mailbox, and responses are passed to the caller's completion handler.
 ///
 /// ```
-///  any thread --ask--> letter in the worker's mail --> worker --> ranges --> ... --> complete
-///       ^                                                                               |
-///       +--------------------------- completion, on the loop's thread ------------------+
+///   any thread --request--> worker's mailbox --> worker --> ranges --> ... --> complete
+///        ^                                                                         |
+///        +------------------------ completion, on the loop's thread ---------------+
 /// ```
-/// Shared by all threads. Made before the node, so that somebody answers while it starts. Bounded
-/// by `NodeRequestLimits.openMax` and `openBytesMax`: what is beyond is refused at once. Decides nothing
-/// about the answers. What is for another node goes to a worker here, which passes it on.
+/// Shared by all threads. Created before the node, so that requests get a response during startup.
+/// Bounded by `NodeRequestLimits.openMax` and `openBytesMax`; requests beyond those limits are
+/// rejected immediately. It holds no policy about responses. A request for another node goes to a
+/// local worker, which forwards it.
 package final class AdminGateway: Sendable {
-    /// Takes an answer, on a loop's thread: it must return at once.
+    /// Receives a response on a loop's thread. It must not block.
     package typealias Completion = @Sendable (AdminResponse) -> Void
 
-    /// Whom a request is for.
+    /// The worker that a request is addressed to.
     package enum Target: Equatable, Sendable {
-        /// Whichever worker the number falls on: the same for the same number, so that what is
-        /// asked in order is done in order.
+        /// A worker chosen by the number. The same number always selects the same worker, so such
+        /// requests are executed in order.
         case any(UInt64)
         case address(WorkerAddress)
     }
 
-    /// A request that waits for its answer.
+    /// A pending request.
     private struct Open {
         var byteCount: Int
         var completion: Completion
@@ -36,14 +37,16 @@ package final class AdminGateway: Sendable {
         var nextTicket: UInt64 = 1
         var handles: [LoopHandle] = []
         var node = NodeID(0)
-        /// Loops that have a worker.
+        /// The number of loops that have a worker.
         var workers = 0
         var isClosed = false
         var isListening = false
         var obstacle = ""
-        /// The node has no cluster, as far as its start has found out.
+        /// Whether `clusterInit` is still allowed, that is, startup has not found a cluster for the
+        /// node.
         var mayInit = true
-        /// Of a `clusterInit` that waits for the thread that starts the node.
+        /// The ticket of a `clusterInit` request that is waiting for the thread that starts the
+        /// node.
         var initTicket: UInt64?
 
         var isInitWanted: Bool { initTicket.flatMap { open[$0] } != nil }
@@ -56,7 +59,7 @@ package final class AdminGateway: Sendable {
     package var node: NodeID { table.withLock { $0.node } }
     package var workers: Int { table.withLock { $0.workers } }
 
-    /// The loops' handles, once they run.
+    /// Sets the loops' handles, once the loops are running.
     func connect(_ loops: [LoopHandle], node: NodeID, workers: Int) {
         refuseInit()
         table.withLock { table in
@@ -72,21 +75,21 @@ package final class AdminGateway: Sendable {
         return (0..<workers).map { WorkerAddress(node: node, worker: WorkerIndex(UInt16($0))) }
     }
 
-    /// What the node waits for before its loops run; empty if it has not said.
+    /// What the node is waiting for before its loops run; empty if it has not reported anything.
     package var obstacle: String { table.withLock { $0.obstacle } }
 
     package func note(obstacle: String) { table.withLock { $0.obstacle = obstacle } }
 
-    /// Whether the listeners for clients accept connections. The loops answer requests earlier.
+    /// Whether the client listeners accept connections. The loops respond to requests before that.
     package var isListening: Bool { table.withLock { $0.isListening } }
 
     func recordListening() { table.withLock { $0.isListening = true } }
 
-    /// Requests without an answer.
+    /// The number of pending requests.
     package var openCount: Int { table.withLock { $0.open.count } }
 
-    /// Asks. `completion` is called exactly once, here or on a loop's thread, unless the request is
-    /// given up before. Returns its ticket.
+    /// Sends a request and returns its ticket, or nil if it is rejected immediately. `completion`
+    /// is called exactly once, on this thread or a loop's, unless the request is cancelled first.
     @discardableResult
     package func ask(
         _ request: NodeRequest, _ target: Target, _ completion: @escaping Completion
@@ -103,7 +106,7 @@ package final class AdminGateway: Sendable {
         }
     }
 
-    /// A letter on its way to a loop.
+    /// An encoded request and the loop to post it to.
     private struct Letter {
         var ticket: UInt64
         var bytes: [UInt8]
@@ -130,7 +133,8 @@ package final class AdminGateway: Sendable {
         guard table.byteCount + bytes.count <= NodeRequestLimits.openBytesMax else {
             return .failure(.busy)
         }
-        // Any worker passes on what is for another node; always the same, for the order.
+        // Any worker can forward a request to another node. Always use the same one for a given
+        // target, to preserve order.
         let worker =
             address.node == table.node
             ? address.worker : WorkerIndex(address.worker.rawValue % UInt16(table.workers))
@@ -143,10 +147,10 @@ package final class AdminGateway: Sendable {
         return .success(Letter(ticket: ticket, bytes: bytes, handle: handle))
     }
 
-    /// Nobody waits for the answer any more; `completion` is not called.
+    /// Cancels a request; its `completion` is not called.
     package func giveUp(_ ticket: UInt64) { _ = take(ticket) }
 
-    /// A worker has answered.
+    /// Completes a request with a worker's encoded response.
     func complete(_ ticket: UInt64, _ response: [UInt8]) {
         finish(ticket, AdminResponse.decode(response) ?? .refused(.malformed))
     }
@@ -163,7 +167,7 @@ package final class AdminGateway: Sendable {
         }
     }
 
-    /// The loops have ended: what is open is refused, and whatever comes.
+    /// Called when the loops have stopped. Rejects all pending and future requests.
     func close() {
         let left = table.withLock { table in
             table.isClosed = true
@@ -176,11 +180,12 @@ package final class AdminGateway: Sendable {
     }
 }
 
-/// `clusterInit` comes before there are loops: the thread that starts the node takes it.
+/// Handles `clusterInit`. It arrives before the loops exist, so the thread that starts the node
+/// executes it.
 ///
 /// ```
-///  ask -> isInitWanted -> the seeds are asked once more -> none answers: takeInit -> completeInit
-///                                                       -> one answers: refuseInit
+///   request -> isInitWanted -> query seeds again -> none responds: takeInit -> completeInit
+///                                                -> one responds: refuseInit
 /// ```
 extension AdminGateway {
     private func askInit(_ completion: @escaping Completion) -> UInt64? {
@@ -199,7 +204,8 @@ extension AdminGateway {
 
     var isInitWanted: Bool { table.withLock { $0.isInitWanted } }
 
-    /// The node begins a cluster; false if whoever asked for it has given up.
+    /// Commits the node to bootstrapping a cluster. Returns false if the request has been
+    /// cancelled.
     func takeInit() -> Bool {
         table.withLock { table in
             if table.isInitWanted { table.mayInit = false }
@@ -207,7 +213,8 @@ extension AdminGateway {
         }
     }
 
-    /// The node has come to a cluster in another way. Does nothing after `takeInit`.
+    /// Rejects `clusterInit`, because the node has found a cluster in another way. Does nothing
+    /// after `takeInit`.
     func refuseInit() {
         let ticket = table.withLock { table in
             defer { table.mayInit = false }
@@ -216,7 +223,8 @@ extension AdminGateway {
         if let ticket { finish(ticket, .refused(.clusterExists)) }
     }
 
-    /// The node listens: a later `clusterInit` of another node finds this cluster.
+    /// Completes `clusterInit` once the node is listening, so that a later `clusterInit` on another
+    /// node finds this cluster.
     func completeInit() {
         if let ticket = table.withLock({ $0.initTicket }) { finish(ticket, .done) }
     }

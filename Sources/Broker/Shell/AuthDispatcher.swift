@@ -2,20 +2,21 @@ import Base
 import EventLoops
 import Policy
 
-/// Who decides about clients, and where their late answers wait for the loop that asked.
+/// Dispatches authentication and authorization requests, and queues asynchronous results for the
+/// loop that made the request.
 ///
-/// Shared by all loops. Answers come from any thread; the loop is woken and takes them at the end
-/// of its turn. Bounded by the connections that authenticate at once, and by the questions that a
-/// worker has open (`WorkerLimits.pendingAuthorizationsMax`).
+/// Shared by all loops. Results may arrive on any thread; the loop is then woken and takes them at
+/// the end of its turn. Bounded by the number of connections that authenticate concurrently, and by
+/// each worker's pending authorizations (`WorkerLimits.pendingAuthorizationsMax`).
 final class AuthDispatcher: Sendable {
     private let authenticator: any Authenticator
     private let authoriser: (any Authoriser)?
-    /// Asked in every turn.
+    /// Cached because it is checked in every turn.
     private let hasAuthoriser: Bool
     let results: CompletionQueue<AuthenticationResult>
     let verdicts: CompletionQueue<AccessVerdict>
 
-    /// Without an authoriser everything is allowed.
+    /// Without an authorizer, everything is allowed.
     init(authenticator: any Authenticator, authoriser: (any Authoriser)?, workers: Int) {
         self.authenticator = authenticator
         self.authoriser = authoriser
@@ -24,7 +25,7 @@ final class AuthDispatcher: Sendable {
         verdicts = CompletionQueue(loops: workers)
     }
 
-    /// The loops' handles, once they run.
+    /// Sets the loops' handles, once the loops are running.
     func connect(_ loops: [LoopHandle]) {
         results.connect(loops)
         verdicts.connect(loops)

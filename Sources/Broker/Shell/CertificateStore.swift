@@ -2,25 +2,26 @@ import Base
 import EventLoops
 import Policy
 
-/// The TLS contexts of all sealed listeners, made from their files at start and anew at a reload.
+/// The TLS contexts of all TLS listeners, loaded from their files at startup and again on each
+/// reload.
 ///
-/// A reload replaces all of them or, if one file is broken, none. Connections keep the context
-/// that they began with; see `NodeHandle.recheckCertificates`.
-/// Used by the thread that starts and reloads the node.
+/// A reload replaces all contexts, or none if any file is invalid. Existing connections keep the
+/// context that they started with; see `NodeHandle.recheckCertificates`. Used by the thread that
+/// starts and reloads the node.
 package final class CertificateStore {
     private struct Entry {
         var listener: ListenerConfiguration
         let contexts: TLSContextStore
-        /// Outlives the context, so that clients resume after a reload.
+        /// Outlives the context, so that clients can resume TLS sessions after a reload.
         let ticketKeys: TLSTicketKeys
     }
 
     private var entries: [Entry] = []
     private var expiries: [TLSContext.Expiry] = []
-    /// What an operator should know of the certificates that are served now.
+    /// Warnings for the operator about the certificates currently in use.
     package private(set) var warnings: [String] = []
 
-    /// Loads the files of every listener that speaks TLS.
+    /// Loads the files of every TLS listener.
     package init(_ listeners: [ListenerConfiguration]) throws(TLSError) {
         for listener in listeners where listener.kind.usesTLS {
             let ticketKeys = TLSTicketKeys()
@@ -41,7 +42,8 @@ package final class CertificateStore {
         entries.first { $0.listener.name == listener }?.contexts
     }
 
-    /// One event for each certificate or CRL that expires soon, or has: negative days then.
+    /// One event for each certificate or CRL that expires soon. For one that has already expired,
+    /// the number of days is negative.
     package func expiring(_ now: WallTime) -> [NodeEvent] {
         due(now).map { .certificateExpiring(path: $0.expiry.path, days: $0.days) }
     }
@@ -62,8 +64,8 @@ package final class CertificateStore {
         }
     }
 
-    /// Reads the files again. Only a listener's files and ciphers are taken over: its other
-    /// options wait for a restart, and so do new listeners.
+    /// Reloads the files. Only a listener's files and ciphers are updated; its other options, and
+    /// new listeners, require a restart.
     package func reload(_ listeners: [ListenerConfiguration]) throws(TLSError) {
         var fresh: [TLSContext] = []
         var changed = entries

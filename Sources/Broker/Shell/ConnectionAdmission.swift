@@ -2,15 +2,16 @@ import Base
 import EventLoops
 import Policy
 
-/// What one loop remembers of connections for the limits of their listeners: whose they are where
-/// addresses are counted, and which came too fast. Nothing where no listener counts addresses.
+/// One loop's per-connection state for enforcing listener limits: each connection's address, and
+/// which connections exceeded the connect rate. Stores nothing unless a listener has per-address
+/// limits.
 struct ConnectionAdmission {
     private var addresses: [ConnectionID: IPAddress] = [:]
     private var tooFast: Set<ConnectionID> = []
-    /// Refused by `identify`: their listener no longer counts them.
+    /// Connections that `identify` rejected. Their listener no longer counts them.
     private var uncounted: Set<ConnectionID> = []
 
-    /// Counts a connection. Returns why it is not let in, nil if it is.
+    /// Counts a new connection. Returns the reason for rejecting it, or nil if it is admitted.
     mutating func enter(
         _ connection: ConnectionID, _ listener: WorkerShell.ListenerTraits, _ peer: IPAddress?,
         _ limits: NodeLimits, _ load: NodeLoad, now: Instant
@@ -27,8 +28,8 @@ struct ConnectionAdmission {
         return refusal
     }
 
-    /// Counts a connection from a trusted proxy under its client's address. Returns why that
-    /// address is not let in, nil if it is.
+    /// Counts a connection from a trusted proxy under its client's address. Returns the reason for
+    /// rejecting that address, or nil if it is admitted.
     mutating func identify(
         _ connection: ConnectionID, _ listener: WorkerShell.ListenerTraits, as client: IPAddress?,
         now: Instant

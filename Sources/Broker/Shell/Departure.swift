@@ -1,11 +1,11 @@
 import Base
 
-/// Ends a node that leaves its cluster, once others have taken over what each worker had a vote in
-/// and the roster says so.
+/// Stops a node that is leaving its cluster, once other nodes have taken over the votes of all its
+/// workers and the node registry records that it has left.
 ///
 /// ```
-///  each worker: votes nowhere --pass--> the last one: RosterCommand.left
-///  roster: the node has left  --end---> the node ends, and is gone when its life is over
+///   each worker: has no votes left --pass--> the last one proposes RosterCommand.left
+///   registry: the node has left    --end---> the node stops; it is removed once fenced
 /// ```
 final class Departure: Sendable {
     private let passed = AtomicCells(count: 1)
@@ -18,9 +18,10 @@ final class Departure: Sendable {
         self.endNode = endNode
     }
 
-    /// Called by each worker once. True for the last one.
+    /// Called once by each worker. Returns true for the last one.
     func pass() -> Bool { passed.add(0, 1) + 1 == UInt64(workers) }
 
-    /// Called by every worker, with each roster.
+    /// Stops the node, once. Every worker calls this for each registry update that shows the node
+    /// has left.
     func end() { if ended.add(0, 1) == 0 { endNode() } }
 }

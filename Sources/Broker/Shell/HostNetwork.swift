@@ -1,7 +1,7 @@
 import Base
 import EventLoops
 
-/// What `NodeLocator` asks of the machine. Tests replace it. The calls may block.
+/// The host's network lookups that `NodeLocator` needs. Tests replace them. The calls may block.
 package struct HostNetwork: Sendable {
     /// The addresses of a name; empty if it does not resolve.
     package var resolve: @Sendable (String) -> [IPAddress] = {
@@ -15,7 +15,7 @@ package struct HostNetwork: Sendable {
 
     package init() {}
 
-    /// The addresses behind `endpoint`; those of the preferred family first.
+    /// The addresses of `endpoint`, with those of the preferred family first.
     func addresses(of endpoint: SeedAddress, prefersIPv6: Bool = false) -> [ListenAddress] {
         switch endpoint {
         case .address(let address): return [address]
@@ -27,7 +27,7 @@ package struct HostNetwork: Sendable {
         }
     }
 
-    /// Whether the address is one of this machine.
+    /// Whether the address belongs to this host.
     func owns(_ address: ListenAddress) -> Bool {
         address.isLocal || address.ipAddress.map(interfaces().contains) == true
     }

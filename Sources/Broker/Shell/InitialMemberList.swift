@@ -2,8 +2,8 @@ import Base
 import Cluster
 import KV
 
-/// The nodes of `cluster.nodes`. Their ids and the cluster's id come from the entries as written,
-/// so that all nodes compute the same ones, whatever the names resolve to.
+/// The initial members listed in `cluster.nodes`. Their IDs and the cluster's ID are derived from
+/// the entries as written, so all nodes compute the same IDs whatever the names resolve to.
 struct InitialMemberList {
     let nodes: [SeedAddress]
     let ownID: NodeID
@@ -32,7 +32,7 @@ struct InitialMemberList {
         }
     }
 
-    /// Whether a name now resolves to other addresses than the one in `known`.
+    /// Whether any name now resolves to addresses that do not include the one in `known`.
     func hasMoved(from known: [NodeID: ListenAddress]) -> Bool {
         others.contains { entry in
             let current = addresses(of: entry)

@@ -8,16 +8,17 @@ import Policy
 import Retain
 import WebSocket
 
-/// Everything that a node is started with: resolved options, nothing left to decide.
+/// The fully resolved options with which a node is started.
 package struct NodeOptions: Sendable {
-    /// One listener and what its connections get.
+    /// One listener and the settings for its connections.
     package struct Listener: Sendable {
         package var name: String
         package var socket: ListenerOptions
         package var tenant: TenantName?
         /// Set on WebSocket listeners.
         package var upgrade: UpgradeOptions?
-        /// From accept to the end of CONNECT: PROXY header, handshake and upgrade together.
+        /// The time allowed from accept to the end of CONNECT, including the PROXY header, TLS
+        /// handshake and WebSocket upgrade.
         package var connectTimeout = Duration.seconds(10)
         package var limits = ListenerLimits()
 
@@ -44,62 +45,68 @@ package struct NodeOptions: Sendable {
     package var sinks: [any EventSink] = []
     package var limits = NodeLimitStore()
     package var load = NodeLoad()
-    /// Bytes of memory that the process holds; nil if that cannot be read now.
+    /// Returns the process's memory use in bytes, or nil if it cannot be read now.
     package var measureMemory: @Sendable () -> Int? = { ProcessMemory.resident }
-    /// The same with what the kernel holds for its connections.
+    /// The process's memory use plus the kernel's memory for its connections.
     package var usedMemory: Int? { measureMemory().map { $0 + load.kernelBytes } }
-    /// From the system; keys tables and names what needs chance.
+    /// A random seed from the operating system. It keys the hash tables and generates random IDs.
     package var seed: UInt64 = 1
-    /// Ranges of each store at the first start.
+    /// The number of ranges per store at the first start.
     package var rangesPerStore = 4
     package var fanOut = FanOutLimits()
-    /// A second opinion on what tenants use, beside their settings.
+    /// An additional check on tenants' resource use, on top of the limits in their settings.
     package var throttler: any Throttler = OpenThrottler()
-    /// Where everything is kept that outlives the process; nil to keep it in memory alone. Its node
-    /// id and epoch are the node's.
+    /// The durable storage, or nil to keep everything in memory. The node takes its ID and epoch
+    /// from it.
     package var store: NodeStore?
     package var consensus = ConsensusOptions()
-    /// Links to the other nodes; nil for a node alone.
+    /// The links to the other nodes; nil for a standalone node.
     package var cluster: ClusterLinks?
-    /// Where and how this node gossips with the others; nil for a node alone.
+    /// The gossip settings; nil for a standalone node.
     package var gossip: GossipOptions?
-    /// What it says of itself, and what is known of the others.
+    /// This node's own metadata. `peerDirectory` holds what is known about the other nodes.
     package var itself = PeerDirectory.Node()
     var peerDirectory = PeerDirectory()
-    /// For the log: why the node does not serve yet. Called on a loop.
+    /// Logs why the node is not serving yet. Called on a loop.
     package var notice: @Sendable (String) -> Void = { _ in }
-    /// The others have ended this life of the node. Any loop, perhaps several times.
+    /// Called when the cluster has fenced this node's epoch. May be called on any loop, and more
+    /// than once.
     package var nodeWasFenced: @Sendable () -> Void = {}
-    /// The same after a recovery of ranges.
+    /// Called instead of `nodeWasFenced` after a range recovery.
     package var hasRecovered: @Sendable () -> Void = {}
-    /// Others have taken over what this node had in its cluster: it is to end in good order.
+    /// Called when other nodes have taken over this node's replicas, so that it can shut down
+    /// gracefully.
     package var hasLeft: @Sendable () -> Void = {}
-    /// This node belongs to its cluster no longer. Any loop, perhaps several times.
+    /// Called when this node has been removed from its cluster. May be called on any loop, and more
+    /// than once.
     package var isRemoved: @Sendable () -> Void = {}
-    /// The nodes that found the cluster together, this one among them, and where they listen; this
-    /// one alone where the others join later; empty for a node that is to stay alone.
+    /// The initial members that bootstrap the cluster together, including this node, with their
+    /// listen addresses. Contains only this node if the others join later. Empty for a standalone
+    /// node.
     package var initialMembers: [NodeID: ListenAddress] = [:]
     /// This node's entry in `cluster.nodes`, if that is not the address that it advertises.
     package var listedAs: SeedAddress?
-    /// Nodes whose word counts in each range of a new cluster; the others follow.
+    /// The number of voters per range in a new cluster. Further replicas are learners.
     package var votersMax = 3
-    /// Nodes that have its routes and retained messages; the others ask.
+    /// The number of nodes that replicate the cluster's routes and retained messages. The other
+    /// nodes query them.
     package var copiesMax = NodeRegistry.usualCopies
-    /// Faults of the range hosts, for tests: per cent.
+    /// Fault injection in the range hosts, for tests. The rate is in percent.
     package var faults: (percent: Int, splitsMax: Int)?
-    /// Trie nodes that a range visits for one page of the routes of a topic.
+    /// The number of trie nodes that a range visits for one page of a topic's routes.
     package var matchVisits = DistLimits.pageVisits
     /// Set by the node.
     var beats: LoopBeats?
     var gate: DrainGate?
-    /// For those who ask before the node is there; otherwise it makes its own.
+    /// Set this to accept admin requests before the node exists. If nil, the node creates its own.
     package var adminGateway: AdminGateway?
-    /// $SYS topics; nil for none.
+    /// The options of the $SYS topics; nil disables them.
     package var sysTopics: SysTopicOptions?
     var sysPublisher: SysTopicPublisher?
-    /// Passed by workers whose ranges are loaded: none works before all have come so far.
+    /// A barrier that each worker passes once its ranges are loaded. No worker starts working
+    /// before all have passed.
     var loaded: Readiness?
-    /// Passed by workers whose ranges answer.
+    /// A barrier that each worker passes once its ranges respond.
     var readiness: Readiness?
     var departure: Departure?
     /// Set if the node knows its cluster and has seeds.
@@ -107,7 +114,7 @@ package struct NodeOptions: Sendable {
 
     package init() {}
 
-    /// Other nodes have the same ranges, or may come to have them.
+    /// Whether other nodes replicate this node's ranges, or may do so later.
     var isClustered: Bool { cluster != nil || initialMembers.count > 1 }
 
     var wantedEvents: EventMask {
@@ -117,16 +124,16 @@ package struct NodeOptions: Sendable {
 
 /// A node: its loops, each with a worker, and the ranges of all stores homed on them.
 ///
-/// Made and stopped by the thread that starts it; everything else happens on the loops.
+/// Created and stopped by the thread that starts it. Everything else happens on the loops.
 package final class Node {
     private let group: LoopGroup
     private let store: NodeStore?
     private var hasEnded = false
     /// Name and bound address of each listener, in the order of the options.
     package let listeners: [(name: String, address: ListenerAddress)]
-    /// For other threads.
+    /// The handle through which other threads control the node.
     package let handle: NodeHandle
-    /// For those who ask from outside the loops.
+    /// Accepts admin requests from outside the loops.
     package let adminGateway: AdminGateway
     package var pollerKind: PollerKind { group.pollerKind }
     package var pollerReason: String? { group.pollerReason }
@@ -179,7 +186,7 @@ package final class Node {
         adminGateway.completeInit()
     }
 
-    /// Lets clients in once the ranges answer.
+    /// Starts accepting clients once the ranges respond.
     private func open(after readiness: Readiness, _ options: NodeOptions) throws(LoopError) {
         if let search = options.search, let plan = options.cluster {
             search.run(plan, until: readiness, waking: group.handles[0], notice: options.notice)
@@ -188,7 +195,7 @@ package final class Node {
         try group.open()
     }
 
-    /// Waits until the loops have ended, and for what is still to be written.
+    /// Waits until the loops have stopped and pending writes have completed.
     package func join() {
         group.join()
         adminGateway.close()
@@ -198,8 +205,9 @@ package final class Node {
 }
 
 extension NodeOptions {
-    /// Gives a loop whose turns the caller takes itself its worker: for those who measure one
-    /// without threads. No listeners' limits, no door; authenticators must answer at once.
+    /// Attaches a worker to a loop whose turns the caller drives, for measuring a loop without
+    /// threads. There are no listener limits and no admin requests, and authenticators must respond
+    /// synchronously.
     package func attachWorker(to loop: EventLoop) {
         let access = AuthDispatcher(
             authenticator: authenticator, authoriser: authoriser, workers: loops.workers)
@@ -210,7 +218,7 @@ extension NodeOptions {
                 access: access, options: self))
     }
 
-    /// What runs on a loop: a worker, or consensus on the last one.
+    /// Creates a loop's handler: a worker, or consensus on the last loop.
     func makeHandler(
         _ loop: EventLoop, listeners: [WorkerShell.ListenerTraits], access: AuthDispatcher
     ) -> any LoopHandler {
@@ -226,7 +234,7 @@ extension NodeOptions {
         (0..<loops.workers).map { WorkerAddress(node: node, worker: WorkerIndex(UInt16($0))) }
     }
 
-    /// The ranges of all stores, as a new node begins.
+    /// The ranges of all stores with which a new node starts.
     package static func initialRanges(
         perStore count: Int, node: NodeID, workers: Int, initialMembers: [NodeID] = [],
         votersMax: Int = 3
@@ -238,7 +246,7 @@ extension NodeOptions {
         return RangeMap.spread(ranges, over: initialMembers, votersMax: votersMax)
     }
 
-    /// Of a cluster that keeps nothing on disk.
+    /// The initial range states of a cluster that stores nothing on disk.
     private var bootstrapStates: [AppliedState]? {
         guard initialMembers.count > 1 else { return nil }
         return Self.initialRanges(
@@ -247,7 +255,7 @@ extension NodeOptions {
         ).map { AppliedState($0) }
     }
 
-    /// What the store has of each range, homed in turn on the workers that there are now.
+    /// The stored state of each range, with homes assigned round-robin to the current workers.
     private func storedStates(_ source: (any RangeSource)?) -> [AppliedState]? {
         guard var states = source?.states ?? bootstrapStates else { return nil }
         states.sort { $0.descriptor.id < $1.descriptor.id }
@@ -258,8 +266,9 @@ extension NodeOptions {
         return states
     }
 
-    /// A worker with the replicas homed on it; called on its loop's thread. `source` is what the
-    /// disk has of them, and `storePort` leads there, if there is one.
+    /// Creates a worker with the replicas homed on it. Called on the worker's loop thread. `source`
+    /// provides their state from disk, and `adminGateway` gives access to the state store, if there
+    /// is one.
     package func makeWorker<Port: WorkerPort>(
         port: Port, index: WorkerIndex, now: Instant, _ wallTime: WallTime,
         source: (any RangeSource)? = nil, storePort: (any StateStorePort)? = nil
@@ -277,7 +286,7 @@ extension NodeOptions {
         host.makeMachine = { makeMachine(AppliedState($0), address, seed, usage) }
         for state in states ?? map.all.map({ AppliedState($0) })
         where state.descriptor.leader == address {
-            // In memory alone nobody joins: there are no nodes to know of.
+            // No node can join an in-memory standalone node, so it needs no node registry.
             if state.descriptor.id == .system, !isClustered, !host.isReplicated { continue }
             let machine = makeMachine(state, address, seed, usage)
             if host.isReplicated {
@@ -306,8 +315,9 @@ extension NodeOptions {
                 host: host, usage: usage))
     }
 
-    /// A stream of its own for each worker. Their seeds must not lie a multiple of the generator's
-    /// step apart: the streams would be one, shifted, and name the same ranges and client ids.
+    /// Derives an independent random stream for each worker. Worker seeds must not differ by a
+    /// multiple of the generator's step. Otherwise the streams would be shifted copies of each
+    /// other and generate the same range IDs and client IDs.
     private func workerSeed(_ index: WorkerIndex) -> UInt64 {
         var source = SeededRandom(seed: seed ^ UInt64(index.rawValue) << 32)
         return source.next()
@@ -344,7 +354,8 @@ extension NodeOptions {
             InboxMachine(
                 options: InboxMachine.Options(home: address, hashSeed: seed, usage: usage))
         case .retain: RetainMachine(usage: usage)
-        // Also of a node that is alone by now: the range's log goes on, and is cut.
+        // Also needed on a node that is now standalone, because the range's log continues and is
+        // still truncated.
         case .system:
             NodeRegistryMachine(loops: addresses + [WorkerAddress(node: node, worker: .consensus)])
         }

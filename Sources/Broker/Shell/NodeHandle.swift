@@ -1,13 +1,13 @@
 import Base
 import EventLoops
 
-/// What threads other than its owner's may ask of a node.
+/// The operations that threads other than the node's owner may perform on a node.
 package struct NodeHandle: Sendable {
     private let handles: [LoopHandle]
     private let beats: LoopBeats
-    /// Replaced at a reload.
+    /// The node's limits. Their values are replaced on reload.
     package let limits: NodeLimitStore
-    /// Clients, connections and memory as they are now.
+    /// The current number of clients and connections, and the current memory use.
     package let load: NodeLoad
     private let sysTopics: SysTopicPublisher?
 
@@ -22,30 +22,31 @@ package struct NodeHandle: Sendable {
         self.sysTopics = sysTopics
     }
 
-    /// Ends connections in good order, then the loops.
+    /// Closes connections gracefully, and then stops the loops.
     package func drain() { for handle in handles { handle.requestDrain() } }
 
-    /// Ends the loops at once.
+    /// Stops the loops immediately.
     package func stop() { for handle in handles { handle.requestStop() } }
 
-    /// How often the $SYS topics are published from now on; zero turns them off.
+    /// Sets the publishing interval of the $SYS topics; zero turns them off.
     package func setSysTopics(interval: Duration) { sysTopics?.set(interval: interval) }
 
-    /// Disconnects clients whose certificates the reloaded CAs and CRLs refuse.
+    /// Disconnects clients whose certificates the reloaded CAs and CRLs reject.
     package func recheckCertificates() {
         for handle in handles { handle.requestCertificateRecheck() }
     }
 
-    /// Asks every loop for a turn.
+    /// Wakes every loop for a turn.
     package func wake() { for handle in handles { _ = handle.post([]) } }
 
-    /// Turns that each loop has ended since its start.
+    /// The number of turns that each loop has completed since it started.
     package var turns: [UInt64] { beats.all }
 }
 
-/// Turns of each loop, for the watchdog. Written by the loops, read by anyone.
+/// Counts the turns of each loop, for the watchdog. Written by the loops and readable from any
+/// thread.
 final class LoopBeats: Sendable {
-    /// Cells of one loop: two cache lines, so that loops do not slow each other.
+    /// The number of cells per loop: two cache lines, to avoid false sharing.
     private static let stride = 16
 
     private let cells: AtomicCells
@@ -65,7 +66,7 @@ final class LoopBeats: Sendable {
     var all: [UInt64] { (0..<workers).map { cells.acquire($0 * Self.stride) } }
 }
 
-/// Ends the loops of a draining node together: as long as one of them has a client, it may ask
+/// Stops the loops of a draining node together, because a loop that still has a client may need
 /// ranges that are homed on the others.
 final class DrainGate: Sendable {
     private let drained = AtomicCells(count: 1)
@@ -74,10 +75,10 @@ final class DrainGate: Sendable {
 
     init(workers: Int) { self.workers = workers }
 
-    /// The loops' handles, once they run.
+    /// Sets the loops' handles, once the loops are running.
     func connect(_ loops: [LoopHandle]) { handles.withLock { $0 = loops } }
 
-    /// Called by each worker once, when it has nothing left to do. The last one ends all loops.
+    /// Called once by each worker, when it has nothing left to do. The last call stops all loops.
     func pass() {
         guard drained.add(0, 1) + 1 == UInt64(workers) else { return }
         for loop in handles.withLock({ $0 }) { loop.requestStop() }

@@ -1,9 +1,10 @@
 import Base
 
-/// The limits of the node for all its loops, changed at a reload.
+/// The node's limits, shared by all of its loops and replaced on reload.
 package final class NodeLimitStore: Sendable {
     private let limits: Guarded<NodeLimits>
-    /// One number for every change: a loop reads it each turn, and the limits when it moved.
+    /// A change counter. A loop reads it in each turn, and rereads the limits only when it has
+    /// changed.
     private let changes = AtomicCells(count: 1)
 
     package init(_ limits: NodeLimits = NodeLimits()) {

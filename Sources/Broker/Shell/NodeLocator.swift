@@ -2,32 +2,33 @@ import Base
 import EventLoops
 import Policy
 
-/// Finds the address that a node advertises, where the configuration has a name or a wildcard.
+/// Determines the address that a node advertises when the configuration has a name or a wildcard.
 ///
 /// ```
-///  cluster.address, else listeners.links      an address: itself     a name: what it resolves to
-///  a wildcard, with cluster.nodes             the entry that is an address of this machine
-///  a wildcard otherwise                       the source address of the route to a seed, else of
-///                                             the default route, else the machine's only address
+///   cluster.address, else listeners.links   an address: itself; a name: what it resolves to
+///   a wildcard, with cluster.nodes          the entry that is an address of this host
+///   a wildcard otherwise                    the source address of the route to a seed, else
+///                                           of the default route, else the only host address
 /// ```
-/// Runs on the starting thread, before the loops: it blocks on name servers.
+/// Runs on the starting thread, before the loops, because it blocks on DNS.
 package struct NodeLocator: Sendable {
-    /// Where a node is.
+    /// A node's resolved addresses.
     package struct Location: Sendable {
-        /// With addresses in place of the names of listeners, and in `cluster.address`.
+        /// The configuration, with the names in listeners and in `cluster.address` replaced by
+        /// addresses.
         package var configuration: Configuration
         /// The node's own entry in `cluster.nodes`.
         package var listedAs: SeedAddress?
     }
 
-    /// Why the address is not known.
+    /// Why the address could not be determined.
     package enum Failure: Error, Equatable {
-        /// A name may resolve later: containers and pods get theirs as they start.
+        /// A name may resolve later, because containers and pods get their names as they start.
         case pending(String)
         case wrong(String)
     }
 
-    /// Attempts between two notices that the node still waits.
+    /// The number of attempts between two log messages saying that the node is still waiting.
     static let attemptsPerNotice = 10
 
     private let configured: Configuration
@@ -56,7 +57,7 @@ package struct NodeLocator: Sendable {
         }
     }
 
-    /// One attempt.
+    /// Makes one attempt to determine the addresses.
     package func locate() throws(Failure) -> Location {
         var configuration = configured
         for (index, listener) in configured.listeners.enumerated()
@@ -73,7 +74,7 @@ package struct NodeLocator: Sendable {
         let candidates = try advertisedCandidates(bound)
         let entry = try ownEntry(candidates, bound)
         var address = entry?.address ?? candidates.first
-        // Debian's /etc/hosts maps a machine's own name to 127.0.1.1, where no peer finds it.
+        // Debian's /etc/hosts maps a host's own name to 127.0.1.1, where no peer can reach it.
         let isFromName = (entry?.listed ?? configured.nodeEndpoint)?.literal == nil
         if isFromName, bound.isWildcard, address?.isLocal == true {
             address = (try? machineAddress(bound)) ?? address
@@ -85,8 +86,8 @@ package struct NodeLocator: Sendable {
         return Location(configuration: configuration, listedAs: entry?.listed)
     }
 
-    /// The address of this machine that `cluster.address` now resolves to, if `location` has one of
-    /// another machine. A name server may give a restarted pod its previous address for a while.
+    /// The address of this host that `cluster.address` now resolves to, if `location` has another
+    /// host's address. A DNS server may return a restarted pod's previous address for a while.
     package func correction(of location: Location) -> ListenAddress? {
         guard let name = SeedAddress(configured.cluster.address) else { return nil }
         let current = network.addresses(of: name)
@@ -94,7 +95,7 @@ package struct NodeLocator: Sendable {
             ? nil : current.first { !$0.isLocal && network.owns($0) }
     }
 
-    /// Whether `correction` can ever have a result.
+    /// Whether `correction` can ever return an address.
     package func mayBeStale(_ location: Location) -> Bool {
         guard case .name? = SeedAddress(configured.cluster.address),
             let advertised = location.configuration.nodeEndpoint?.literal
@@ -122,14 +123,14 @@ package struct NodeLocator: Sendable {
         return found.filter { accepts(bound, $0) } + found.filter { !accepts(bound, $0) }
     }
 
-    /// Whether a listener that is bound to `bound` takes connections to the host of `address`.
+    /// Whether a listener that is bound to `bound` accepts connections to the host of `address`.
     private func accepts(_ bound: ListenAddress, _ address: ListenAddress) -> Bool {
         guard bound.isWildcard else { return bound.ipAddress == address.ipAddress }
         let hasFamily = bound.ipAddress?.isV4 == false || address.ipAddress?.isV4 == true
         return hasFamily && network.owns(address)
     }
 
-    /// Nil without `cluster.nodes`.
+    /// Finds this node's entry in `cluster.nodes`; nil if that option is not set.
     private func ownEntry(
         _ candidates: [ListenAddress], _ bound: ListenAddress
     ) throws(Failure) -> (listed: SeedAddress, address: ListenAddress)? {
@@ -158,7 +159,7 @@ package struct NodeLocator: Sendable {
         throw .pending(unresolved.isEmpty ? problem : "\(problem) (not resolved yet: \(names))")
     }
 
-    /// The address at which other machines most likely reach a wildcard listener.
+    /// The address at which other hosts most likely reach a wildcard listener.
     private func machineAddress(_ bound: ListenAddress) throws(Failure) -> ListenAddress {
         let allowsIPv6 = bound.ipAddress?.isV4 == false
         func isUsable(_ address: IPAddress) -> Bool {

@@ -4,23 +4,23 @@ import EventLoops
 import KV
 import Policy
 
-/// Why a node cannot take part in its cluster: for the operator.
+/// Explains to the operator why a node cannot take part in its cluster.
 package struct ClusterError: Error, CustomStringConvertible {
     package let description: String
     init(_ description: String) { self.description = description }
 }
 
-/// How a node comes to its cluster, before its loops run.
+/// Bootstraps or joins a cluster, before the node's loops run.
 ///
 /// ```
-///  its disk knows nodes of a cluster -> it is one of them, wherever they are now (`SeedSearch`)
-///  cluster.nodes -> founds a cluster with them, once
-///  cluster.join  -> asks them what cluster they are, and is let in by them later
-///                   or, if none answers and an operator says so, begins a cluster of one
-///  neither       -> begins a cluster of one, which others may join
+///   the disk lists cluster nodes -> rejoins them, wherever they are now (`SeedSearch`)
+///   cluster.nodes -> bootstraps a cluster with those nodes, once
+///   cluster.join  -> asks the seeds for their cluster ID, and is admitted by them later;
+///                    if none responds, an operator can have it bootstrap a one-node cluster
+///   neither       -> bootstraps a one-node cluster, which other nodes may join
 /// ```
 extension NodeOptions {
-    /// What the configuration says of links; nil for a node that is to stay alone.
+    /// The link settings from the configuration; nil for a standalone node.
     package static func links(
         _ configuration: Configuration
     ) throws(ClusterError) -> ClusterLinks? {
@@ -43,7 +43,8 @@ extension NodeOptions {
         return links
     }
 
-    /// The id of a node that founds a cluster: the same for all that have the same list.
+    /// This node's ID as an initial member. Every node with the same `cluster.nodes` computes the
+    /// same ID.
     func initialMemberID(_ configuration: Configuration) -> NodeID? {
         guard let own = listedAs ?? configuration.nodeEndpoint,
             configuration.cluster.nodes.contains(own)
@@ -51,11 +52,13 @@ extension NodeOptions {
         return InitialMemberList.id(of: own)
     }
 
-    /// Never 0, and of 53 bits: as many as programs that read JSON can count with.
+    /// A node ID made from random bits. It is never 0 and has 53 bits, so that JSON readers can
+    /// represent it exactly.
     static func newID(_ chance: UInt64) -> NodeID { NodeID(chance >> 11 | 1) }
 
-    /// The same for founders that would begin the same ranges: others are refused as a foreign
-    /// cluster. The usual number of voters goes without saying.
+    /// The ID of a bootstrapped cluster. It is equal on initial members that would create the same
+    /// ranges; any other node is rejected as belonging to a different cluster. The default number
+    /// of voters is left out of the hash.
     package static func clusterID(_ nodes: [SeedAddress], votersMax: Int) -> ClusterID {
         let list = nodes.map(\.canonical).sorted().joined(separator: " ")
         let voters = votersMax == 3 ? "" : " voters \(votersMax)"
@@ -66,7 +69,8 @@ extension NodeOptions {
         return ClusterID(high: part(0..<8), low: part(8..<16))
     }
 
-    /// The file's bytes may be of any form, as long as nobody can guess them.
+    /// Reads and hashes the cluster key. The file may have any format, as long as its contents
+    /// cannot be guessed.
     static func secret(_ path: String) throws(ClusterError) -> [UInt8] {
         do {
             let bytes = try FileBytes.read(path, limit: 4_096)
@@ -81,8 +85,9 @@ extension NodeOptions {
         }
     }
 
-    /// Finds out which cluster this node belongs to, and whom it knows there; waits for others as
-    /// long as need be. False if its ranges come from them.
+    /// Determines which cluster this node belongs to and which peers it knows, waiting for other
+    /// nodes as long as necessary. Returns false if the node gets its ranges from them instead of
+    /// creating them.
     mutating func enterCluster(
         _ directory: DataDirectory, _ configuration: Configuration.Cluster,
         notice: @escaping @Sendable (String) -> Void
@@ -126,10 +131,10 @@ extension NodeOptions {
         ClusterID(high: SecureRandom.uint64() | 1, low: SecureRandom.uint64())
     }
 
-    // MARK: Founding
+    // MARK: Bootstrap
 
-    /// Waits until every node of the list agrees that there is a cluster, if this one does not know
-    /// it yet from its disk.
+    /// Waits until every listed node has agreed to bootstrap the cluster, unless this node's disk
+    /// shows that this has already happened.
     private mutating func found(
         _ list: InitialMemberList, _ plan: inout ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void
@@ -151,7 +156,8 @@ extension NodeOptions {
                 list.hasMoved(from: addresses)
             }
             switch outcome {
-            // The others have met this life on other loops.
+            // Use a new epoch, because the other nodes have already seen this one on the
+            // bootstrap's loops.
             case .begin: return try directory.renewEpoch()
             case .outdated: try directory.renewEpoch()
             case .refused:
@@ -208,7 +214,8 @@ extension NodeOptions {
 
     // MARK: Joining
 
-    /// False if an operator has told the node to begin the cluster instead.
+    /// Joins the seeds' cluster. Returns false if an operator has told the node to bootstrap a
+    /// cluster instead.
     private mutating func join(
         _ seeds: [SeedAddress], _ plan: inout ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void
@@ -219,7 +226,8 @@ extension NodeOptions {
                 "already holds data, and only an empty node can join a cluster: start with an "
                     + "empty directory, or without cluster.join")
         }
-        // The directory may bear the id of a founder that lost its data: it must not vote again.
+        // Take a new ID. The directory may have the ID of an initial member that lost its data,
+        // which must not vote again.
         try directory.rename(Self.newID(seed))
         plan.node = directory.identity.node
         if let address = plan.options.address { initialMembers = [plan.node: address] }
@@ -233,14 +241,16 @@ extension NodeOptions {
         return true
     }
 
-    /// Waits for a seed that belongs to a cluster; nil if `clusterInit` comes first.
+    /// Waits for a seed that belongs to a cluster. Returns nil if a `clusterInit` request arrives
+    /// first.
     private func awaitSeed(
         _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void
     ) throws(StoreError) -> SeedShell.Response? {
         repeat {
             if let response = try ask(seeds, plan, directory, notice) { return response }
-            // Attempts pause ever longer: a seed may have begun a cluster since the last one.
+            // Ask once more: attempts back off, so a seed may have bootstrapped a cluster since the
+            // last one.
             if let response = try ask(seeds, plan, directory, notice, within: .seconds(2)) {
                 return response
             }
@@ -249,8 +259,8 @@ extension NodeOptions {
         return nil
     }
 
-    /// A node that knows its cluster looks whether its seeds are of the same, if they answer soon:
-    /// they may be the only ones that are still where they were.
+    /// For a node that already knows its cluster: checks that its seeds belong to the same cluster,
+    /// if they respond soon. The seeds may be the only nodes whose addresses have not changed.
     private func greet(
         _ seeds: [SeedAddress], _ plan: inout ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void
@@ -267,7 +277,8 @@ extension NodeOptions {
         plan.peers[response.node] = ListenerAddress(response.address)
     }
 
-    /// Nil after `limit`; without one, when `clusterInit` is asked for.
+    /// Queries the seeds. Returns nil after `limit`, or, without a limit, when `clusterInit` is
+    /// requested.
     private func ask(
         _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void, within limit: Duration? = nil
@@ -283,7 +294,7 @@ extension NodeOptions {
                     within: limit ?? (hasNames ? Self.lookupInterval : nil),
                     isCancelled: isCancelled, notice: notice
                 ).first
-                // Behind a name there may be other nodes by now.
+                // Otherwise resolve the names again, because they may point to other nodes by now.
                 if response != nil || limit != nil || !hasNames || isCancelled() { return response }
             } catch {
                 throw StoreError(.inputOutput, directory.path, "\(error)")
@@ -291,10 +302,10 @@ extension NodeOptions {
         }
     }
 
-    /// How long the addresses of names are taken to stand.
+    /// How long resolved addresses are used before the names are resolved again.
     private static let lookupInterval = Duration.seconds(6)
 
-    /// Waits for name servers: never called on a loop.
+    /// Resolves the seeds. Blocks on DNS, so it must never be called on a loop.
     static func lookUp(
         _ seeds: [SeedAddress], besides own: ListenAddress?, _ notice: (String) -> Void
     ) -> (addresses: [ListenAddress], hasNames: Bool) {

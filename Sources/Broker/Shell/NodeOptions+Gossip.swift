@@ -4,15 +4,17 @@ import EventLoops
 import KV
 import Policy
 
-/// The node's part in its cluster's gossip: where it listens, what it says, what it remembers.
+/// Configures the node's gossip: its listen address, the metadata that it publishes, and what it
+/// records about other nodes.
 ///
 /// ```
-///  NodeLoad ─ facts ─> Gossip on the cluster loop ─ members, facts ─> Neighbours ─> API, drain
+///   NodeLoad ─ metadata ─> Gossip (cluster loop) ─ members ─> Neighbours ─> API, drain
 /// ```
-/// Nodes tell each other where their gossip is when a link opens, so that it needs no seeds; a port
-/// is only configured (`listeners.gossip`) where something between the nodes must let it through.
+/// Nodes exchange their gossip addresses when a link opens, so gossip needs no seeds. A port needs
+/// to be configured (`listeners.gossip`) only if something between the nodes has to allow it
+/// through.
 extension NodeOptions {
-    /// What the configuration says of gossip; nil for a node that is to stay alone.
+    /// The gossip settings from the configuration; nil for a standalone node.
     package static func gossip(
         _ configuration: Configuration
     ) throws(ClusterError) -> GossipOptions? {
@@ -38,7 +40,8 @@ extension NodeOptions {
         return options
     }
 
-    /// Where it is told to listen, or beside the links at a port that the kernel chooses.
+    /// The configured gossip address, or else the links' IP address with a port that the kernel
+    /// chooses.
     private static func endpoint(
         _ own: ListenAddress?, _ links: ListenAddress
     ) throws(ClusterError) -> PeerAddress {
@@ -51,7 +54,7 @@ extension NodeOptions {
         }
     }
 
-    /// For the cluster loop, once the node knows who it is.
+    /// The gossip component for the cluster loop. Available once the node knows its identity.
     var gossipPart: GossipPart? {
         guard var options = gossip, let cluster else { return nil }
         options.membership.node = node
@@ -75,13 +78,13 @@ extension NodeOptions {
     }
 }
 
-/// The facts that nodes tell, by name; all of them text.
+/// Encodes and decodes the metadata entries that nodes gossip. All values are text.
 enum NodeMetadataKeys {
     private static let version = "version"
     private static let clientAddress = "clientAddress"
     private static let clients = "clients"
-    /// Said while it is so, or memory is used up: who publishes for the sessions here may have no
-    /// replica of them, and would notice nothing.
+    /// Present while the disk is full or memory is exhausted. A node that publishes to the sessions
+    /// stored here may have no replica of them, and would otherwise not notice.
     private static let diskFull = "diskFull"
 
     static func list(
@@ -100,7 +103,7 @@ enum NodeMetadataKeys {
             String(decoding: member.metadataEntry(name) ?? [], as: UTF8.self)
         }
         var node = PeerDirectory.Node(version: text(version), clientAddress: text(clientAddress))
-        // It goes to clients as it is.
+        // Validate the address, because it is passed to clients unchanged.
         if !Configuration.Cluster.isClientAddress(node.clientAddress) { node.clientAddress = "" }
         node.clients = UInt32(text(clients)) ?? 0
         node.isAlive = member.state.isPresent

@@ -4,10 +4,10 @@ import KV
 import Policy
 import WebSocket
 
-/// From options to what loops and listeners are started with.
+/// Derives the options of loops and listeners from the configuration.
 extension NodeOptions {
-    /// Listeners for clients, each with its TLS; everything else of the configuration that loops
-    /// need. `random` is from the system.
+    /// Sets up the client listeners with their TLS contexts, and everything else that the loops
+    /// need from the configuration. `random` comes from the operating system.
     package init(
         _ configuration: Configuration, access: AccessControl, certificates: CertificateStore,
         random: UInt64
@@ -18,7 +18,8 @@ extension NodeOptions {
             poller: PollerKind(configuration.poller),
             workers: configuration.loops == 0
                 ? LoopGroup.defaultWorkerCount : configuration.loops)
-        // Fewer loops than processors wake up cheaper beside their clients than in a fixed place.
+        // With fewer loops than processors, unpinned loops wake up more cheaply, next to their
+        // clients.
         loops.pinsThreads =
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
         if !configuration.gathersEvents { loops.gatherMax = .zero }
@@ -29,7 +30,8 @@ extension NodeOptions {
             NodeLimits(
                 configuration, memory: ProcessMemory.available,
                 descriptorLimit: DescriptorLimit.current))
-        // The limit is then the control group's, which the kernel's socket buffers count against.
+        // Without a configured limit, the control group's applies, and the kernel's socket buffers
+        // count against it.
         if configuration.limits.memory == 0 {
             measureMemory = { ProcessMemory.resident.map { $0 + ProcessMemory.socketBuffers } }
         }
@@ -42,8 +44,8 @@ extension NodeOptions {
 }
 
 extension NodeOptions {
-    /// Opens the data directory, unless everything is to stay in memory. The node is then the one
-    /// whose data it is. `boot` reads a clock that never steps.
+    /// Opens the data directory, unless storage is in memory. The node then takes its identity from
+    /// the directory. `boot` reads a monotonic clock.
     package mutating func openStore(
         _ configuration: Configuration, process: Int32,
         notice: @escaping @Sendable (String) -> Void = { _ in },
@@ -61,14 +63,15 @@ extension NodeOptions {
         var storage = NodeStoreOptions(directory: directory, now: boot)
         storage.syncInterval = configuration.syncInterval
         let opened = try NodeStore(storage, loops: workers + 1) { node in
-            // Who joins gets its ranges from the others.
+            // A joining node gets its ranges from the other nodes.
             guard begins else { return [] }
             return Self.initialRanges(
                 perStore: rangesPerStore, node: node, workers: workers,
                 initialMembers: initialMembers,
                 votersMax: votersMax)
         }
-        // After `clusterInit`: the next start must not take this for data that may not join.
+        // After `clusterInit`, save the member list, so that the next start does not reject this
+        // data as unable to join.
         if begins, !configuration.cluster.join.isEmpty { try directory.save(self.initialMembers) }
         node = opened.directory.identity.node
         epoch = opened.directory.identity.epoch
@@ -78,7 +81,7 @@ extension NodeOptions {
         consensus.seed = seed
         consensus.epoch = epoch
         consensus.workers = workers
-        // Whoever takes a snapshot needs all that is written meanwhile.
+        // A replica that receives a snapshot needs every log entry written in the meantime.
         let limit = configuration.limits.memory
         let memory = limit == 0 ? ProcessMemory.available ?? 0 : limit
         consensus.logMemoryMax = max(consensus.logMemoryMax, memory / 8)
@@ -120,7 +123,7 @@ extension PollerKind {
 }
 
 extension TLSServerOptions {
-    /// The TLS of a listener of kind `tls` or `wss`.
+    /// The TLS options of a listener of kind `tls` or `wss`.
     init(_ listener: ListenerConfiguration) throws(TLSError) {
         let password = try Self.password(in: listener.keyPasswordFile)
         self.init(
@@ -162,7 +165,8 @@ extension TLSServerOptions {
 }
 
 extension Policy.PeerCertificate {
-    /// What authenticators and tenants' rules ask of a certificate that TLS has checked.
+    /// Extracts the fields that authenticators and tenant rules need from a certificate that TLS
+    /// has verified.
     init(_ certificate: EventLoops.PeerCertificate) {
         self.init()
         commonName = certificate.commonName ?? ""

@@ -1,22 +1,25 @@
 import Base
 import KV
 
-/// What the nodes of the cluster say of themselves, this one included: shown to operators, and
-/// where clients go whose node ends.
+/// The metadata that the cluster's nodes, including this one, report about themselves. It is shown
+/// to operators and used to redirect the clients of a node that is stopping.
 ///
-/// Written by the cluster loop as gossip brings it, read by workers when somebody asks or a drain
-/// begins; hence a lock. What must be true is in the roster, not here.
+/// Protected by a lock, because the cluster loop writes it as gossip arrives, and workers read it
+/// for admin requests and when a drain begins. It is advisory: authoritative state is in the node
+/// registry.
 package final class PeerDirectory: Sendable {
-    /// What one node says of itself.
+    /// The metadata of one node.
     package struct Node: Equatable, Sendable {
-        /// The release that runs there; empty if it has not said.
+        /// The release that the node runs; empty if it has not reported one.
         package var version = ""
-        /// Where clients reach it and no other; empty if they are not to know.
+        /// The address at which clients reach this specific node; empty if it is not to be given to
+        /// clients.
         package var clientAddress = ""
         package var clients: UInt32 = 0
-        /// It answers, as far as the others know.
+        /// Whether the node responds, as far as the other nodes know.
         package var isAlive = true
-        /// Its disk has no room to spare: it cannot store more for others either.
+        /// Whether the node's disk is full, so that it cannot store more as a replica for other
+        /// nodes either.
         package var isDiskFull = false
 
         package init(version: String = "", clientAddress: String = "") {
@@ -25,7 +28,7 @@ package final class PeerDirectory: Sendable {
         }
     }
 
-    /// Addresses that one client is told: the first, and others if that fails.
+    /// The maximum number of addresses given to one client: the first choice and its fallbacks.
     private static let referencesMax = 3
 
     private let nodes = Guarded<[NodeID: Node]>([:])
@@ -37,9 +40,9 @@ package final class PeerDirectory: Sendable {
         set { nodes.withLock { $0[node] = newValue } }
     }
 
-    /// Whether a node that lives has said that its disk is full, and another has too or is down. Of
-    /// one alone the others take no notice: if it ends there are replicas elsewhere, but not in a
-    /// cluster of two.
+    /// Whether a live node has reported a full disk, and a second node is also full or is down. A
+    /// single full disk is ignored, because other replicas remain if that node stops. In a cluster
+    /// of two, one full disk is enough.
     package var haveFullDisks: Bool {
         nodes.withLock { nodes in
             let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
@@ -48,7 +51,7 @@ package final class PeerDirectory: Sendable {
         }
     }
 
-    /// Where clients of a node go that ends, those with fewest clients first.
+    /// The client addresses to which a stopping node redirects its clients, least loaded first.
     package func servers(besides node: NodeID, drained: Set<NodeID> = []) -> [String] {
         let others = nodes.withLock { $0 }.filter {
             $0.key != node && $0.value.isAlive && !$0.value.clientAddress.isEmpty
@@ -58,7 +61,8 @@ package final class PeerDirectory: Sendable {
             .map(\.value.clientAddress)
     }
 
-    /// What the client of that number is told: each begins with the next server [MQTT5 4.11].
+    /// The Server Reference for client number `client`. Each client's list starts with the next
+    /// server in turn [MQTT5 4.11].
     package static func reference(_ servers: [String], client: Int) -> String {
         (0..<min(servers.count, referencesMax)).map { servers[(client + $0) % servers.count] }
             .joined(separator: " ")

@@ -1,7 +1,7 @@
 import Base
 import EventLoops
 
-/// The loops' decoder of the PROXY protocol, for the HTTP listener, which runs outside them.
+/// Exposes the loops' PROXY protocol decoder to the HTTP listener, which runs outside the loops.
 package enum ProxyHeader: Equatable, Sendable {
     case incomplete
     case invalid

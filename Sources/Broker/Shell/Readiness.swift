@@ -1,6 +1,6 @@
 import Base
 
-/// Tells whoever waits for it when every worker of a node has come to a point of its start.
+/// A startup barrier that opens when every worker of a node has passed it.
 final class Readiness: Sendable {
     private let passed = AtomicCells(count: 1)
     private let workers: Int
@@ -11,7 +11,7 @@ final class Readiness: Sendable {
         gate = Latch()
     }
 
-    /// Called by each worker once.
+    /// Called once by each worker.
     func pass() {
         if passed.add(0, 1) + 1 == UInt64(workers) { gate.open() }
     }

@@ -4,21 +4,24 @@ import EventLoops
 import KV
 import Policy
 
-/// Looks for the other nodes of a known cluster until this node is ready. After a stop of the whole
-/// cluster, every address on its disk may be out of date, and the others may start much later.
+/// Searches for the other nodes of a known cluster until this node is ready. After the whole
+/// cluster has been stopped, every address on this node's disk may be out of date, and the other
+/// nodes may start much later.
 ///
-/// The starting thread resolves and asks the seeds; a worker takes the answers and tells all loops.
+/// The starting thread resolves and queries the seeds. A worker takes the responses and notifies
+/// all loops.
 final class SeedSearch: Sendable {
-    /// How long the seeds have to answer before their names are resolved again.
+    /// How long the seeds have to respond before their names are resolved again.
     private static let roundTime = Duration.seconds(2)
 
     private let seeds: [SeedAddress]
-    /// The answers of the last round: at most one for each address.
+    /// The responses of the last round: at most one for each address.
     private let found = Guarded<[SeedShell.Response]>([])
 
     init(_ seeds: [SeedAddress]) { self.seeds = seeds }
 
-    /// Blocks the calling thread. `worker` gets an empty letter when there is something to `take`.
+    /// Blocks the calling thread. Posts an empty message to `worker` when there is something to
+    /// `take`.
     func run(
         _ plan: ClusterLinks, until readiness: Readiness, waking worker: LoopHandle,
         notice: (String) -> Void

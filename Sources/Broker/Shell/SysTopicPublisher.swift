@@ -1,14 +1,14 @@
 import Base
 import Policy
 
-/// What becomes of the $SYS topics of a node.
+/// The options of a node's $SYS topics.
 package struct SysTopicOptions: Equatable, Sendable {
-    /// Zero turns them off.
+    /// The publishing interval. Zero turns the topics off.
     package var interval: Duration
-    /// Whose clients can read them.
+    /// The tenant whose clients can read the topics.
     package var tenant: TenantName
     package var version: String
-    /// Of a node in a cluster, whose topics name it; set by the node.
+    /// The ID of a clustered node, which is part of its topic names. Set by the node.
     var node: NodeID?
 
     package init(interval: Duration, tenant: TenantName, version: String) {
@@ -18,37 +18,38 @@ package struct SysTopicOptions: Equatable, Sendable {
     }
 }
 
-/// Publishes the $SYS topics: asks every loop for its figures and publishes what has changed, both
-/// through the query door, retained.
+/// Publishes the $SYS topics. It requests every loop's metrics and publishes the changed values as
+/// retained messages, both through `AdminGateway`.
 ///
-/// Driven by a timer of the first loop; answers come on any loop. Nothing begins while the time
-/// before is not through.
+/// Driven by a timer on the first loop; responses arrive on any loop. A round does not start until
+/// the previous one has finished.
 final class SysTopicPublisher: Sendable {
     private struct State {
         var options: SysTopicOptions
         var machine: SysTopicMachine?
-        /// Answers of this time, and how many are still to come; 0 between two times.
+        /// The responses of the current round. `waiting` counts those still to come, and is 0
+        /// between rounds.
         var snapshot: [MetricsSnapshot] = []
         var waiting = 0
     }
 
-    /// How often is looked whether the topics were turned on.
+    /// How often to check whether the topics have been turned on.
     private static let offInterval = Duration.seconds(10)
 
     private let state: Guarded<State>
 
     init(_ options: SysTopicOptions) { state = Guarded(State(options: options)) }
 
-    /// From the next time on.
+    /// Changes the interval, effective from the next round.
     func set(interval: Duration) { state.withLock { $0.options.interval = interval } }
 
-    /// When the timer is to fire again.
+    /// The time until the timer should fire again.
     var pause: Duration {
         let interval = state.withLock { $0.options.interval }
         return interval > .zero ? interval : Self.offInterval
     }
 
-    /// The timer has fired.
+    /// Starts a round. Called when the timer fires.
     func tick(_ adminGateway: AdminGateway, now: Instant) {
         let isDue = state.withLock { state in
             guard state.options.interval > .zero, state.waiting == 0 else { return false }
@@ -72,7 +73,7 @@ final class SysTopicPublisher: Sendable {
         let due = state.withLock { state -> (TenantName, [SysTopicMachine.Value]) in
             if case .snapshot(let snapshot) = response { state.snapshot.append(snapshot) }
             state.waiting -= 1
-            // A loop that did not answer would make every sum wrong.
+            // Skip the round if a loop did not respond, because every sum would be wrong.
             guard state.waiting == 0, state.snapshot.count == adminGateway.workers else {
                 return (state.options.tenant, [])
             }

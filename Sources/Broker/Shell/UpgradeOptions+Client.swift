@@ -1,7 +1,8 @@
 import Base
 import WebSocket
 
-/// Who is behind a WebSocket upgrade, given the proxies and origins that the listener trusts.
+/// Identifies the client behind a WebSocket upgrade, given the proxies and origins that the
+/// listener trusts.
 extension UpgradeOptions {
     /// Whether a peer is a trusted proxy. A Unix socket (nil) counts as loopback.
     func trusts(_ peer: IPAddress?) -> Bool {

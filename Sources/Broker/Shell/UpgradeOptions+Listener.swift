@@ -7,7 +7,8 @@ extension UpgradeOptions {
         self.init(
             path: listener.path.isEmpty ? nil : listener.path, headerBytesMax: listener.headerBytes,
             origins: listener.origins)
-        // A PROXY header has already given the client's address, and that client is no proxy.
+        // With the PROXY protocol, the peer address is already the client's, and a client is not a
+        // trusted proxy.
         trustedProxies = listener.proxyProtocol ? [] : listener.trustedNetworks
     }
 }

@@ -1,22 +1,26 @@
 import Base
 import WebSocket
 
-/// The WebSocket of one connection: upgrade, then frames. A cell of the shell's slab.
+/// The WebSocket state of one connection: first the upgrade, then framing. Stored in a slab that
+/// the worker shell owns.
 package struct WebSocketStage {
-    /// Control frames within a second, without a byte of data between them, before we hang up.
+    /// The connection is closed after more than this many control frames within a second with no
+    /// data between them.
     static let controlFramesMax: UInt16 = 64
 
     let options: UpgradeOptions
     var upgrade = UpgradeDecoder()
     package var decoder = FrameDecoder()
-    /// Index of the listener that accepted it.
+    /// The index of the listener that accepted the connection.
     var listener = 0
     /// Why this layer closed the connection, if it did.
     var end: ConnectionEnd?
     var isUpgraded = false
-    /// Open in the sense of the protocol: a close frame is owed when we end it.
+    /// Whether the WebSocket is open in the protocol's sense, so that closing it requires sending a
+    /// close frame.
     var isOpen = false
-    /// The client has closed, and packets that it sent before wait for the worker.
+    /// Set if the client has sent a close frame while its earlier packets are still waiting for the
+    /// worker.
     var pendingClose: CloseCode?
     /// Control frames since `countedFrom`.
     private var controlFrames: UInt16 = 0
@@ -24,7 +28,8 @@ package struct WebSocketStage {
 
     package init(options: UpgradeOptions) { self.options = options }
 
-    /// Counts a ping, and the pongs before it; false once there were too many at a time.
+    /// Counts a ping and the pongs before it. Returns false once the control frame limit is
+    /// exceeded.
     package mutating func countControl(now: Instant) -> Bool {
         let count = decoder.takeControlCount()
         if now - countedFrom >= .seconds(1) {

@@ -3,9 +3,9 @@ import Cluster
 import EventLoops
 import KV
 
-/// The way to workers of other nodes.
+/// Sends and receives mail over the links to workers on other nodes.
 extension WorkerShell: LinkOwner {
-    // A worker opens no connections but links.
+    // Links are the only outgoing connections of a worker.
     func connected(_ connection: ConnectionID) { links?.connected(connection) }
     func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {
         links?.connectFailed(connection, failure)
@@ -23,14 +23,15 @@ extension WorkerShell: LinkOwner {
             worker.peerChanged(node, to: epoch)
             worker.sendNodeRegistry(to: node)
         case .ended(let node, let epoch):
-            // What waited for room was for the process that has ended.
+            // Discard the mail that was waiting for room, because it was addressed to the process
+            // that has stopped.
             for block in worker.sendBuffer.blocks where block.address.node == node {
                 block.empty()
             }
             worker.peerEnded(node, epoch)
         case .isHandshakeDone(let node, let address): worker.nodeHandshakeDone(node, from: address)
         case .turnedAway(let hello, let verdict):
-            // A node that joins is turned away at first, and that is no fault.
+            // A joining node is always rejected at first, which is not an error.
             if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
                 let peer = hello?.address?.description ?? "an unknown peer"
                 options.notice("link from \(peer) refused: \(verdict)")
@@ -45,8 +46,9 @@ extension WorkerShell: LinkOwner {
         }
     }
 
-    /// False if the link has no room: the block stays, grows, and is tried again. Publishers that
-    /// wait for an answer send no more meanwhile, and QoS 0 is dropped by `backlog`.
+    /// Sends a block over a link. Returns false if the link has no room; the block then stays in
+    /// the send buffer, keeps growing, and is retried. In the meantime, publishers that wait for an
+    /// acknowledgement send no more, and QoS 0 is dropped based on `backlog`.
     func sendLinked(_ block: SendBuffer.Block) -> Bool {
         guard let links else { return true }
         switch links.send(block.bytes.bytes, to: block.address, .lasting) {
@@ -55,12 +57,13 @@ extension WorkerShell: LinkOwner {
         }
     }
 
-    // MARK: Who belongs to the cluster
+    // MARK: Cluster membership
 
     func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {
         guard let links else { return }
         nodeRegistryLinks.follow(nodeRegistry, links, besides: options.node)
-        // A roster of before this life may name lives that have ended since.
+        // A registry from before this node's current epoch may list epochs that have since been
+        // fenced.
         if worker.host.isKnown {
             for node in nodeRegistry.alive where node != options.node {
                 if let life = nodeRegistry[node] { links.meet(node, life.epoch) }
@@ -76,7 +79,8 @@ extension WorkerShell: LinkOwner {
         }
     }
 
-    /// Gossip remembers removed nodes for a day, as dead ones: they are no members that are down.
+    /// Drops the metadata of removed nodes. Gossip remembers them as dead for a day, but they must
+    /// not count as members that are down.
     private func forgetRemoved(_ nodeRegistry: NodeRegistry) {
         for (node, entry) in nodeRegistry.nodes where entry.standing == .gone {
             options.peerDirectory[node] = nil
@@ -84,7 +88,7 @@ extension WorkerShell: LinkOwner {
         options.load.recordOthers(areFull: options.peerDirectory.haveFullDisks)
     }
 
-    /// The first loop keeps on disk where the nodes are.
+    /// Saves the nodes' addresses to disk. Runs on the first loop only.
     private func remember(_ nodeRegistry: NodeRegistry) {
         let nodes = nodeRegistry.nodes.filter { $0.value.standing != .gone }.compactMapValues(
             \.address)
@@ -99,7 +103,8 @@ extension WorkerShell: LinkOwner {
         if let links { nodeRegistryLinks.follow(moved, links) }
     }
 
-    /// A link that works stays as it is: a seed may be a second address of the same node.
+    /// Applies the addresses that the seed search has found. A working link is left alone, because
+    /// a seed may be a second address of the same node.
     func followSeeds() {
         guard loop.worker == WorkerIndex(0), let links, let search = options.search else { return }
         for response in search.take() where !links.isReachable(response.node) {
@@ -107,14 +112,14 @@ extension WorkerShell: LinkOwner {
         }
     }
 
-    /// The node is to leave: the cluster is told once none of its loops has a range that needs its
-    /// vote.
+    /// If the node is leaving, notifies the cluster once none of its loops has a range that needs
+    /// its vote.
     func leaveIfPossible() {
         guard isLeaving, !hasLeft, worker.host.isReady, worker.host.votesNowhere else { return }
         hasLeft = true
         guard options.departure?.pass() == true else { return }
         worker.tellNodeLeft()
-        // What was proposed goes with the end of a turn.
+        // Proposals are sent at the end of a turn, so request one.
         loop.requestTurn()
     }
 }

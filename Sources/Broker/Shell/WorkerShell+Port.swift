@@ -4,7 +4,8 @@ import MQTT
 import Policy
 import WebSocket
 
-/// What Core asks for (`WorkerPort`): output, input, access, figures.
+/// Implements `WorkerPort`, the operations that Core requests: output, input, access control and
+/// metrics.
 extension WorkerShell {
     @inline(__always)
     func id(_ connection: ConnectionKey) -> ConnectionID {
@@ -17,13 +18,14 @@ extension WorkerShell {
         guard stageOf(connection) >= 0 else {
             return withLoop { $0.claimOutput(id(connection), atLeast: count) }
         }
-        // Room for a frame header in front of the packets; they move up if it turns out shorter.
+        // Reserve room for the largest frame header before the packets. They are moved forward if
+        // the actual header is shorter.
         let header = FrameEncoder.headerBytesMax
         let room = loop.claimOutput(id(connection), atLeast: count + header)
         return UnsafeMutableRawBufferPointer(rebasing: room[header...])
     }
 
-    /// On a WebSocket, what was claimed at once is one frame.
+    /// On a WebSocket, the bytes of one claim become one frame.
     func commitOutput(
         _ connection: ConnectionKey, _ start: UnsafeMutableRawPointer, _ count: Int,
         sharedCount: Int
@@ -54,7 +56,7 @@ extension WorkerShell {
         let stage = stageOf(connection)
         if stage >= 0, stages[pointer: stage].pointee.isOpen {
             stages[pointer: stage].pointee.isOpen = false
-            // Not by `control`, which may hold answers to frames that are being handled.
+            // Do not use `control`, which may hold responses to the frames currently being handled.
             var close = ByteWriter(capacity: 8)
             FrameEncoder.appendClose(.normal, to: &close)
             loop.append(id(connection), close.bytes)
@@ -67,7 +69,8 @@ extension WorkerShell {
     func resumeInput(_ connection: ConnectionKey) { loop.resumeReading(id(connection)) }
 
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {
-        // A WebSocket keeps frame headers between the pieces of a packet (a quarter at most).
+        // A WebSocket's input also holds the frame headers between the pieces of a packet, at most
+        // a quarter of its size.
         let room = stageOf(connection) < 0 ? 0 : byteCount / 4 + FrameDecoder.rawBytesMax
         loop.setInputLimit(id(connection), byteCount + room + FixedHeader.sizeMax)
     }
@@ -104,7 +107,7 @@ extension WorkerShell {
         access.continueAuthentication(exchange, data, worker: loop.worker, token: token)
     }
 
-    // MARK: The door and figures
+    // MARK: Admin requests and metrics
 
     func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView {
         OutsideView(
@@ -144,7 +147,7 @@ extension WorkerShell {
         let memory = loop.memory
         snapshot[.memoryConnections] = UInt64(memory.connections)
         snapshot[.memoryTimers] += UInt64(memory.timers)
-        // Blocks of mail are taken on one loop and given back on another.
+        // Clamp, because mail blocks are allocated on one loop and freed on another.
         snapshot[.memoryBlocksUsed] = UInt64(clamping: memory.blocksUsed)
         snapshot[.memoryBlocksKept] = UInt64(clamping: memory.blocksKept)
         snapshot[.memoryReceiveBuffers] = UInt64(memory.receiveBuffers)

@@ -3,10 +3,11 @@ import EventLoops
 import Policy
 import WebSocket
 
-/// Connections that speak WebSocket: the upgrade, then packets out of frames and into them.
+/// Handles WebSocket connections: the upgrade, and then extracting packets from frames and framing
+/// the output.
 extension WorkerShell {
     func stage(of slot: Int32) -> Int32 {
-        // A connection that the worker is just taking over has no slot yet.
+        // A connection that the worker is still accepting has no slot yet.
         stageOfSlot.indices.contains(Int(slot)) ? stageOfSlot[Int(slot)] : -1
     }
 
@@ -39,7 +40,7 @@ extension WorkerShell {
             case .exhausted:
                 return handOver(slot, stage, bytes)
             case .ping(let payload):
-                // Who does not read gets no more answers.
+                // Send no more pongs to a client that does not read its output.
                 if loop.outputCount(connection) <= WorkerLimits.outputHeldMax {
                     let range = Int(payload.offset)..<payload.end
                     FrameEncoder.appendPong(
@@ -62,7 +63,7 @@ extension WorkerShell {
         }
     }
 
-    /// Answers the client's close, once the worker has had the packets before it.
+    /// Responds to the client's close frame, once the worker has handled the packets before it.
     private func closeFrames(
         _ connection: ConnectionID, _ slot: Int32,
         _ stage: UnsafeMutablePointer<WebSocketStage>, _ code: CloseCode,
@@ -78,7 +79,7 @@ extension WorkerShell {
         return endFrames(connection, stage, bytes)
     }
 
-    /// Gives the plain bytes to the worker and drops what it took.
+    /// Passes the decoded payload bytes to the worker and discards those that it consumed.
     private func handOver(
         _ slot: Int32, _ stage: UnsafeMutablePointer<WebSocketStage>,
         _ bytes: UnsafeMutableRawBufferPointer
@@ -103,7 +104,7 @@ extension WorkerShell {
         return bytes.count
     }
 
-    /// Frames of our own, behind what the worker has written.
+    /// Appends the pending control frames after the output that the worker has written.
     private func appendControl(_ connection: ConnectionID, _ slot: Int32) {
         if slot >= 0 { worker.settleOutput(slot) }
         loop.append(connection, control.bytes)
@@ -136,7 +137,8 @@ extension WorkerShell {
         }
     }
 
-    /// Tells the worker who is behind an upgrade. Returns why that address is refused, if it is.
+    /// Tells the worker which client is behind an upgrade. Returns the reason for rejecting that
+    /// client's address, or nil.
     private func identify(
         _ connection: ConnectionID, _ slot: Int32, _ stage: UnsafeMutablePointer<WebSocketStage>,
         _ request: UpgradeRequest

@@ -5,26 +5,26 @@ import KV
 import Policy
 import WebSocket
 
-/// A worker's loop as its Core sees it: hands events in, carries orders out, moves mail.
+/// Connects a worker's Core to its event loop: passes events in, executes the actions that Core
+/// requests, and moves mail.
 ///
-/// One per loop, confined to its thread. Holds no policy: what a connection may do is decided in
-/// `Worker`. Here are the events; orders are in `WorkerShell+Port`, frames in
-/// `WorkerShell+WebSocket`.
+/// One per loop, confined to its thread. Holds no policy: `Worker` decides what a connection may
+/// do. This file handles events, `WorkerShell+Port` actions, and `WorkerShell+WebSocket` frames.
 final class WorkerShell: LoopHandler, WorkerPort {
-    /// What a listener adds to its connections.
+    /// The settings that a listener applies to its connections.
     struct ListenerTraits: Sendable {
         var name: String
         var tenant: TenantName?
         /// Set on WebSocket listeners.
         var upgrade: UpgradeOptions?
-        /// TLS is spoken: the client may have shown a certificate.
+        /// Whether the listener uses TLS, so that a client may have presented a certificate.
         var isSealed: Bool
-        /// From accept to the end of CONNECT.
+        /// The time allowed from accept to the end of CONNECT.
         var connectTimeout: Duration
         /// Shared by all loops.
         let gate: ListenerGate
         let limits: ListenerLimits
-        /// Addresses come from a PROXY header.
+        /// Whether client addresses come from a PROXY header.
         var isRelayed: Bool
 
         init(_ listener: NodeOptions.Listener, seed: UInt64) {
@@ -39,8 +39,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         }
     }
 
-    /// Owns this shell as its handler, and so outlives it. What every message needs of it goes by
-    /// `withLoop`, which counts no references.
+    /// The loop owns this shell as its handler, and so outlives it. Per-message code accesses the
+    /// loop through `withLoop`, which avoids reference counting.
     private let owner: Unmanaged<EventLoop>
     var loop: EventLoop { owner.takeUnretainedValue() }
     let listeners: [ListenerTraits]
@@ -48,50 +48,53 @@ final class WorkerShell: LoopHandler, WorkerPort {
     let options: NodeOptions
     private(set) var worker: Worker<WorkerShell>!
 
-    /// WebSocket stages by worker slot; -1 where the connection is plain.
+    /// The state of WebSocket connections. `stageOfSlot` maps a worker slot to an index in this
+    /// slab, or to -1 for a plain connection.
     var stages = Slab<WebSocketStage>()
     var stageOfSlot: [Int32] = []
-    /// Frames to this very place, handled in the next turn.
+    /// Frames that the worker has sent to itself, to be handled in the next turn.
     private var selfMail: [UInt8] = []
-    /// Those being handled, empty otherwise: the two change places.
+    /// The self-addressed frames currently being handled; otherwise empty. Swapped with `selfMail`.
     private var openMail: [UInt8] = []
-    /// Bytes of either that are kept for the next turn.
+    /// The capacity in bytes that each of the two buffers may keep for the next turn.
     private static let keptMailMax = 65_536
-    /// How often the worker takes its own mail before the loop looks at its sockets again.
+    /// The maximum number of rounds of self-addressed mail before the loop polls its sockets again.
     private static let roundsMax = 4
     var selfMailBytes: Int { selfMail.capacity + openMail.capacity }
     private var deadlineTimer = TimerID.none
     private var armedDeadline = Instant.distantFuture
     private var hasDrained = false
-    /// Until then a node that ends waits for others to lead what it leads.
+    /// The deadline until which a stopping node waits for other nodes to take over its leaderships.
     private var handOverEnd = Instant.zero
     private static let handOverTimeMax: Duration = .seconds(3)
-    /// Which checkpoint is the one that a draining node ends with.
+    /// The number of the final checkpoint of a draining node.
     private var lastCheckpoint: UInt64?
-    /// The way to the state store, if there is one.
+    /// The client of the state store, if there is a store.
     private var storePort: StateStoreClient?
     private var isReady = false
-    /// The last turn began after the start: replaying the log does not count as loop lag.
+    /// Whether the last turn began after the worker became ready. Replaying the log at startup does
+    /// not count as loop lag.
     private var wasReady = false
-    /// Listeners that found no descriptor, until a connection is accepted again.
+    /// Listeners that ran out of descriptors and have not accepted a connection since.
     private var exhausted: Set<Int> = []
     var control = ByteWriter(capacity: 256)
     var admission = ConnectionAdmission()
-    /// To the other nodes, if there are any.
+    /// The links to the other nodes, if there are any.
     var links: LinkEndpoint?
     var nodeRegistryLinks = NodeRegistryLinks()
-    /// Where the disk says that the nodes of the cluster are.
+    /// The addresses of the cluster's nodes, as last saved to disk.
     var rememberedNodes: [NodeID: ListenAddress] = [:]
-    /// The node is to leave its cluster, and this loop has nothing that keeps it.
+    /// Whether the node is leaving its cluster. `hasLeft` is set once no range on this loop needs
+    /// its vote.
     var isLeaving = false
     var hasLeft = false
     private var nextTrim = Instant.zero
-    /// When a full disk is next to get back what clients have taken.
+    /// When a full disk may next reclaim the space of messages that clients have consumed.
     private var nextRoom = Instant.zero
-    /// When a start or an end that takes long is next told of.
+    /// When to next log that startup or shutdown is taking long.
     private var nextNotice = Instant.zero
 
-    /// The timer for the measurement of memory, on loop 0.
+    /// Token of the timer for memory measurement, on loop 0.
     private static let memoryToken: UInt64 = 1
     /// Token of the timer for the $SYS topics.
     private static let sysTimer: UInt64 = 2
@@ -110,7 +113,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         self.options = options
     }
 
-    /// The loop has ended: the log gets the last events, and the sums of folded ones.
+    /// Flushes the last events, and the summaries of repeated events, to the log after the loop has
+    /// stopped.
     deinit {
         if worker != nil { deliverEvents() }
         for case let log as LogEventSink in options.sinks { log.flush() }
@@ -135,7 +139,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if logs.count == options.sinks.count {
             worker.events.foldRepeats(keepsRoutine: logs.contains { $0.level <= .info })
         }
-        // Once the node's life has begun, the others count on each of its workers.
+        // Wait until all workers are loaded, because once the node's epoch has begun, other nodes
+        // rely on each of them.
         options.loaded?.pass()
         options.loaded?.wait()
         nextNotice = loop.now + .seconds(5)
@@ -174,7 +179,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if !hasWriteTimer { armWriteTimer() }
         if let upgrade = traits.upgrade {
             addStage(slot, upgrade, listener: listener)
-            // The worker set it before there was a stage.
+            // Set the input limit again, because the worker set it before the WebSocket state
+            // existed.
             setInputLimit(
                 ConnectionKey(connection.rawValue),
                 max(worker.limits.bytesBeforeConnect, upgrade.headerBytesMax))
@@ -183,7 +189,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     func arrived(_ connection: ConnectionID, listener: Int, peer: PeerAddress) -> Bool {
         beginTurn()
-        // Nodes are not counted among the clients.
+        // Links from other nodes do not count as clients.
         guard listener < listeners.count else { return true }
         let traits = listeners[listener]
         let refusal = admission.enter(
@@ -206,7 +212,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     func acceptPaused(listener: Int, reason: AcceptPause) {
         switch reason {
-        // Comes and goes many times a second: that is what the limit is for.
+        // Not reported: under the connect rate limit, pauses happen many times a second by design.
         case .asked: break
         case .exhausted(let errno):
             guard listener < listeners.count, exhausted.insert(listener).inserted else { return }
@@ -250,7 +256,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         beginTurn(worker)
         let slot = withLoop { $0.slot(of: connection) }
         guard slot >= 0 else { return links?.received(connection, bytes) ?? bytes.count }
-        // The process may have stood still since the turn began.
+        // The process may have been stalled since the turn began.
         if links != nil { worker.recordRead(at: EventLoop.clock) }
         let stage = stage(of: slot)
         if stage < 0 { return worker.receive(slot, bytes) }
@@ -331,7 +337,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     private func beginTurn() { beginTurn(worker) }
 
-    // What happens in every turn is given the worker: each read of the property counts references.
+    // Per-turn methods take the worker as a parameter, because each read of the property costs
+    // reference counting.
 
     private func beginTurn(_ worker: Worker<WorkerShell>) {
         withLoop { worker.beginTurn(now: $0.now, wallTime: $0.wallTime) }
@@ -347,7 +354,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         takeSelfMail(worker)
         var hasMore = worker.endTurn()
         moveMail(worker)
-        // A question to a range that is homed here has its answer before anybody sleeps.
+        // Handle self-addressed mail now, so that a query to a range homed here gets its response
+        // before the loop sleeps.
         var rounds = 1
         while !selfMail.isEmpty, rounds < Self.roundsMax {
             beginTurn(worker)
@@ -373,13 +381,14 @@ final class WorkerShell: LoopHandler, WorkerPort {
         guard !selfMail.isEmpty else { return }
         swap(&selfMail, &openMail)
         openMail.withUnsafeBytes { worker.mail($0, from: worker.address) }
-        // What a burst has made large is given back.
+        // Free the buffer if a traffic spike has made it large.
         openMail.removeAll(keepingCapacity: openMail.capacity <= Self.keptMailMax)
     }
 
-    /// Others lead what this node has led, or their clients would wait for an election. Then what
-    /// was applied goes to disk, so that the next start is a short one. Once: ranges that others
-    /// lead go on changing.
+    /// Completes a drain. First waits for other nodes to take over this node's leaderships, so that
+    /// their clients need not wait for an election. Then checkpoints the applied state, so that the
+    /// next start is fast. It requests only one checkpoint, because ranges that other nodes lead
+    /// keep changing.
     private func finishDraining() {
         if worker.host.leadsForOthers, loop.now < handOverEnd {
             return loop.requestTurn(by: loop.now + .milliseconds(10))
@@ -387,7 +396,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if storePort != nil, !worker.host.isCovered {
             let last = lastCheckpoint ?? worker.host.requestCheckpoint()
             lastCheckpoint = last
-            // Nothing else may wake a loop that has no clients left.
+            // Request a turn, because nothing else may wake a loop that has no clients left.
             if worker.host.metrics.checkpoints < last {
                 return loop.requestTurn(by: loop.now + .milliseconds(10))
             }
@@ -402,7 +411,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         access.verdicts.take(address) { worker.completeAuthorization(token: $0, $1) }
     }
 
-    /// Hands the turn's blocks to the other loops; a block for this place waits for the next turn.
+    /// Passes the turn's mail blocks to the other loops. A block addressed to this worker waits for
+    /// the next turn.
     private func moveMail(_ worker: Worker<WorkerShell>) {
         guard worker.sendBuffer.mayHaveMail else { return }
         var isSettled = true
@@ -417,15 +427,17 @@ final class WorkerShell: LoopHandler, WorkerPort {
             } else if block.address.worker == .consensus {
                 loop.appendMail(block.bytes.bytes, to: loop.options.clusterLoop)
             } else if Int(block.address.worker.rawValue) < loop.options.workers {
-                // Else it is for an earlier life of the node, which had more loops.
-                // What a loop does not take stays here, where whoever writes more can see it.
+                // A block for a higher index is dropped: it is addressed to an earlier epoch of
+                // this node, which had more loops. Mail that a loop cannot accept stays here, where
+                // producers can see the backlog.
                 if loop.mailBacklog(to: block.address.worker) > WorkerLimits.mailBacklogMax {
                     isSettled = false
                     loop.requestTurn(by: loop.now + .milliseconds(1))
                     continue
                 }
                 if block.bytes.count > WorkerLimits.mailBacklogMax {
-                    // A message for thousands of stored sessions can be more than a loop takes.
+                    // A message for thousands of persistent sessions can exceed what a loop accepts
+                    // at once.
                     let isTaken = block.takeFront(WorkerLimits.mailBacklogMax) {
                         loop.appendMail($0, to: block.address.worker)
                     }
@@ -443,7 +455,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if isSettled { worker.sendBuffer.settled() }
     }
 
-    /// One timer of the loop stands for everything that the worker waits for.
+    /// Arms the single loop timer that covers all of the worker's deadlines.
     private func armDeadline(_ worker: Worker<WorkerShell>) {
         let deadline = worker.nextDeadline
         guard deadline < armedDeadline || deadlineTimer == .none else { return }
@@ -474,8 +486,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     // MARK: Memory and $SYS topics
 
-    /// Once a second; ten times where memory is short. What was freed is given back then, or the
-    /// pressure would outlive its cause.
+    /// Measures memory use once a second, or ten times a second under memory pressure. Under
+    /// pressure it also returns freed memory to the operating system, because the pressure would
+    /// otherwise outlast its cause.
     private func measureMemory() {
         beginTurn()
         if options.load.pressure != .none, loop.now >= nextTrim {
@@ -505,7 +518,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.load.recordDiskSpace(space)
         worker.recordDisk(free: free)
         guard options.load.isOwnDiskFull, loop.now >= nextRoom else { return }
-        // Each checkpoint is one more for the store to merge, which takes room itself.
+        // Do this rarely, because each checkpoint is one more for the store to merge, which itself
+        // needs space.
         nextRoom = loop.now + .seconds(30)
         store.makeRoom(free: free)
     }

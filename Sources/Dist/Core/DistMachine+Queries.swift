@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// Answering questions, and where a range may be cut.
+/// Serves queries and selects split points.
 extension DistMachine {
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
         output.respond(ticket) { writer in
@@ -41,7 +41,8 @@ extension DistMachine {
             let topic = try reader.takeLengthPrefixed16(query)
             let cursor = try reader.takeLengthPrefixed16(query)
             let bytesLeft = DistLimits.responseBytes - (writer.count - start)
-            // A topic that finds the answer full is answered "more" with its own cursor.
+            // Once the response is full, each remaining topic gets "more" with its cursor
+            // unchanged.
             let page = MatchPage(
                 bytesEnd: writer.count
                     + (isWhole ? DistLimits.wholeBytes : min(bytesLeft, options.pageBytes)),
@@ -54,7 +55,7 @@ extension DistMachine {
         }
     }
 
-    /// Writes one topic's part of the answer; returns the trie nodes visited.
+    /// Writes one topic's part of the response and returns the number of trie nodes visited.
     private func respondToTopic(
         _ query: RawSpan, _ asked: TopicQuery, _ page: MatchPage, isFull: Bool,
         _ writer: inout ByteWriter
@@ -69,7 +70,7 @@ extension DistMachine {
             return 0
         }
         var used = page
-        // The receivers begin behind flags and length.
+        // The receivers start after the flags and the length.
         used.bytesEnd += 5
         let next: MatchCursor? = query.withUnsafeBytes { base in
             let bytes = UnsafeRawBufferPointer(rebasing: base[cursor.range])
@@ -96,7 +97,7 @@ extension DistMachine {
         return page.visitsLeft - used.visitsLeft
     }
 
-    // MARK: Cutting
+    // MARK: Splitting
 
     package func splitKey(near key: [UInt8]) -> [UInt8]? { DistKeys.normalised(key) }
 
@@ -118,7 +119,7 @@ extension DistMachine {
     }
 }
 
-/// One topic of a question, by position.
+/// One topic of a query, as byte ranges in the query.
 private struct TopicQuery {
     var areas: MatchAreas
     var tenant: ByteRange

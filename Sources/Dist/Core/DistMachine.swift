@@ -1,17 +1,17 @@
 import Base
 import KV
 
-/// What a dist machine is told at its creation.
+/// The configuration of a dist state machine.
 package struct DistMachineOptions: Sendable {
     /// Range and boundary version, for messages to workers.
     package var stamp: DistRangeStamp
     /// First key of the range.
     package var startKey: [UInt8]
-    /// Every worker of this node: they hear of every route.
+    /// All workers of this node. Each is notified of every route change.
     package var workers: [WorkerAddress]
-    /// Seed of the tables' keyed hashes: from the system, or the simulator.
+    /// The seed of the tables' keyed hashes, provided by the system or the simulator.
     package var seed: UInt64
-    /// What one topic's page may hold and cost; tests make them small.
+    /// The byte and trie visit limits for one topic's page. Tests lower them.
     package var pageBytes = DistLimits.pageBytes
     package var pageVisits = DistLimits.pageVisits
 
@@ -25,29 +25,33 @@ package struct DistMachineOptions: Sendable {
     }
 }
 
-/// Routes of one range: decides who receives a topic, and tells every worker of its node what
-/// changes.
+/// The state machine of one dist range. It stores routes, determines the receivers of a topic, and
+/// notifies every worker on its node of route changes.
 ///
-/// Owned by the worker on which the range's replica is homed. Replicated: routes and fences. All
-/// of it is held in memory (`RouteTable`) and written to the range's keys as it changes. Volatile:
-/// patch numbers, and how far each worker has applied them. A SUBSCRIBE is answered only when every
-/// worker has (`holdResponseUntil`), so that no cache answers with what was before.
+/// The machine is owned by the replica's home worker. Its replicated state is the routes and
+/// fences, which are all held in memory (`RouteTable`) and written to the range's keys as they
+/// change. Its volatile state is the patch numbers and how far each worker has applied the patches.
+/// The response to a SUBSCRIBE is held until every worker has applied the patch
+/// (`holdResponseUntil`), so no route cache returns stale routes afterwards.
 ///
 /// ```
-///  SUBSCRIBE -> command -> apply -> patch n to every worker -> routePatchApplied n from each
-///                             answer held until n  <---------- release(through: n)
+///   SUBSCRIBE -> command -> apply -> patch n to every worker -> routePatchApplied n from each
+///                            response held until n  <---------- release(through: n)
 /// ```
-/// Fenced epochs are ignored at once and swept from memory and keys in slices by `applyDue`. What
-/// is left of them is no longer state: which keys a slice deletes first may differ by replica.
+/// Routes of fenced epochs are ignored immediately. `applyDue` then removes them from memory and
+/// from the store in steps. Routes that await removal are not part of the replicated state, so
+/// replicas may delete their keys in different orders.
 package final class DistMachine: RangeMachine {
     package private(set) var options: DistMachineOptions
     var table: RouteTable
-    /// Number of the last patch; from 0 with every new machine, but for the half of a cut range,
-    /// which goes on counting: answers of the whole may still wait for its patches.
+    /// The number of the last patch. A new machine starts at 0. The right half of a split continues
+    /// the original range's numbering, because responses from before the split may still be waiting
+    /// for those patches.
     package private(set) var patchNumber: UInt64 = 0
-    /// How far each worker has applied patches, beside `options.workers`.
+    /// The last patch that each worker has applied, indexed like `options.workers`.
     private var applied: [UInt64]
-    /// The workers are to say once how far they are, although nothing has changed.
+    /// Whether to send an empty patch, which makes the workers report their progress once although
+    /// nothing has changed.
     private var asksProgress = false
     private var sweepPhase = SweepPhase.exact
     private var sweepPosition = 0
@@ -70,11 +74,11 @@ package final class DistMachine: RangeMachine {
         options.startKey = descriptor.bounds.start
     }
 
-    /// Routes in memory, those of fenced epochs not yet swept included.
+    /// The number of routes in memory, including those of fenced epochs that are not swept yet.
     package var routeCount: Int { table.routeCount }
     package var filterCount: Int { table.filterCount }
     package var byteCount: Int { table.byteCount }
-    /// Bytes of routes in use, without what is held for new ones.
+    /// The bytes used by routes, excluding capacity reserved for new ones.
     package var liveBytes: Int { table.arena.liveBytes }
 
     // MARK: Commands
@@ -119,7 +123,7 @@ package final class DistMachine: RangeMachine {
         do throws(ByteShortage) {
             item = try RouteItem(base, command, reader: &reader)
         } catch {
-            // Nothing behind it can be found either.
+            // The items after a malformed one cannot be located either.
             reader.offset = reader.end
             return .malformed
         }
@@ -239,7 +243,7 @@ package final class DistMachine: RangeMachine {
         patchCount += 1
     }
 
-    /// Sends what was collected to every worker of this node, under the numbers that follow.
+    /// Sends the collected items to every worker of this node, under the next patch numbers.
     private func sendPatch(_ output: MachineOutput) {
         guard patchCount > 0 || asksProgress else { return }
         asksProgress = false
@@ -294,7 +298,7 @@ package final class DistMachine: RangeMachine {
             where location.slot.pointee != 0 {
                 left -= table.clear(location, onlyFenced: true) { delete($0, &output.writes) }
             }
-            // A removal may have moved another filter to this very position: look again.
+            // A removal may have moved another filter to this position, so check it again.
             if table.routeCount == before { sweepPosition += 1 }
             left -= 1
         }
@@ -309,7 +313,7 @@ package final class DistMachine: RangeMachine {
         }
     }
 
-    // MARK: Counting
+    // MARK: Metrics
 
     func recordQuery() { metrics.queries += 1 }
 
@@ -320,14 +324,14 @@ package final class DistMachine: RangeMachine {
 
     func recordUnreadable() { metrics.unreadableMessages += 1 }
 
-    // MARK: The rest of the contract
+    // MARK: Remaining `RangeMachine` requirements
 
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
-        // Nothing is read: every route is in memory.
+        // This machine never reads from the store, because every route is in memory.
     }
 
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
-        // Patches go to this node's workers whoever leads.
+        // Patches are sent to this node's workers regardless of which replica is the leader.
     }
 
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
@@ -366,27 +370,28 @@ package final class DistMachine: RangeMachine {
     }
 }
 
-/// Counts what a dist machine has done; read by the metrics page.
+/// The counters of a dist state machine, exported on the metrics page.
 package struct DistMetrics: Equatable, Sendable {
     package var patches: UInt64 = 0
     package var refusals: UInt64 = 0
     package var queries: UInt64 = 0
-    /// Pages that ended before their topic was done.
+    /// The number of pages that ended before all receivers of their topic were written.
     package var fullPages: UInt64 = 0
-    /// Pages that ended because the work of one page was spent, not its bytes.
+    /// The number of pages that ended at the trie visit limit instead of the byte limit.
     package var spentPages: UInt64 = 0
     package var unreadablePairs: UInt64 = 0
     package var unreadableMessages: UInt64 = 0
 }
 
-/// Route patches, from a machine to the workers of its node, and their acknowledgement.
+/// The format of the route patches that a state machine sends to the workers of its node, and of
+/// their acknowledgements.
 ///
 /// ```
-///  routePatch:         stamp, version u8 (1), number of the first item u64, count u32, items
-///                      (RouteItem; an addition replaces what its receiver had before; without
-///                      items it only asks for the acknowledgement of what came before)
-///  routePatchApplied:  head (MachineMessage), stamp, number of the last patch in force u64
+///   routePatch:         stamp, version u8 (1), number of the first item u64, count u32, items
+///   routePatchApplied:  head (MachineMessage), stamp, number of the last applied patch u64
 /// ```
+/// Each item is a `RouteItem`. An addition replaces the receiver's previous route. A patch without
+/// items only requests an acknowledgement of the earlier patches.
 package enum RoutePatch {
     package static let formatVersion: UInt8 = 1
 }

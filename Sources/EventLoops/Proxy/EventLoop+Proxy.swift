@@ -1,6 +1,6 @@
 import Base
 
-/// The stage of a connection that begins with a PROXY header.
+/// The pipeline stage that reads a connection's PROXY header.
 extension EventLoop {
     func beginProxy(_ index: Int32, _ arrival: Arrival) {
         table[index].pointee.stageSlot = arrivals.insert(arrival)
@@ -31,7 +31,7 @@ extension EventLoop {
         }
     }
 
-    /// The header is read: the connection is whose it says.
+    /// Applies the addresses from a complete header and moves the connection to its next stage.
     private func passProxy(_ index: Int32, _ source: ProxySource, sealed: Bool) {
         let slot = table[index].pointee.stageSlot
         switch source {

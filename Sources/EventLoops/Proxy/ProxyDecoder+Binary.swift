@@ -4,7 +4,8 @@ extension ProxyDecoder {
     private static let fixedCount = 16
     private static let checksumType: UInt8 = 0x03
 
-    /// Version 2: 16 fixed bytes, addresses by family, then type-length-values.
+    /// Parses version 2: 16 fixed bytes, the addresses for the family, then TLVs
+    /// (type-length-value).
     static func decodeBinary(_ bytes: RawSpan, _ options: ProxyOptions) -> ProxyOutcome {
         guard bytes.byteCount >= fixedCount else { return .needMore }
         let versionAndCommand = byte(bytes, 12)
@@ -14,7 +15,7 @@ extension ProxyDecoder {
         guard bytes.byteCount >= end else { return .needMore }
         switch versionAndCommand & 0x0F {
         case 0:
-            // LOCAL: family and addresses are to be ignored.
+            // For the LOCAL command, the family and addresses must be ignored.
             return .complete(consumed: end, .socket)
         case 1:
             return decodeProxied(bytes.extracting(0..<end), family: byte(bytes, 13))
@@ -29,7 +30,8 @@ extension ProxyDecoder {
             let source: ProxySource
             switch family {
             case 0x00:
-                // Nothing is said about what follows, so nothing in it is checked.
+                // The family is unspecified, so the rest of the header has no known layout and is
+                // not checked.
                 return .complete(consumed: header.byteCount, .socket)
             case 0x11: source = try readV4(header, &reader)
             case 0x21: source = try readV6(header, &reader)
@@ -74,7 +76,7 @@ extension ProxyDecoder {
             destination: PeerAddress(destination, port: destinationPort))
     }
 
-    /// Walks over the type-length-values; false if one of them is a checksum that does not fit.
+    /// Iterates over the TLVs. Returns false if one of them is a checksum that does not match.
     private static func checkValues(
         _ header: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> Bool {
@@ -93,7 +95,8 @@ extension ProxyDecoder {
         part.range.reduce(0) { $0 << 8 | UInt32(byte(header, $1)) }
     }
 
-    /// CRC-32C over the header, its own four bytes taken as 0. Bit by bit: the header is short.
+    /// Computes the CRC-32C of the header, treating the four checksum bytes as 0. A bitwise
+    /// implementation suffices because the header is short.
     private static func checksum(_ header: RawSpan, without part: ByteRange) -> UInt32 {
         var sum = ~UInt32(0)
         for offset in 0..<header.byteCount {

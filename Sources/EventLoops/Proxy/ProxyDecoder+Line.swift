@@ -1,7 +1,7 @@
 import Base
 
 extension ProxyDecoder {
-    /// Version 1: one line of text.
+    /// Parses version 1, which is one line of text.
     static func decodeLine(_ bytes: RawSpan) -> ProxyOutcome {
         let searched = min(bytes.byteCount, lineBytesMax)
         let line = bytes.extracting(0..<searched).array
@@ -21,7 +21,7 @@ extension ProxyDecoder {
     /// `PROXY family source destination sourcePort destinationPort`.
     private static func source(_ parts: [String]) -> ProxySource? {
         guard parts.count >= 2 else { return nil }
-        // Whatever follows UNKNOWN is to be ignored.
+        // Everything after UNKNOWN must be ignored.
         if parts[1] == "UNKNOWN" { return .socket }
         guard parts.count == 6, parts[1] == "TCP4" || parts[1] == "TCP6",
             let source = endpoint(parts[2], parts[4], family: parts[1]),

@@ -1,18 +1,20 @@
 import Base
 
-/// Reads the header that a load balancer puts before a connection to say whose it is (PROXY
-/// protocol, versions 1 and 2).
+/// Parses the PROXY protocol header (versions 1 and 2), which a load balancer sends at the start of
+/// a connection to identify the client.
 ///
 /// ```
-///  v1   PROXY TCP4 192.0.2.1 198.51.100.7 56324 1883 CR LF            at most 107 bytes
-///  v2   signature(12) | version command | family | length(2) | addresses | TLVs
+///   v1   PROXY TCP4 192.0.2.1 198.51.100.7 56324 1883 CR LF            at most 107 bytes
+///   v2   signature(12) | version command | family | length(2) | addresses | TLVs
 /// ```
-/// Stateless: give it the connection's bytes from the first one until it answers. Pure and
-/// bounded by `ProxyOptions`. The header must come from a trusted network: anybody could claim to
-/// be anybody, so the caller asks `ProxyOptions.trusts` before it reads a byte. Leaves to the
-/// caller: the deadline, and closing after a refusal (there is no answer to send).
+/// The decoder is stateless, pure and bounded by `ProxyOptions`. Pass it all of the connection's
+/// bytes from the start until it returns something other than `needMore`.
+///
+/// A header can claim any address, so it must come from a trusted network: the caller checks
+/// `ProxyOptions.trusts` before reading any input. The caller also enforces the timeout and closes
+/// the connection after a rejection. The protocol has no error response.
 package enum ProxyDecoder {
-    /// The longest line of version 1, end of line included.
+    /// The maximum length of a version 1 line, including the line ending.
     package static let lineBytesMax = 107
 
     private static let signature: [UInt8] = [
@@ -20,7 +22,7 @@ package enum ProxyDecoder {
     ]
     private static let word = Array("PROXY ".utf8)
 
-    /// Looks at the connection's first bytes.
+    /// Parses the first bytes of a connection.
     package static func decode(_ bytes: RawSpan, _ options: ProxyOptions) -> ProxyOutcome {
         if bytes.byteCount == 0 { return .needMore }
         if begins(bytes, with: word) { return decodeLine(bytes) }
@@ -28,7 +30,8 @@ package enum ProxyDecoder {
         return .refused(.notProxy)
     }
 
-    /// True if the bytes so far agree with `text`: a wrong protocol is told at its first byte.
+    /// Whether the bytes received so far match `text`. This detects a wrong protocol at its first
+    /// byte.
     private static func begins(_ bytes: RawSpan, with text: [UInt8]) -> Bool {
         (0..<min(bytes.byteCount, text.count)).allSatisfy {
             bytes.unsafeLoad(fromByteOffset: $0, as: UInt8.self) == text[$0]
@@ -36,47 +39,48 @@ package enum ProxyDecoder {
     }
 }
 
-/// What is known after looking at the first bytes of a connection.
+/// The result of parsing the first bytes of a connection.
 package enum ProxyOutcome: Equatable, Sendable {
     case needMore
-    /// The header is `consumed` bytes; the client's own bytes follow.
+    /// The header is `consumed` bytes long. The client's own bytes follow it.
     case complete(consumed: Int, ProxySource)
     case refused(ProxyFault)
 }
 
-/// Whose connection it is.
+/// The origin of a connection, according to its PROXY header.
 package enum ProxySource: Equatable, Sendable {
-    /// The balancer's own (a health check), or of an origin it could not name: the socket's
-    /// address counts.
+    /// The connection is the load balancer's own (a health check), or the balancer could not
+    /// identify its origin. The socket's address applies.
     case socket
     case address(PeerAddress, destination: PeerAddress)
     /// A client of the balancer's Unix socket.
     case unix
 }
 
-/// Why a connection was refused before its first byte of MQTT.
+/// Why a PROXY header was rejected. The connection is closed before any MQTT input is read.
 package enum ProxyFault: Equatable, Sendable {
-    /// The bytes are no header: a client that came around the balancer.
+    /// The bytes are not a PROXY header, for example because a client bypassed the load balancer.
     case notProxy
     case malformedLine
     case lineTooLong
     case unknownVersion
     case unknownCommand
-    /// Datagrams, or a family that is not in the specification.
+    /// The header specifies a datagram transport or a family that the specification does not
+    /// define.
     case unsupportedFamily
     case headerTooLong
-    /// The addresses or a TLV end beyond the header.
+    /// The addresses or a TLV extend past the end of the header.
     case truncated
     case wrongChecksum
 }
 
-/// Whose headers a listener believes, and how long they may be.
+/// Which peers a listener accepts PROXY headers from, and the maximum header size.
 package struct ProxyOptions: Sendable {
-    /// Networks of the balancers. Empty: nobody is believed.
+    /// The networks of the load balancers. If empty, no IP peer is trusted.
     package var trusted: [IPNetwork]
-    /// Whether peers on a Unix socket are believed: file permissions guard it.
+    /// Whether peers on a Unix socket are trusted. File permissions control access to the socket.
     package var trustsUnixSockets: Bool
-    /// Bytes of a header of version 2, TLVs included.
+    /// The maximum size of a version 2 header in bytes, including TLVs.
     package var headerBytesMax: Int
 
     package init(
@@ -87,7 +91,7 @@ package struct ProxyOptions: Sendable {
         self.headerBytesMax = headerBytesMax
     }
 
-    /// Whether a peer may send a header; nil is a peer on a Unix socket.
+    /// Whether a peer may send a header. Pass nil for a peer on a Unix socket.
     package func trusts(_ peer: IPAddress?) -> Bool {
         guard let peer else { return trustsUnixSockets }
         return trusted.contains { $0.contains(peer) }

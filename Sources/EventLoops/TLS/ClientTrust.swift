@@ -36,7 +36,7 @@ final class ClientTrust {
 
     // MARK: Loading
 
-    /// Nil if the listener asks for no certificates.
+    /// Returns nil if the listener does not request client certificates.
     static func load(_ options: TLSServerOptions) throws(TLSError) -> ClientTrust? {
         guard let path = try authoritiesPath(options) else { return nil }
         guard let store = X509_STORE_new() else {
@@ -130,7 +130,8 @@ final class ClientTrust {
 
     // MARK: Verifying
 
-    /// Why the certificate of an earlier handshake is refused now; nil if it is accepted.
+    /// Verifies a certificate from an earlier handshake again. Returns the reason if it is now
+    /// rejected, or nil if it is accepted.
     func refusal(
         of certificate: OpaquePointer, _ chain: IntermediateChain, checksTime: Bool
     ) -> String? {
@@ -155,7 +156,7 @@ final class ClientTrust {
         X509_STORE_CTX_set_verify_cb(verification) { isValid, verification in
             guard isValid == 0, ClientTrust.isTolerated(verification) else { return isValid }
             X509_STORE_CTX_set_error(verification, X509_V_OK)
-            // Otherwise it would be reported as the reason for a later failure.
+            // Clear the tolerated error, or it would be reported as the reason for a later failure.
             ERR_clear_error()
             return 1
         }
@@ -167,14 +168,16 @@ final class ClientTrust {
         return false
     }
 
-    /// Whether the current error only says that the CRL above a CA cannot be consulted.
+    /// Whether the current error only means that the CRL covering a CA certificate is unavailable
+    /// or cannot be verified.
     private static func isTolerated(_ verification: OpaquePointer?) -> Bool {
         let depth = X509_STORE_CTX_get_error_depth(verification)
         let error = X509_STORE_CTX_get_error(verification)
         // Only the CA that issued the client's own certificate needs a CRL.
         guard depth > 0 else { return false }
         if error == X509_V_ERR_UNABLE_TO_GET_CRL { return true }
-        // The key that signed the CRL above an intermediate anchor is not in the file.
+        // If the anchor is an intermediate CA, the key that signed the CRL covering it is not in
+        // the file.
         let chain = IntermediateChain.certificates(in: X509_STORE_CTX_get0_chain(verification))
         let signerErrors = [X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER, X509_V_ERR_CRL_SIGNATURE_FAILURE]
         return Int(depth) == chain.count - 1 && signerErrors.contains(error)

@@ -2,10 +2,10 @@ import Base
 
 /// Disconnects clients whose certificates a reload has revoked.
 ///
-/// Verifying a chain takes some hundred microseconds, so the loop walks its connection table in
+/// Verifying a chain takes a few hundred microseconds, so the loop walks its connection table in
 /// slices. A timer carries the index at which the next slice starts.
 extension EventLoop {
-    /// Chains that are verified, and connections that are looked at, in one slice.
+    /// The maximum number of chains verified, and of connections examined, in one slice.
     private static var verificationsPerSlice: Int { 16 }
     private static var connectionsPerSlice: Int32 { 4_096 }
 
@@ -26,7 +26,7 @@ extension EventLoop {
             at: now + .milliseconds(1), token: UInt64(index), kind: TimerKind.certificates.rawValue)
     }
 
-    /// Ends the connection if its listener no longer accepts its certificate.
+    /// Closes the connection if its listener no longer accepts its certificate.
     func recheckCertificate(_ index: Int32) -> TLSEngine.Recheck {
         let record = table[index]
         guard !record.pointee.flags.contains(.outgoing),

@@ -1,14 +1,14 @@
 import Base
 
-/// The stage of a connection that is sealed: the engine's place in the loop.
+/// The TLS pipeline stage, which connects `TLSEngine` to the loop.
 ///
 /// ```
-///  output chain:  sealed, being sent -> sealed -> plain -> plain        before a flush
-///                 sealed, being sent -> sealed -> sealed                after
+///   output chain:  encrypted, being sent -> encrypted -> plain -> plain        before a flush
+///                  encrypted, being sent -> encrypted -> encrypted             after
 /// ```
-/// No sealed segment ever stands behind a plain one.
+/// Invariant: an encrypted segment never follows a plaintext segment.
 extension EventLoop {
-    /// Sealed bytes that go into one block of output.
+    /// The number of encrypted bytes to collect in one output block.
     private static var sealedBlockMax: Int { 256 * 1024 }
 
     func beginHandshake(_ index: Int32, _ arrival: Int32) {
@@ -22,7 +22,7 @@ extension EventLoop {
         tls.setArrival(slot, arrival)
     }
 
-    /// A connection that we opened: our hello goes out.
+    /// Starts the handshake of an outgoing connection and queues the ClientHello.
     func greetServer(_ index: Int32, _ departure: Departure) {
         let record = table[index]
         record.pointee.stage = .handshake
@@ -46,11 +46,11 @@ extension EventLoop {
         switch event {
         case .none, .closed: break
         case .established:
-            // A reload may have come during the handshake.
+            // The trust settings may have been reloaded during the handshake.
             if case .refused = recheckCertificate(index) { return bytes.count }
             enterSealed(index)
         case .failed(let reason):
-            // The alert is sent, and the peer is given time to read it.
+            // Send the alert and give the peer time to read it.
             record.pointee.flags.insert(.lingers)
             doom(index, .handshakeFailed("TLS: " + reason), flush: true)
             return bytes.count
@@ -75,13 +75,14 @@ extension EventLoop {
         announce(index, arrival: arrival)
     }
 
-    /// Replaces the plain part of the output chain by what TLS makes of it.
+    /// Replaces the plaintext part of the output chain with its encrypted form.
     func sealOutput(_ index: Int32) {
         guard !sealPlain(table[index]) else { return }
         doom(index, .handshakeFailed("TLS: cannot encrypt output"), flush: false)
     }
 
-    /// False if the session cannot send any more: what it has not sealed is dropped.
+    /// Encrypts the plaintext segments. Returns false if the session can no longer send, in which
+    /// case the unencrypted bytes are dropped.
     private func sealPlain(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         guard record.pointee.outputTail >= 0,
             !segments[pointer: record.pointee.outputTail].pointee.isSealed
@@ -102,8 +103,8 @@ extension EventLoop {
         return isSealed
     }
 
-    /// Seals bytes a block's worth at a time: what the engine holds for the peer is bounded, and a
-    /// large payload is one segment.
+    /// Encrypts one block's worth of bytes at a time. A large payload is a single segment, and the
+    /// engine's output buffer is bounded.
     private func sealParts(
         _ bytes: UnsafeRawBufferPointer, _ record: UnsafeMutablePointer<ConnectionRecord>
     ) -> Bool {
@@ -118,7 +119,7 @@ extension EventLoop {
         return true
     }
 
-    /// Cuts the chain behind its sealed part and returns the first plain segment.
+    /// Splits the chain after its encrypted part and returns the first plaintext segment.
     private func detachPlain(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int32 {
         var last: Int32 = -1
         var next = record.pointee.outputHead
@@ -135,8 +136,9 @@ extension EventLoop {
         return next
     }
 
-    /// Moves what the engine has said by itself while it read (an alert, a handshake) in front of
-    /// the plain part, whose end may be claimed; false if it is nothing.
+    /// Queues the output that the engine produced while reading (an alert or handshake data). It is
+    /// inserted before the plaintext part, whose last segment may be claimed. Returns false if
+    /// there is no such output.
     private func takeResponse(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         guard tls.output.count > 0 else { return false }
         let tail = record.pointee.outputTail
@@ -149,8 +151,8 @@ extension EventLoop {
         return isTaken
     }
 
-    /// Moves what the engine has produced to the end of the chain, which has no plain part; false
-    /// if it is nothing.
+    /// Appends the engine's output to the chain, which must have no plaintext part. Returns false
+    /// if there is no output.
     private func takeSealed(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         guard let start = tls.output.baseAddress, tls.output.count > 0 else {
             return false
@@ -166,7 +168,7 @@ extension EventLoop {
                 base: base, start: 0, end: Int32(count), capacity: Int32(count), next: -1,
                 spare: -1, isOwner: true, isSealed: true, shared: 0))
         record.pointee.outputCount += count
-        // Sealed output is longer than it was plain.
+        // Encryption makes the output longer, so it may cross the high watermark.
         if record.pointee.outputCount > options.outputHigh {
             record.pointee.flags.insert(.aboveHigh)
         }
@@ -181,8 +183,8 @@ extension EventLoop {
         }
     }
 
-    /// Tells the peer that nothing follows, behind all output. A session that has failed seals no
-    /// more: its alert is the last that the peer gets.
+    /// Queues close_notify after all other output. A failed session encrypts nothing more, so its
+    /// alert is the last thing that the peer receives.
     func sayFarewell(_ index: Int32) {
         let record = table[index]
         _ = sealPlain(record)
@@ -194,22 +196,23 @@ extension EventLoop {
         tls.close(table[index].pointee.stageSlot)
     }
 
-    // MARK: For the handler
+    // MARK: Handler queries
 
-    /// The certificate that the peer has proved to own; nil if it showed none, or is not sealed.
+    /// The certificate that the peer has proved it owns. Nil if the peer presented none or the
+    /// connection does not use TLS.
     package func peerCertificate(of connection: ConnectionID) -> PeerCertificate? {
         guard let record = table.find(connection), record.pointee.stage == .sealed
         else { return nil }
         return tls.peerCertificate(record.pointee.stageSlot)
     }
 
-    /// What the handshake of a sealed connection has agreed on.
+    /// The parameters negotiated in a TLS connection's handshake.
     package func tlsAgreement(of connection: ConnectionID) -> TLSAgreement? {
         guard let record = table.find(connection), record.pointee.stage == .sealed
         else { return nil }
         return tls.agreement(record.pointee.stageSlot)
     }
 
-    /// What TLS has done on this loop.
+    /// This loop's TLS counters.
     package var tlsCounters: TLSCounters { tls.counters }
 }

@@ -2,9 +2,10 @@ import COpenSSL
 
 /// The CA certificates between a client's certificate and its trust anchor.
 ///
-/// A session ticket holds the client's own certificate only, and a client that resumes sends none.
-/// So the chain travels in the ticket's application data, as one DER certificate after the other.
-/// Bounded by `TLSServerOptions.chainDepthMax`. Used within one call on one loop.
+/// A session ticket holds only the client's own certificate, and a resuming client sends no
+/// certificates. The chain is therefore stored in the ticket's application data, as concatenated
+/// DER certificates. Bounded by `TLSServerOptions.chainDepthMax`. An instance is used within one
+/// call on one loop.
 final class IntermediateChain {
     /// OpenSSL's stack of the certificates; it holds one reference to each.
     let stack: OpaquePointer?
@@ -18,7 +19,7 @@ final class IntermediateChain {
         }
     }
 
-    /// The chain that `store` has put into a session.
+    /// Reads the chain that `store` saved in a session.
     init(session: OpaquePointer?) {
         stack = OPENSSL_sk_new_null()
         var data: UnsafeMutableRawPointer?
@@ -39,13 +40,13 @@ final class IntermediateChain {
         OPENSSL_sk_free(stack)
     }
 
-    /// Takes over the reference.
+    /// Takes ownership of the caller's reference.
     private func add(_ certificate: OpaquePointer) {
         if OPENSSL_sk_push(stack, UnsafeRawPointer(certificate)) <= 0 { X509_free(certificate) }
     }
 
-    /// Puts the chain that the handshake verified into its session. A resumed session keeps the
-    /// chain that it has. False if memory is short.
+    /// Saves the chain that the handshake verified in the connection's session. A resumed session
+    /// keeps its existing chain. Returns false if memory runs out.
     static func store(of connection: OpaquePointer) -> Bool {
         let chain = certificates(in: SSL_get0_verified_chain(connection)).dropFirst().dropLast()
         if chain.isEmpty { return true }
@@ -57,7 +58,7 @@ final class IntermediateChain {
         return SSL_SESSION_set1_ticket_appdata(SSL_get_session(connection), bytes, bytes.count) == 1
     }
 
-    /// The members of one of OpenSSL's stacks, without new references.
+    /// Returns the elements of an OpenSSL stack without retaining them.
     static func certificates(in stack: OpaquePointer?) -> [OpaquePointer] {
         (0..<max(OPENSSL_sk_num(stack), 0)).compactMap {
             OpaquePointer(OPENSSL_sk_value(stack, $0))

@@ -1,8 +1,8 @@
 import Base
 import COpenSSL
 
-/// The certificate that a peer has proved to own, for authentication. A copy, free of the
-/// connection.
+/// The certificate that a peer has proved it owns, for use in authentication. It is a copy that
+/// does not depend on the connection.
 package struct PeerCertificate: Equatable, Sendable {
     /// The whole certificate in DER.
     package let der: [UInt8]
@@ -10,10 +10,11 @@ package struct PeerCertificate: Equatable, Sendable {
     package let fingerprint: String
     /// The last common name of the subject; nil if there is none or it holds a null character.
     package let commonName: String?
-    /// The last organisation and unit of the subject, likewise.
+    /// The subject's last organization and organizational unit, with the same rules as
+    /// `commonName`.
     package let organization: String?
     package let organizationalUnit: String?
-    /// The subject as RFC 2253 writes it, for example `CN=sensor 7,O=Example`.
+    /// The subject in RFC 2253 format, for example `CN=sensor 7,O=Example`.
     package let subject: String
     package let issuer: String
     /// Serial number in lower-case hexadecimal digits.
@@ -24,7 +25,8 @@ package struct PeerCertificate: Equatable, Sendable {
     package let uris: [String]
     package let addresses: [IPAddress]
 
-    /// Nil if OpenSSL cannot encode the certificate it has just verified: out of memory.
+    /// Returns nil if OpenSSL cannot encode the verified certificate, which means that memory ran
+    /// out.
     init?(_ certificate: OpaquePointer) {
         guard let der = Self.der(of: certificate) else { return nil }
         self.der = der
@@ -116,7 +118,7 @@ struct AlternativeNames {
     }
 
     private mutating func add(_ type: Int32, _ bytes: [UInt8]) {
-        // These are IA5 strings: a null character inside is an attempt to deceive.
+        // These are IA5 strings. An embedded null character is a spoofing attempt.
         let text = bytes.contains(0) ? nil : String(validating: bytes, as: UTF8.self)
         switch type {
         case GEN_DNS: text.map { dns.append($0) }

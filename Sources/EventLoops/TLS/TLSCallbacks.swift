@@ -1,9 +1,9 @@
 import COpenSSL
 
-/// Where OpenSSL asks us in a handshake. All run on the loop of the connection, inside a call of
-/// `TLSEngine`.
+/// The callbacks that OpenSSL invokes during a handshake. They all run on the connection's loop,
+/// inside a call to `TLSEngine`.
 enum TLSCallbacks {
-    /// The place of the TLSContext's address in an SSL_CTX.
+    /// The ex_data index under which an SSL_CTX stores the address of its `TLSContext`.
     static let contextIndex: Int32 = CRYPTO_get_ex_new_index(
         CRYPTO_EX_INDEX_SSL_CTX, 0, nil, nil, nil, nil)
 
@@ -11,7 +11,7 @@ enum TLSCallbacks {
         argument.map { Unmanaged<TLSContext>.fromOpaque($0).takeUnretainedValue() }
     }
 
-    /// Chooses the certificate by the name of the server that the client wants.
+    /// Selects the certificate by the server name that the client requested (SNI).
     static let serverName:
         @convention(c) (OpaquePointer?, UnsafeMutablePointer<Int32>?, UnsafeMutableRawPointer?)
             -> Int32 = { session, _, argument in
@@ -26,7 +26,8 @@ enum TLSCallbacks {
                 return SSL_TLSEXT_ERR_OK
             }
 
-    /// Chooses the application protocol: our preference among what the client offers.
+    /// Selects the application protocol (ALPN): the server's most preferred one among those that
+    /// the client offers.
     static let selectProtocol:
         @convention(c) (
             OpaquePointer?, UnsafeMutablePointer<UnsafePointer<UInt8>?>?,
@@ -45,7 +46,8 @@ enum TLSCallbacks {
             guard result == OPENSSL_NPN_NEGOTIATED, let selected, let offered else {
                 return SSL_TLSEXT_ERR_ALERT_FATAL
             }
-            // What was found lies in our list, which may move: name the same bytes of the offer.
+            // `selected` points into the server's list, which may move. Point to the same name in
+            // the client's offer instead.
             chosen.pointee = find(selected, chosenCount.pointee, offered, Int(offeredCount))
             return chosen.pointee == nil ? SSL_TLSEXT_ERR_ALERT_FATAL : SSL_TLSEXT_ERR_OK
         }
@@ -73,8 +75,8 @@ enum TLSCallbacks {
         connection.map(IntermediateChain.store) == true ? 1 : 0
     }
 
-    /// Decides whether a decrypted ticket resumes its session. OpenSSL itself verifies no
-    /// certificate at a resumption. A ticket that is ignored leads to a full handshake.
+    /// Decides whether a decrypted ticket may resume its session. OpenSSL itself does not verify
+    /// certificates on resumption. Ignoring a ticket results in a full handshake.
     static let acceptTicket:
         @convention(c) (
             OpaquePointer?, OpaquePointer?, UnsafePointer<UInt8>?, Int, Int32,
@@ -95,7 +97,7 @@ enum TLSCallbacks {
             return renews ? SSL_TICKET_RETURN_USE_RENEW : SSL_TICKET_RETURN_USE
         }
 
-    /// Seals and opens session tickets.
+    /// Supplies the keys that encrypt and decrypt session tickets.
     static let ticketKey:
         @convention(c) (
             OpaquePointer?, UnsafeMutablePointer<UInt8>?, UnsafeMutablePointer<UInt8>?,

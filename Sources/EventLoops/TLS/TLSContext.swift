@@ -1,41 +1,42 @@
 import Base
 import COpenSSL
 
-/// Everything that connections of one kind share: certificates, trust, limits. Immutable; a reload
-/// makes a new one, and connections keep theirs until they end.
+/// The TLS configuration that a set of connections shares: certificates, trust and limits. It is
+/// immutable. A reload creates a new context, and existing connections keep theirs until they
+/// close.
 ///
 /// ```
-///  SSL_CTX 0   certificates of the first name: for clients that name no server, or an unknown one
-///  SSL_CTX 1   those of another name ...    chosen in the handshake by the name the client wants
+///   SSL_CTX 0   certificates of the first name; the default if SNI is absent or unknown
+///   SSL_CTX 1   certificates of another name ...    selected by SNI during the handshake
 /// ```
-/// Safe to share between loops: OpenSSL counts references to contexts itself and only reads them.
+/// Safe to share between loops, because OpenSSL reference-counts its contexts and only reads them.
 package final class TLSContext: @unchecked Sendable {
-    /// One per set of certificates that serves a name; one in all for a client.
+    /// One SSL_CTX per set of certificates that serves a name. A client context has exactly one.
     let contexts: [OpaquePointer]
     let names: TLSNameTable
     /// Length-prefixed application protocols in order of preference.
     let protocols: [UInt8]
     let ticketKeys: TLSTicketKeys?
-    /// In place of certificates.
+    /// Pre-shared keys, used instead of certificates.
     let sharedKeys: TLSSharedKeys?
-    /// Nil if clients show no certificates.
+    /// Nil if client certificates are not requested.
     let trust: ClientTrust?
     /// See `TLSServerOptions.handshakesMax`.
     let handshakesMax: Int?
     let refusesUnknownNames: Bool
     let isServer: Bool
-    /// What an operator should know although it is no error: certificates that have run out.
+    /// Non-fatal problems to report to the operator, such as expired certificates.
     package let warnings: [String]
     /// When the certificates and revocation lists expire.
     package let expiries: [Expiry]
 
-    /// The end of the validity of one certificate or revocation list.
+    /// The expiry of one certificate or revocation list.
     package struct Expiry: Equatable, Sendable {
         package var path: String
-        /// What expires, as a word for messages.
+        /// The kind of item that expires, as a word for use in messages.
         package var subject: String
         package var at: WallTime
-        /// Days before `at` from which the operator is told.
+        /// How many days before `at` the operator is first warned.
         package var noticeDays: Int
     }
 
@@ -62,8 +63,8 @@ package final class TLSContext: @unchecked Sendable {
         for context in contexts { SSL_CTX_free(context) }
     }
 
-    /// Loads a listener's certificates and trust. `ticketKeys` outlive the context: give a
-    /// reloaded one the same.
+    /// Loads a listener's certificates and trust settings. Pass the same `ticketKeys` on a reload,
+    /// because the keys outlive the context.
     package static func server(
         _ options: TLSServerOptions, ticketKeys: TLSTicketKeys
     ) throws(TLSError) -> TLSContext {
@@ -89,7 +90,7 @@ package final class TLSContext: @unchecked Sendable {
         }
     }
 
-    /// Loads what connections that we open need.
+    /// Loads the context for outgoing connections.
     package static func client(_ options: TLSClientOptions) throws(TLSError) -> TLSContext {
         try checkProtocols(options.protocols)
         var loader = TLSLoader()
@@ -105,9 +106,9 @@ package final class TLSContext: @unchecked Sendable {
         }
     }
 
-    /// Both sides have a secret instead of certificates. The first key is the one that we use where
-    /// we open the connection; where we accept it, any of them will do, so that keys can be changed
-    /// while nodes run.
+    /// Creates a context that authenticates both sides with a pre-shared key instead of
+    /// certificates. Outgoing connections use the first key. Incoming connections may use any of
+    /// the keys, so that keys can be rotated while nodes are running.
     package static func sharing(
         _ keys: [TLSSharedKey], isServer: Bool
     ) throws(TLSError) -> TLSContext {
@@ -121,7 +122,7 @@ package final class TLSContext: @unchecked Sendable {
                 contexts: [context], names: TLSNameTable(), protocols: [], ticketKeys: nil,
                 refusesUnknownNames: false, isServer: isServer, warnings: [], expiries: [],
                 sharedKeys: TLSSharedKeys(keys))
-            // Not retained: as in `installCallbacks`.
+            // Not retained, for the reason given in `installCallbacks`.
             let me = Unmanaged.passUnretained(result).toOpaque()
             SSL_CTX_set_ex_data(context, TLSCallbacks.contextIndex, me)
             return result
@@ -144,7 +145,8 @@ package final class TLSContext: @unchecked Sendable {
     }
 
     private func installCallbacks() {
-        // Not retained: a session holds its TLSContext for as long as OpenSSL can call back.
+        // Not retained, because a session holds its `TLSContext` for as long as OpenSSL can call
+        // back.
         let me = Unmanaged.passUnretained(self).toOpaque()
         for context in contexts {
             apus_tls_on_server_name(context, TLSCallbacks.serverName, me)

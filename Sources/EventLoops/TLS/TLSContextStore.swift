@@ -1,7 +1,7 @@
 import Base
 
-/// The context that new connections of a listener get; swapped at a reload. Locked for a moment
-/// per accepted connection, never on the data path.
+/// Holds the context for a listener's new connections. A reload replaces the context. The lock is
+/// taken briefly for each accepted connection, and never on the data path.
 package final class TLSContextStore: Sendable {
     private let state: Guarded<TLSContext>
 
@@ -9,6 +9,6 @@ package final class TLSContextStore: Sendable {
 
     package var current: TLSContext { state.withLock { $0 } }
 
-    /// Connections accepted from now on get `context`; others keep theirs.
+    /// Makes new connections use `context`. Existing connections keep theirs.
     package func replace(with context: TLSContext) { state.withLock { $0 = context } }
 }

@@ -2,36 +2,40 @@ import Base
 import CLinux
 import COpenSSL
 
-/// TLS of all connections of one loop: bytes in, bytes out, no socket.
+/// Runs TLS for all connections of one loop. It only transforms bytes and never touches a socket.
 ///
 /// ```
-///  receive:  | plain, kept | gap | records ... part of a record |     decrypted in place
-///  output:   handshake, alerts, sealed records: gathered here, taken by the loop after each call
+///   receive:  | buffered plaintext | gap | records ... partial record |     decrypted in place
+///   output:   handshake, alerts, encrypted records: collected here, taken after each call
 /// ```
-/// Only whole records are given to OpenSSL, so a connection that waits in the middle of one holds
-/// its bytes in the loop's own block and none of OpenSSL's 16 KiB buffers; these exist only during
-/// a call. Owned by and confined to a loop. Bounds: `handshakesMax` handshakes at once and
-/// `sharedKeyHandshakesMax` more by shared keys, each with `handshakeBytesMax` of input;
-/// `outputBytesMax` of output per call. Leaves to the loop:
-/// deadlines, sockets, and when to read.
+/// OpenSSL only receives whole records. A connection that is waiting for the rest of a record
+/// therefore keeps its bytes in the loop's own block and holds none of OpenSSL's 16 KiB buffers,
+/// which exist only during a call.
+///
+/// Owned by and confined to one loop. At most `handshakesMax` handshakes run at once, plus
+/// `sharedKeyHandshakesMax` that use pre-shared keys. Each handshake may receive
+/// `handshakeBytesMax` bytes, and each call may produce `outputBytesMax` bytes. The loop handles
+/// timeouts and sockets, and decides when to read.
 package final class TLSEngine {
-    /// Bytes of the largest record that TLS 1.2 allows, header included: what stays raw.
+    /// The size of the largest record that TLS 1.2 allows, including the header. This bounds the
+    /// input that remains undecrypted.
     package static let recordBytesMax = 5 + 16384 + 2048
-    /// Plain bytes of one record.
+    /// The maximum plaintext size of one record.
     private static let plainBytesMax = 16384
 
     private struct Session {
-        /// Nil until the first whole record has come: a silent connection costs nothing.
+        /// Nil until the first whole record has arrived, so that a silent connection costs nothing.
         var ssl: OpaquePointer?
         /// Retained for as long as the session exists.
         let context: Unmanaged<TLSContext>
         var window = PlainWindow()
         var phase = Phase.silent
-        /// Bytes of the handshake received, saturating.
+        /// The number of handshake bytes received, saturating.
         var handshakeBytes: UInt32 = 0
-        /// What is to be announced after the handshake: kept for the loop.
+        /// The slot of the `Arrival` to announce after the handshake. Stored on behalf of the loop.
         var arrival: Int32 = -1
-        /// Bytes that the established session has answered by itself (key updates).
+        /// The number of bytes that the established session has sent as automatic responses (key
+        /// updates).
         var answeredBytes: UInt32 = 0
     }
 
@@ -39,20 +43,20 @@ package final class TLSEngine {
         case silent
         case handshaking
         case established
-        /// The peer has sent close_notify: we may still send.
+        /// The peer has sent close_notify. This side may still send.
         case halfClosed
-        /// Something failed.
+        /// The session has failed.
         case ended
     }
 
     private let pipe: UnsafeMutablePointer<apus_tls_pipe>
     private var sessions = Slab<Session>()
-    /// Where small parts are gathered into one record.
+    /// The buffer in which small writes are coalesced into one record.
     private let gathered: UnsafeMutableRawPointer
     private var gatheredCount = 0
     private let limits: TLSLimits
-    /// Handshakes under way for each listener with a limit of its own. A listener is known by its
-    /// ticket keys, which outlive a reload.
+    /// The number of handshakes in progress for each listener that has its own limit. A listener is
+    /// identified by its ticket keys, which survive a reload.
     private var listenerHandshakes: [ObjectIdentifier: Int] = [:]
     package private(set) var counters = TLSCounters()
 
@@ -65,16 +69,16 @@ package final class TLSEngine {
     }
 
     deinit {
-        // Every session was closed before: sessions refer to the pipe.
+        // All sessions must have been closed by now, because they refer to the pipe.
         free(pipe.pointee.out)
         pipe.deallocate()
         gathered.deallocate()
     }
 
-    // MARK: Life
+    // MARK: Session life cycle
 
-    /// A session for a connection that was accepted, or one that we open to the server
-    /// `serverName` (which its certificate must bear).
+    /// Creates a session for an accepted connection, or for an outgoing connection to `serverName`,
+    /// which the server's certificate must match.
     package func open(
         _ context: TLSContext, serverName: String? = nil, resuming ticket: TLSTicket? = nil
     ) -> Int32? {
@@ -92,7 +96,8 @@ package final class TLSEngine {
         return slot
     }
 
-    /// What the server's certificate must bear: a name, which the hello asks for, or an address.
+    /// Sets the identity that the server's certificate must match: an IP address, or a host name,
+    /// which is also sent as SNI.
     private func expect(_ serverName: String, of ssl: OpaquePointer) {
         if IPAddress(serverName) != nil {
             X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), serverName)
@@ -102,7 +107,8 @@ package final class TLSEngine {
         }
     }
 
-    /// Makes OpenSSL's session; false if it cannot be had.
+    /// Creates the OpenSSL session. Returns false if a handshake limit is reached or the allocation
+    /// fails.
     private func start(_ slot: Int32) -> Bool {
         let session = sessions[pointer: slot]
         let context = session.pointee.context._withUnsafeGuaranteedRef { $0 }
@@ -131,7 +137,8 @@ package final class TLSEngine {
         leaveHandshake(slot)
         let session = sessions.remove(slot)
         if let ssl = session.ssl {
-            // Else OpenSSL takes an end without farewell for an attack and spoils the ticket.
+            // Otherwise OpenSSL treats a close without close_notify as an attack and invalidates
+            // the ticket.
             SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN)
             SSL_free(ssl)
         }
@@ -148,9 +155,9 @@ package final class TLSEngine {
 
     // MARK: Input
 
-    /// Decrypts what can be decrypted of the connection's unconsumed bytes, in place: the first
-    /// `plainCount` are then for the reader, who tells `settle` what was taken. Take `output`
-    /// after every call.
+    /// Decrypts as much of the connection's unconsumed input as possible, in place. The first
+    /// `plainCount` bytes are then plaintext for the caller, which reports how much it consumed to
+    /// `settle`. Take `output` after every call.
     package func receive(
         _ slot: Int32, _ buffer: UnsafeMutableRawBufferPointer
     ) -> TLSEvent {
@@ -169,7 +176,8 @@ package final class TLSEngine {
         if session.pointee.phase == .handshaking { event = shakeHands(slot, whole) }
         let plainBefore = session.pointee.window.plain
         if session.pointee.phase == .established, let end = read(slot, base) {
-            // An end in the bytes that complete the handshake shows in `hasEnded`.
+            // If the same input completes the handshake and ends the session, `hasEnded` reports
+            // the end.
             if event == .none { event = end }
         }
         let plain = Int(session.pointee.window.plain &- plainBefore)
@@ -179,7 +187,8 @@ package final class TLSEngine {
         return checkResponses(slot, event)
     }
 
-    /// A peer could ask for one key update after the other and never read the answers.
+    /// Limits automatic responses. A peer could otherwise request endless key updates without
+    /// reading the responses.
     private func checkResponses(_ slot: Int32, _ event: TLSEvent) -> TLSEvent {
         guard event == .none, sessions[pointer: slot].pointee.phase == .established else {
             return event
@@ -193,8 +202,8 @@ package final class TLSEngine {
 
     private static let busy = "too many TLS handshakes at once"
 
-    /// Bytes of whole records at the front. Bytes that begin no record count as whole, so that
-    /// OpenSSL says what is wrong with them.
+    /// Returns the length of the complete records at the start of `bytes`. Bytes that cannot start
+    /// a record count as complete, so that OpenSSL reports what is wrong with them.
     static func wholeRecords(_ bytes: UnsafeRawBufferPointer) -> Int {
         var offset = 0
         while bytes.count - offset >= 5 {
@@ -202,7 +211,7 @@ package final class TLSEngine {
             if bytes.count - offset < count { break }
             offset += count
         }
-        // Fewer than five bytes that can begin no record are not waited for either.
+        // Do not wait for a full five-byte header if the first byte cannot start a record.
         if offset == 0, bytes.count > 0, !(20...24).contains(bytes[0]) { return bytes.count }
         return offset
     }
@@ -214,7 +223,7 @@ package final class TLSEngine {
         return count
     }
 
-    /// Starts our side of a connection that we opened: the first bytes are in `output`.
+    /// Starts the handshake of an outgoing connection. The first bytes to send are in `output`.
     package func connect(_ slot: Int32) -> TLSEvent {
         ERR_clear_error()
         return shakeHands(slot, 0)
@@ -238,7 +247,8 @@ package final class TLSEngine {
         return fail(slot, reason(slot))
     }
 
-    /// Reads all that was given, moving plain bytes down behind those kept. Nil: all read.
+    /// Decrypts all pending input and appends the plaintext to the buffered plaintext. Returns nil
+    /// if everything was read, or else the event that ended the session.
     private func read(_ slot: Int32, _ base: UnsafeMutableRawPointer) -> TLSEvent? {
         let session = sessions[pointer: slot]
         let ssl = session.pointee.ssl
@@ -250,7 +260,7 @@ package final class TLSEngine {
             let rest = UnsafeRawBufferPointer(start: next, count: pipe.pointee.in_count)
             let record = pending > 0 ? 0 : (rest.count >= 5 ? Self.recordCount(rest, 0) : nil)
             let target = base + Int(session.pointee.window.plain)
-            // A record's plain bytes end before the record did, so nothing unread is overwritten.
+            // The plaintext ends before the end of its record, so no unread input is overwritten.
             let room = UnsafeRawPointer(next) + (record ?? rest.count) - UnsafeRawPointer(target)
             let count = SSL_read(ssl, target, Int32(clamping: room))
             if count > 0 {
@@ -268,25 +278,27 @@ package final class TLSEngine {
         }
     }
 
-    /// Whether nothing more will come: closed by the peer, or failed.
+    /// Whether no more input will arrive, because the peer closed the session or the session
+    /// failed.
     package func hasEnded(_ slot: Int32) -> Bool {
         let phase = sessions[pointer: slot].pointee.phase
         return phase == .ended || phase == .halfClosed
     }
 
-    /// Bytes at the front of the buffer that are ready for the reader.
+    /// The number of plaintext bytes that are ready at the start of the buffer.
     package func plainCount(_ slot: Int32) -> Int {
         Int(sessions[pointer: slot].pointee.window.plain)
     }
 
-    /// The reader took `consumed` plain bytes. Returns how many bytes to drop from the front.
+    /// Records that the caller consumed `consumed` plaintext bytes. Returns how many bytes to drop
+    /// from the front of the buffer.
     package func settle(
         _ slot: Int32, _ buffer: UnsafeMutableRawBufferPointer, consumed: Int
     ) -> Int {
         sessions[pointer: slot].pointee.window.settle(buffer, consumed: consumed)
     }
 
-    // MARK: Kept for the loop
+    // MARK: State stored for the loop
 
     package func arrival(_ slot: Int32) -> Int32 { sessions[pointer: slot].pointee.arrival }
 
@@ -296,12 +308,13 @@ package final class TLSEngine {
 
     // MARK: Output
 
-    /// What the last calls produced for the peer; valid until the next call.
+    /// The bytes that the preceding calls produced for the peer. Valid until the next call.
     package var output: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: pipe.pointee.out, count: pipe.pointee.out_count)
     }
 
-    /// The loop has taken `output`. A large buffer is given back, so that one burst does not stay.
+    /// Clears `output` after the loop has taken it. A large buffer is freed, so that one spike does
+    /// not hold memory permanently.
     package func clearOutput() {
         pipe.pointee.out_count = 0
         guard pipe.pointee.out_capacity > limits.outputBytesKept else { return }
@@ -310,8 +323,8 @@ package final class TLSEngine {
         pipe.pointee.out_capacity = 0
     }
 
-    /// Seals bytes for the peer. Small parts wait for others to share a record with: `finish` ends
-    /// the batch. False if the session cannot send any more.
+    /// Encrypts bytes for the peer. Small writes are coalesced into one record until `finish` ends
+    /// the batch. Returns false if the session can no longer send.
     package func seal(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Bool {
         if gatheredCount + bytes.count > Self.plainBytesMax {
             guard finish(slot) else { return false }
@@ -324,7 +337,7 @@ package final class TLSEngine {
         return true
     }
 
-    /// Ends a batch of sealing.
+    /// Ends a batch of writes by encrypting the coalesced bytes.
     package func finish(_ slot: Int32) -> Bool {
         guard gatheredCount > 0 else { return true }
         defer { gatheredCount = 0 }
@@ -348,7 +361,7 @@ package final class TLSEngine {
         return true
     }
 
-    /// Tells the peer that nothing more will come.
+    /// Sends close_notify to the peer.
     package func shutDown(_ slot: Int32) {
         let session = sessions[pointer: slot]
         guard let ssl = session.pointee.ssl, SSL_is_init_finished(ssl) == 1,
@@ -358,7 +371,7 @@ package final class TLSEngine {
         SSL_shutdown(ssl)
     }
 
-    // MARK: Faults
+    // MARK: Errors
 
     private func fail(_ slot: Int32, _ reason: String) -> TLSEvent {
         if sessions[pointer: slot].pointee.phase != .established { counters.failed += 1 }
@@ -367,7 +380,7 @@ package final class TLSEngine {
         return .failed(reason)
     }
 
-    /// What OpenSSL has against the peer, in words.
+    /// Returns OpenSSL's reason for the failure as text.
     private func reason(_ slot: Int32) -> String {
         defer { ERR_clear_error() }
         let error = ERR_peek_error()
@@ -381,9 +394,9 @@ package final class TLSEngine {
         return String(cString: text)
     }
 
-    // MARK: What was agreed
+    // MARK: Negotiated parameters
 
-    /// The certificate that the peer has proved to own, if it showed one.
+    /// The certificate that the peer has proved it owns, if it presented one.
     package func peerCertificate(_ slot: Int32) -> PeerCertificate? {
         guard let ssl = sessions[pointer: slot].pointee.ssl,
             let certificate = SSL_get1_peer_certificate(ssl)
@@ -394,14 +407,15 @@ package final class TLSEngine {
 
     /// The result of checking an established session against a reloaded context.
     package enum Recheck: Equatable {
-        /// The client showed no certificate, or CAs and CRLs are the same as at the handshake.
+        /// The client presented no certificate, or the CAs and CRLs have not changed since the
+        /// handshake.
         case notNeeded
         case accepted
         case refused(String)
     }
 
-    /// Verifies the client's certificate against the CAs and CRLs of `current`. Dates do not count:
-    /// a CRL that is renewed late must not disconnect every client.
+    /// Verifies the client's certificate against the CAs and CRLs of `current`. Validity dates are
+    /// ignored, because a CRL that is renewed late must not disconnect every client.
     package func recheck(_ slot: Int32, against current: TLSContext) -> Recheck {
         let session = sessions[pointer: slot].pointee
         guard let trust = current.trust, let ssl = session.ssl,
@@ -413,8 +427,8 @@ package final class TLSEngine {
         return refusal.map { .refused("certificate refused after a reload: " + $0) } ?? .accepted
     }
 
-    /// What lets a client's next handshake with the same server be short: take it after bytes of
-    /// the server have been read.
+    /// Returns a ticket with which a client can resume its session with the same server. Call this
+    /// after data from the server has been read.
     package func ticket(_ slot: Int32) -> TLSTicket? {
         guard let session = SSL_get1_session(sessions[pointer: slot].pointee.ssl) else {
             return nil

@@ -2,64 +2,69 @@ import COpenSSL
 
 /// What happened to a session while bytes were received.
 package enum TLSEvent: Equatable, Sendable {
-    /// Nothing to tell; there may be plain bytes.
+    /// No state change. Plaintext may be available.
     case none
-    /// The handshake is complete; there may be plain bytes already.
+    /// The handshake is complete. Plaintext may already be available.
     case established
-    /// The peer says that nothing more will come.
+    /// The peer has sent close_notify.
     case closed
-    /// The session is over: send what `output` holds (an alert) and close. In our own words or
-    /// OpenSSL's, never the peer's.
+    /// The session has failed. The caller must send the alert in `output` and close the connection.
+    /// The text comes from Apus or OpenSSL, never from the peer.
     case failed(String)
 }
 
-/// What the two sides of a session have agreed on.
+/// The negotiated parameters of a session.
 package struct TLSAgreement: Equatable, Sendable {
-    /// As OpenSSL writes it: `TLSv1.3`.
+    /// In OpenSSL's notation, for example `TLSv1.3`.
     package let version: String
     package let cipher: String
     /// Nil if none was negotiated.
     package let applicationProtocol: String?
-    /// The name of the server that the client asked for.
+    /// The server name that the client requested (SNI).
     package let serverName: String?
-    /// True if a session ticket made the handshake short.
+    /// True if the session was resumed with a ticket.
     package let isResumed: Bool
 }
 
-/// Bounds of TLS on one loop.
+/// The TLS limits of one loop.
 package struct TLSLimits: Sendable {
-    /// Handshakes under way; more are refused.
+    /// The maximum number of concurrent handshakes. Further handshakes are rejected.
     package var handshakesMax = 1024
-    /// Handshakes by a shared key that have room besides: a crowd of clients keeps no node away.
+    /// Additional concurrent handshakes allowed for pre-shared keys, so that a flood of clients
+    /// cannot lock out other nodes.
     package var sharedKeyHandshakesMax = 256
-    /// Bytes that one handshake may take from a client: hello and certificates.
+    /// The maximum number of bytes that a client may send in one handshake (hello and
+    /// certificates).
     package var handshakeBytesMax = 128 * 1024
-    /// Bytes that a session may send unasked by us in its life: answers to key updates.
+    /// The maximum number of bytes that a session may send over its lifetime as automatic responses
+    /// to key updates.
     package var answeredBytesMax: UInt32 = 64 * 1024
-    /// Sealed bytes that one call may produce.
+    /// The maximum number of encrypted bytes that one call may produce.
     package var outputBytesMax = 64 << 20
-    /// Memory for sealed bytes that is kept between calls.
+    /// The largest output buffer that is kept between calls.
     package var outputBytesKept = 256 * 1024
 
     package init() {}
 }
 
-/// What the TLS engine of a loop has done since its start.
+/// The counters of a loop's TLS engine since it started.
 package struct TLSCounters: Equatable, Sendable {
-    /// Sessions open, and how many of them are in the handshake.
+    /// The number of open sessions, and how many of them are handshaking.
     package internal(set) var sessions = 0
     package internal(set) var handshaking = 0
-    /// Handshakes completed, how many of them by a ticket, and handshakes that failed.
+    /// The number of completed handshakes, how many of them resumed a session, and the number of
+    /// failed handshakes.
     package internal(set) var handshakes = 0
     package internal(set) var resumed = 0
     package internal(set) var failed = 0
 }
 
-/// A client's memory of a session, to resume it. Lives as long as its owner wants to reconnect.
+/// A client's saved session, used for resumption. Its owner keeps it for as long as it may
+/// reconnect.
 package final class TLSTicket {
     let session: OpaquePointer
 
-    /// Takes over the reference.
+    /// Takes ownership of the caller's reference.
     init(_ session: OpaquePointer) { self.session = session }
 
     deinit { SSL_SESSION_free(session) }

@@ -3,7 +3,8 @@ import COpenSSL
 
 /// A PEM file, read once. Its errors name the file and a remedy.
 struct TLSFile {
-    /// Bytes of one file: certificates and keys are small, revocation lists may be long.
+    /// The maximum file size in bytes. Certificates and keys are small, but revocation lists may be
+    /// large.
     static let bytesMax = 16 << 20
 
     let path: String
@@ -38,7 +39,7 @@ struct TLSFile {
     func key(password: String?) throws(TLSError) -> OpaquePointer {
         let key = withMemory { memory in
             (password ?? "").withCString {
-                // Without a callback OpenSSL takes the user argument for the password.
+                // Without a callback, OpenSSL uses the user argument as the password.
                 PEM_read_bio_PrivateKey(memory, nil, nil, UnsafeMutableRawPointer(mutating: $0))
             }
         }
@@ -52,7 +53,7 @@ struct TLSFile {
             remedy: "put its password in the listener's keyPasswordFile")
     }
 
-    /// Every block with this label, or an error: a CA or a CRL is never dropped silently.
+    /// Returns every block with this label, or throws. A CA or a CRL is never dropped silently.
     private func blocks(
         _ label: String, named name: String, free: (OpaquePointer) -> Void,
         read: (OpaquePointer?) -> OpaquePointer?
@@ -100,11 +101,11 @@ struct TLSFile {
 }
 
 extension WallTime {
-    /// A date of a certificate or a revocation list.
+    /// Converts a date from a certificate or a revocation list.
     init?(_ time: UnsafePointer<ASN1_TIME>?) {
         var days: Int32 = 0
         var seconds: Int32 = 0
-        // A missing first time stands for now.
+        // A nil start time means the current time.
         guard let time, ASN1_TIME_diff(&days, &seconds, nil, time) == 1 else { return nil }
         let left = Int64(days) * 86_400 + Int64(seconds)
         let end = Int64(clamping: System.wallTime.milliseconds) + left * 1_000

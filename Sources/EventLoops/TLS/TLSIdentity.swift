@@ -2,14 +2,15 @@ import Base
 import CLinux
 import COpenSSL
 
-/// One of our own certificates with its chain and private key. Lives while contexts are built.
+/// One of this node's certificates, with its chain and private key. It exists only while contexts
+/// are being built.
 final class TLSIdentity {
     private static let remedy = "specify a PEM file with the certificate first, then its chain"
-    /// Days before the end of a certificate from which its expiry is reported.
+    /// How many days before a certificate expires its expiry is first reported.
     private static let noticeDays = 30
 
     private let files: TLSCertificateFiles
-    /// Never empty; our own certificate is the first.
+    /// Never empty. The leaf certificate comes first.
     private let certificates: [OpaquePointer]
     private var key: OpaquePointer?
 
@@ -38,7 +39,8 @@ final class TLSIdentity {
     /// RSA, EC and so on. A context holds one certificate of each type.
     var keyType: Int32 { EVP_PKEY_get_base_id(key) }
 
-    /// The DNS names, or else the common name, which old clients look at. Never empty.
+    /// The certificate's DNS names or, if it has none, its common name, which old clients check.
+    /// Never empty.
     var names: [String] {
         let names = AlternativeNames(certificates[0]).dns
         let found = names.isEmpty ? [PeerCertificate(certificates[0])?.commonName ?? ""] : names

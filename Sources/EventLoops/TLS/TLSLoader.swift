@@ -1,14 +1,14 @@
 import Base
 import COpenSSL
 
-/// Builds OpenSSL's contexts from files, checking everything that can be checked before the first
-/// client comes.
+/// Builds OpenSSL contexts from files, and validates as much as possible before the first client
+/// connects.
 struct TLSLoader {
     private(set) var names = TLSNameTable()
     private(set) var warnings: [String] = []
     private(set) var expiries: [TLSContext.Expiry] = []
     private(set) var trust: ClientTrust?
-    /// Made so far; freed by `discard` if a later step fails.
+    /// The contexts created so far. `discard` frees them if a later step fails.
     private var contexts: [OpaquePointer] = []
 
     mutating func discard() {
@@ -18,7 +18,8 @@ struct TLSLoader {
 
     // MARK: Servers
 
-    /// One context for each set of certificates that serves a name; the first is the default.
+    /// Builds one context for each set of certificates that serves a name. The first context is the
+    /// default.
     mutating func servers(_ options: TLSServerOptions) throws(TLSError) -> [OpaquePointer] {
         trust = try ClientTrust.load(options)
         var identities: [TLSIdentity] = []
@@ -37,8 +38,8 @@ struct TLSLoader {
         return contexts
     }
 
-    /// Gives each name the first certificate of every key type that lists it, and enters the names
-    /// in `names`. Returns the distinct groups, as indices into `identities`.
+    /// Assigns to each name the first certificate of every key type that lists the name, and adds
+    /// the names to `names`. Returns the distinct groups, as indices into `identities`.
     private mutating func group(_ identities: [TLSIdentity]) -> [[Int]] {
         let listed = identities.map(\.names)
         var members: [String: [Int]] = [:]
@@ -79,7 +80,7 @@ struct TLSLoader {
         return context
     }
 
-    // Macros with casts, which Swift does not import.
+    // OpenSSL defines these as macros with casts, which Swift does not import.
     private static let noRenegotiation: UInt64 = 1 << 30
     private static let noCompression: UInt64 = 1 << 17
     private static let serverPreference: UInt64 = 1 << 22
@@ -107,7 +108,7 @@ struct TLSLoader {
     private func setLimits(_ context: OpaquePointer, _ options: TLSServerOptions) {
         SSL_CTX_set_verify_depth(context, Int32(clamping: options.chainDepthMax))
         apus_tls_set_chain_bytes_max(context, options.chainBytesMax)
-        // One ticket is enough for a device; OpenSSL would send two.
+        // One ticket is enough for a device. By default, OpenSSL sends two.
         SSL_CTX_set_num_tickets(context, 1)
     }
 
@@ -145,7 +146,8 @@ struct TLSLoader {
 
     // MARK: Shared keys
 
-    /// A context that knows no certificate and trusts none: only a shared key opens it.
+    /// Builds a context that has no certificate and trusts none, so that only a pre-shared key can
+    /// authenticate a peer.
     mutating func sharing(isServer: Bool) throws(TLSError) -> OpaquePointer {
         let method = isServer ? TLS_server_method() : TLS_client_method()
         let context = try make(method, .v1_3)
@@ -157,14 +159,15 @@ struct TLSLoader {
             SSL_CTX_set_num_tickets(context, 0)
             SSL_CTX_set_psk_find_session_callback(context, TLSSharedKeys.find)
         } else {
-            // A server without the key could show a certificate instead: nobody is trusted.
+            // A server without the key could present a certificate instead. Verification against
+            // the empty trust store rejects it.
             SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil)
             SSL_CTX_set_psk_use_session_callback(context, TLSSharedKeys.use)
         }
         return context
     }
 
-    // MARK: Faults
+    // MARK: Errors
 
     static func failure(_ problem: String, _ remedy: String) -> TLSError {
         failure("", problem, remedy)

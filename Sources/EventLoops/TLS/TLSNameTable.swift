@@ -1,14 +1,14 @@
-/// Which certificate serves which server name.
+/// Maps server names (SNI) to certificates.
 ///
-/// Exact names win over wildcards, earlier certificates over later ones. A wildcard stands for
-/// exactly one label, the first: `*.example.org` serves `a.example.org`, neither `example.org`
-/// nor `a.b.example.org`.
+/// Exact names take precedence over wildcards, and earlier certificates over later ones. A wildcard
+/// matches exactly one label, the first: `*.example.org` matches `a.example.org`, but neither
+/// `example.org` nor `a.b.example.org`.
 struct TLSNameTable: Equatable {
     private var exact: [String: Int] = [:]
-    /// Keyed by what follows `*`, with its dot.
+    /// Keyed by the suffix after `*`, including its leading dot.
     private var wildcards: [String: Int] = [:]
 
-    /// `name` as it stands in a certificate.
+    /// Adds `name`, written as it appears in a certificate.
     mutating func add(_ name: String, index: Int) {
         let name = Self.normalized(name)
         if name.hasPrefix("*.") {
@@ -19,7 +19,7 @@ struct TLSNameTable: Equatable {
         }
     }
 
-    /// The certificate for the name that a client asks for, or nil.
+    /// Returns the index of the certificate for the name that a client requested, or nil.
     func index(for name: String) -> Int? {
         let name = Self.normalized(name)
         if let index = exact[name] { return index }

@@ -1,24 +1,24 @@
-/// The oldest version of TLS that a context speaks.
+/// A TLS protocol version, such as the minimum that a context supports.
 package enum TLSVersion: String, CaseIterable, Sendable {
     case v1_2 = "1.2"
     case v1_3 = "1.3"
 }
 
-/// Whether clients show a certificate.
+/// Whether clients must present a certificate.
 package enum ClientCertificates: String, CaseIterable, Sendable {
     case none
-    /// Asked for; one that is shown must be valid.
+    /// A certificate is requested but not required. If the client presents one, it must be valid.
     case optional
     case required
 }
 
 /// A certificate, its chain and its key.
 package struct TLSCertificateFiles: Hashable, Sendable {
-    /// PEM: the certificate first, then the chain up to the root, which may be left out.
+    /// The path of a PEM file with the certificate first, then its chain. The root may be omitted.
     package var chain: String
-    /// PEM.
+    /// The path of the PEM private key.
     package var key: String
-    /// Opens an encrypted key.
+    /// The password of an encrypted key.
     package var keyPassword: String?
 
     package init(chain: String, key: String, keyPassword: String? = nil) {
@@ -28,32 +28,35 @@ package struct TLSCertificateFiles: Hashable, Sendable {
     }
 }
 
-/// TLS of a listener: which certificates it shows, which it asks for, and its limits.
+/// A listener's TLS options: the certificates that it presents, the client certificates that it
+/// requests, and its limits.
 package struct TLSServerOptions: Hashable, Sendable {
-    /// The first is shown to clients that name no server, or one that nobody knows here.
+    /// The first certificate is presented to clients that send no server name or an unknown one.
     package var certificates: [TLSCertificateFiles]
     package var minimumVersion = TLSVersion.v1_2
     /// OpenSSL's cipher list for TLS 1.2; nil for its default.
     package var ciphers: String?
     /// OpenSSL's cipher suites for TLS 1.3; nil for its default.
     package var cipherSuites: String?
-    /// Application protocols in order of preference. A client that offers others only is refused;
-    /// one that offers none is served. Empty: the extension is ignored.
+    /// The application protocols (ALPN) in order of preference. A client that offers only other
+    /// protocols is rejected. A client that offers none is accepted. If the list is empty, the
+    /// extension is ignored.
     package var protocols: [String]
     package var clientCertificates = ClientCertificates.none
-    /// PEM: who may have signed clients' certificates.
+    /// The path of a PEM file with the CAs that may sign client certificates.
     package var clientAuthorities: String?
-    /// PEM: certificates that were revoked. If any is given, each issuer of a client's own
-    /// certificate needs one. None may have expired.
+    /// The paths of PEM revocation lists (CRLs). If any is given, every CA that directly issues
+    /// client certificates needs one. None of them may be expired.
     package var revocationLists: [String] = []
-    /// Certificates between a client's own and the authority's.
+    /// The maximum number of certificates between a client's certificate and the CA's.
     package var chainDepthMax = 4
-    /// Bytes of a client's certificates together.
+    /// The maximum total size of a client's certificates in bytes.
     package var chainBytesMax = 16 * 1024
-    /// Whether a client that names a server unknown here is refused instead of served with the
+    /// Whether to reject a client that requests an unknown server name, instead of presenting the
     /// first certificate.
     package var refusesUnknownNames = false
-    /// Concurrent handshakes of this listener on one loop; nil leaves it to `TLSLimits`.
+    /// The maximum number of concurrent handshakes for this listener on one loop. If nil, only
+    /// `TLSLimits` applies.
     package var handshakesMax: Int?
 
     package init(certificates: [TLSCertificateFiles], protocols: [String] = ["mqtt"]) {
@@ -62,25 +65,26 @@ package struct TLSServerOptions: Hashable, Sendable {
     }
 }
 
-/// TLS of a connection that we open: links, the load harness, tests.
+/// The TLS options of an outgoing connection. Used by cluster links, the load harness and tests.
 package struct TLSClientOptions: Hashable, Sendable {
-    /// PEM: who may have signed the server's certificate; nil trusts the system's authorities.
+    /// The path of a PEM file with the CAs that may sign the server's certificate, or nil to trust
+    /// the system's CAs.
     package var authorities: String?
-    /// Our own certificate, if the server asks.
+    /// The client certificate to present if the server requests one.
     package var certificate: TLSCertificateFiles?
     package var minimumVersion = TLSVersion.v1_2
-    /// The newest version offered; nil for the newest there is.
+    /// The highest version to offer, or nil for the highest available.
     package var maximumVersion: TLSVersion?
     package var protocols: [String] = []
-    /// False takes any certificate: for load harnesses only.
+    /// If false, any server certificate is accepted. For load harnesses only.
     package var verifiesServer = true
 
     package init(authorities: String? = nil) { self.authorities = authorities }
 }
 
-/// Why TLS could not be set up: for the operator, naming file and remedy.
+/// Why TLS could not be set up. The text is for the operator and names the file and the remedy.
 package struct TLSError: Error, Equatable, CustomStringConvertible {
-    /// The file that is wrong; empty if it is an option.
+    /// The invalid file, or an empty string if the problem is an option.
     package let file: String
     package let problem: String
     package let remedy: String

@@ -1,10 +1,11 @@
 import Base
 import COpenSSL
 
-/// A secret that both sides have in place of certificates: an external pre-shared key of TLS 1.3
-/// (RFC 8446, 4.2.11). Each proves that it has it; recorded traffic stays closed if it leaks later.
+/// A TLS 1.3 external pre-shared key (RFC 8446, 4.2.11), which both sides hold instead of
+/// certificates. Each side proves that it has the key. Connections have forward secrecy: recorded
+/// traffic cannot be decrypted if the key leaks later.
 ///
-/// The identity is sent openly, and only says which key is meant.
+/// The identity is sent in plaintext and only indicates which key to use.
 package struct TLSSharedKey: Sendable {
     package static let secretByteCount = 32
     package static let identityBytesMax = 64
@@ -12,7 +13,7 @@ package struct TLSSharedKey: Sendable {
     let identity: [UInt8]
     let secret: [UInt8]
 
-    /// The secret must be as unpredictable as it is long: never a password.
+    /// The secret must be fully random. Never use a password.
     package init(identity: [UInt8], secret: [UInt8]) {
         invariant(
             secret.count == Self.secretByteCount && !identity.isEmpty
@@ -23,10 +24,11 @@ package struct TLSSharedKey: Sendable {
     }
 }
 
-/// The keys of a context, where OpenSSL can refer to them for as long as the context lives.
+/// Holds a context's pre-shared keys in memory that OpenSSL can refer to for the context's
+/// lifetime.
 final class TLSSharedKeys {
     private let keys: [TLSSharedKey]
-    /// The first key's, for our own hello.
+    /// The first key's identity, which is sent in the ClientHello.
     private let identity: UnsafeMutableBufferPointer<UInt8>
 
     init(_ keys: [TLSSharedKey]) {
@@ -37,7 +39,7 @@ final class TLSSharedKeys {
 
     deinit { identity.deallocate() }
 
-    /// The session that stands for a key; OpenSSL frees it.
+    /// Creates the session object that represents a key. OpenSSL frees it.
     private static func session(_ key: TLSSharedKey, _ ssl: OpaquePointer?) -> OpaquePointer? {
         // TLS_AES_128_GCM_SHA256, whose hash the key is used with.
         guard let session = SSL_SESSION_new(), let cipher = SSL_CIPHER_find(ssl, [0x13, 0x01]),
@@ -54,7 +56,7 @@ final class TLSSharedKeys {
         }
     }
 
-    /// Our hello names the first key.
+    /// The client callback, which offers the first key in the ClientHello.
     static let use:
         @convention(c) (
             OpaquePointer?, OpaquePointer?, UnsafeMutablePointer<UnsafePointer<UInt8>?>?,
@@ -69,7 +71,8 @@ final class TLSSharedKeys {
             return 1
         }
 
-    /// A client names a key: one that we have not ends the handshake, for want of a certificate.
+    /// The server callback, which looks up the key that a client offers. With an unknown key, the
+    /// handshake fails because the server has no certificate to fall back on.
     static let find:
         @convention(c) (
             OpaquePointer?, UnsafePointer<UInt8>?, Int, UnsafeMutablePointer<OpaquePointer?>?

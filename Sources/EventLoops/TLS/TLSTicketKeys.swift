@@ -1,16 +1,16 @@
 import Base
 import COpenSSL
 
-/// The keys under which session tickets are sealed: shared by all loops, and by a context and the
-/// one that replaces it at a reload, so that a client resumes on whatever loop it lands.
+/// The keys that encrypt session tickets. They are shared by all loops, so that a client can resume
+/// on any loop, and they carry over to the new context on a reload.
 ///
 /// ```
-///  current (seals and opens) -> previous (opens) -> oldest (opens) -> forgotten
+///   current (encrypts, decrypts) -> previous (decrypts) -> oldest (decrypts) -> discarded
 /// ```
-/// Rotated at the first use after `period`, which bounds how long a stolen key is of use. Locked
-/// for a moment in handshakes, never on the data path.
+/// The keys are rotated on the first use after `period`, which limits how long a stolen key is
+/// useful. The lock is taken briefly during handshakes, and never on the data path.
 package final class TLSTicketKeys: Sendable {
-    /// Keys that still open tickets.
+    /// The number of keys that can still decrypt tickets.
     private static let keysMax = 3
 
     struct Key {
@@ -26,7 +26,7 @@ package final class TLSTicketKeys: Sendable {
     }
 
     private struct State {
-        /// The current one first.
+        /// The current key comes first.
         var keys: [Key]
         var rotatedAt: Instant
     }
@@ -34,13 +34,13 @@ package final class TLSTicketKeys: Sendable {
     private let state: Guarded<State>
     private let period: Duration
 
-    /// Keys that are rotated after each `period` of use.
+    /// Creates keys that are rotated after each `period` of use.
     package init(period: Duration = .seconds(8 * 3600)) {
         self.period = period
         state = Guarded(State(keys: [Key()], rotatedAt: System.now))
     }
 
-    /// A new current key; the oldest is forgotten.
+    /// Generates a new current key and discards the oldest.
     package func rotate() {
         state.withLock { Self.rotate(&$0, System.now) }
     }
@@ -50,7 +50,7 @@ package final class TLSTicketKeys: Sendable {
         state.rotatedAt = now
     }
 
-    /// The key that seals new tickets.
+    /// The key that encrypts new tickets.
     var current: Key {
         state.withLock { state in
             let now = System.now
@@ -59,7 +59,7 @@ package final class TLSTicketKeys: Sendable {
         }
     }
 
-    /// The key of this name, and whether it is the current one.
+    /// Returns the key with this name, and whether it is the current key.
     func find(_ name: UnsafeBufferPointer<UInt8>) -> (key: Key, isCurrent: Bool)? {
         state.withLock { state in
             guard let index = state.keys.firstIndex(where: { $0.name.elementsEqual(name) }) else {
@@ -69,8 +69,9 @@ package final class TLSTicketKeys: Sendable {
         }
     }
 
-    /// What OpenSSL's ticket callback asks: sets up the ciphers for a ticket. Returns 1, 2 to have
-    /// a new ticket issued as well, 0 for an unknown key and -1 for a failure.
+    /// Implements OpenSSL's ticket key callback by setting up the cipher and MAC for a ticket.
+    /// Returns 1 on success, 2 on success if a new ticket should also be issued, 0 for an unknown
+    /// key and -1 on failure.
     func prepare(
         name: UnsafeMutablePointer<UInt8>, vector: UnsafeMutablePointer<UInt8>,
         cipher: OpaquePointer, mac: OpaquePointer, seals: Bool

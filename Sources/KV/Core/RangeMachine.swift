@@ -1,99 +1,108 @@
 import Base
 
-/// The state machine that a range replicates: what Dist, Inbox and Retain are.
+/// The state machine that a range replicates. Dist, Inbox and Retain implement it.
 ///
-/// Owned by the worker loop on which the replica is homed; every call comes on that loop (or from
-/// the simulator). A machine is a pure function of its committed commands: no clock, no chance, no
-/// socket, no waiting. It keeps its index in memory and hands what must survive to
-/// `MachineOutput.writes`; values that it does not keep in memory are asked for with `read` and
-/// arrive in `completeRead`, in a later turn.
+/// Owned by the replica's home worker; every call is made on that loop (or by the simulator). A
+/// machine is a pure function of its committed commands: it uses no clock, randomness or socket,
+/// and never blocks. It keeps its index in memory and writes durable state to
+/// `MachineOutput.writes`. Values that it does not keep in memory are requested with `read` and
+/// arrive in `completeRead` in a later turn.
 ///
-/// Two kinds of state, kept apart:
-/// - replicated: changed only by `apply` and `applyDue`, equal on all replicas at an index;
-/// - volatile: leader's or node's own knowledge (owners, credits, who has acknowledged a patch),
-///   changed by `query` and `receive`, lost with leadership, never part of a result of `apply`.
+/// A machine keeps two kinds of state separate:
+/// - Replicated state is changed only by `apply` and `applyDue`, and is equal on all replicas at
+///   the same index.
+/// - Volatile state is known only to the leader or to this node (owners, credits, patch
+///   acknowledgements). It is changed by `query` and `receive`, is lost when leadership changes,
+///   and never affects a result of `apply`.
 package protocol RangeMachine: AnyObject {
-    /// Applies one committed user command. The result is written to `output.result`; it must be a
-    /// function of replicated state and arguments alone, since a repeat is answered from the
-    /// lane's ring. Commands were encoded by this release or a neighbouring one; bytes that cannot
-    /// be understood are answered with a refusal, never trapped on.
+    /// Applies one committed command and writes its result to `output.result`. The result must
+    /// depend only on replicated state and the arguments, because a retry is answered from the
+    /// lane's ring of results. The command was encoded by this release or an adjacent one. A
+    /// command that cannot be parsed must produce an error result, never a trap.
     func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput)
 
-    /// Carries out what is due at `position.time` (expiry, wills), in bounded slices: a machine
-    /// that has more to do keeps `nextDue` at or before that time.
+    /// Performs the work that is due at `position.time` (expiry, wills), in bounded slices. A
+    /// machine with work left keeps `nextDue` at or before that time.
     func applyDue(at position: ApplyPosition, output: MachineOutput)
 
-    /// When `applyDue` is next wanted, in range time; the leader's host then proposes it.
+    /// The range time at which `applyDue` should next run. The leader's host proposes it then.
     var nextDue: WallTime { get }
 
-    /// A node's lives up to `epoch` are over: what its connections, routes and members held here is
-    /// let go, as if each had been lost. At once or, where that is much, in slices by `applyDue`.
+    /// Fences a node's epochs up to `epoch`: releases everything that its connections, routes and
+    /// group members held here, as if each had been lost. Large amounts are released in slices by
+    /// `applyDue`.
     func fence(
         _ node: NodeID, through epoch: LivenessEpoch, at position: ApplyPosition,
         output: MachineOutput)
 
-    /// A life of a node begins: of use to the machine of the `system` range alone.
+    /// Starts a new epoch of a node. Only the machine of the `system` range uses this.
     func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput)
 
-    /// Answers a read: `output.response(ticket)`, at once or in any later call.
+    /// Serves a read-only query by calling `output.response(ticket)`, in this call or any later
+    /// one.
     func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput)
 
-    /// A message from a place that is neither a command nor a question: credit, an acknowledged
-    /// patch, a released owner. Changes volatile state only.
+    /// Handles a message that is neither a command nor a query: credit, a patch acknowledgement or
+    /// a released owner. Changes volatile state only.
     func receive(
         _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput)
 
-    /// Values that were asked for with `output.read`; nil where the key is absent.
+    /// Delivers the values requested with `output.read`. A value is nil if its key is absent.
     func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput)
 
-    /// The replica became leader at this position, or stopped being it (nil). A new leader starts
-    /// with empty volatile state.
+    /// The replica became leader at `position`, or lost leadership if `position` is nil. A new
+    /// leader starts with empty volatile state.
     func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput)
 
-    /// The range's id and boundaries: said when the host takes the machine in, and after every
+    /// Sets the range's ID and boundaries. Called when the host adds the machine, and after every
     /// split or merge.
     func rangeChanged(_ descriptor: RangeDescriptor)
 
-    /// Rebuilds the index from one stored pair, in key order, before anything else is called.
+    /// Rebuilds the index from one stored key-value pair. Called in key order, before any other
+    /// method.
     func load(key: RawSpan, value: RawSpan)
 
-    /// Replicated state that no stored pair shows: kept beside them, and handed back by
-    /// `load(summary:)` before the pairs. At most `RangeLimits.summaryBytesMax`.
+    /// Replicated state that cannot be derived from the stored pairs. It is stored alongside them
+    /// and passed to `load(summary:)` before the pairs are loaded. At most
+    /// `RangeLimits.summaryBytesMax`.
     var summary: [UInt8] { get }
     func load(summary: RawSpan)
 
-    /// The nearest key at or after `key` where this machine may be cut: between sessions, filters
-    /// or topics, never inside one. Nil if there is none.
+    /// The nearest key at or after `key` at which this machine can be split: between sessions,
+    /// filters or topics, never inside one. Nil if there is none.
     func splitKey(near key: [UInt8]) -> [UInt8]?
 
-    /// The replica goes from its worker, or another one takes its place: what it has counted in the
-    /// worker's `UsageLedger` is taken back. Nothing is applied afterwards.
+    /// Subtracts everything that the machine has counted in the worker's `UsageLedger`. Called when
+    /// the replica is removed from its worker or replaced. Nothing is applied afterwards.
     func takeBackUsage()
 
-    /// What it has counted there, for nodes that have no replica.
+    /// The usage that the machine has counted in the `UsageLedger`, to report to nodes without a
+    /// replica.
     var holdings: [UsageLedger.Holding] { get }
 
-    /// A key in the middle of this machine's load, already normalised; nil if it cannot be cut.
+    /// A valid split key in the middle of this machine's load, or nil if the machine cannot be
+    /// split.
     var middleKey: [UInt8]? { get }
 
-    /// False while a replica finishes by itself what the log has begun (copies after a cut): its
-    /// state is not written to disk before, and no range of its worker is cut again.
+    /// False while the replica is still finishing, outside the log, work that an entry started
+    /// (copying after a split). Until then its state is not checkpointed, and no range on its
+    /// worker is split again.
     var isWhole: Bool { get }
 
-    /// Moves everything at and behind `key` into a new machine. Replicated state is cut exactly;
-    /// volatile state goes with its keys or is rebuilt.
+    /// Moves everything at and after `key` into a new machine. Replicated state is divided exactly.
+    /// Volatile state moves with its keys or is rebuilt.
     ///
-    /// The new machine leads at once if this one does: `leadershipChanged` is not called for it.
-    /// Outstanding reads stay with this machine; an answer to a question asked before the cut, by
-    /// whichever half, is turned into `stale boundary` and asked again; answers held back stay with
-    /// this machine and its release numbers.
+    /// If this machine is the leader, the new one is too, and `leadershipChanged` is not called for
+    /// it. Outstanding reads stay with this machine. If either half responds to a query received
+    /// before the split, the response is turned into `stale boundary` and the client retries. Held
+    /// responses stay with this machine and its release numbers.
     func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine
 }
 
 extension RangeMachine {
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
-    /// Nothing, for machines that count nothing.
+    /// Does nothing by default, for machines that count no usage.
     package func takeBackUsage() {}
     package var holdings: [UsageLedger.Holding] { [] }
     package var isWhole: Bool { true }
@@ -102,26 +111,27 @@ extension RangeMachine {
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput
     ) {}
-    /// Nothing, for machines that know of no node.
+    /// Does nothing by default, for machines that keep no per-node state.
     package func fence(
         _ node: NodeID, through epoch: LivenessEpoch, at position: ApplyPosition,
         output: MachineOutput
     ) {}
 }
 
-/// Where in its range's log a command stands.
+/// The position of a command in its range's log.
 package struct ApplyPosition: Sendable {
-    /// Number of the item, over all entries of the range; rises by one with every item.
+    /// The item's number, counted over all entries of the range. Increases by one with every item.
     package var index: UInt64
-    /// Place of the command in its batch, from 0: with the index, what tells commands apart.
+    /// The command's position in its batch, from 0. Together with `index` it identifies the
+    /// command.
     package var ordinal: UInt32 = 0
-    /// The range's time: the largest leader's time seen in the log. Never goes back.
+    /// The range time: the largest leader timestamp in the log so far. Never decreases.
     package var time: WallTime
-    /// Term of the leader that proposed it; owner epochs start above `term << 32`.
+    /// The term of the leader that proposed the command. Owner epochs start above `term << 32`.
     package var term: UInt64
-    /// Whether this replica leads: only then may messages leave it.
+    /// Whether this replica is the leader. Only the leader may send messages.
     package var isLeader: Bool
-    /// The life of the node that the command comes from.
+    /// The epoch of the node that proposed the command.
     package var epoch = LivenessEpoch(1)
 
     package init(index: UInt64, time: WallTime, term: UInt64, isLeader: Bool) {
@@ -132,50 +142,51 @@ package struct ApplyPosition: Sendable {
     }
 }
 
-/// Names an open question, so that its answer may come in a later call.
+/// Identifies a pending query, so that the machine can respond in a later call.
 package struct QueryTicket: Hashable, Sendable {
     package var rawValue: UInt64
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// What a machine wants done, collected during one call and carried out by the range host.
+/// The effects that a machine requests during one call. The range host executes them afterwards.
 ///
 /// One object per host, reused; the host empties it after each call.
 package final class MachineOutput {
     /// The result of `apply`, for the proposer and the lane's ring. At most
     /// `RangeLimits.resultBytesMax`.
     package var result = ByteWriter(capacity: 256)
-    /// Puts and deletes of this call, persisted with the applied index.
+    /// The puts and deletes of this call. They are persisted together with the applied index.
     package var writes = WriteBatch()
-    /// Messages to places; the host drops them on a replica that does not lead, except those of
+    /// Outgoing messages. The host drops them on a replica that is not the leader, except for the
     /// kinds that every replica sends to the workers of its own node (`MessageKind.isLocal`).
     package let sendBuffer: SendBuffer
-    /// Set by `apply`: the answer waits until `release(through:)` reaches this number (a route is
-    /// answered only when every loop has seen it). The result itself is kept in the lane at once.
+    /// Set by `apply` to hold the response until `release(through:)` reaches this number. For
+    /// example, a route change is acknowledged only after every loop has seen it. The result itself
+    /// is stored in the lane immediately.
     package var holdResponseUntil: UInt64?
     /// Highest number released so far in this call.
     package private(set) var releasedThrough: UInt64?
-    /// Answers given in this call: ticket and range of `responseBytes`.
+    /// The query responses produced in this call: each ticket with its range in `responseBytes`.
     package private(set) var responses: [(ticket: QueryTicket, bytes: ByteRange)] = []
     package private(set) var responseBytes = ByteWriter(capacity: 1024)
-    /// Reads asked for in this call.
+    /// The reads requested in this call.
     package private(set) var reads: [(token: UInt64, keys: [[UInt8]])] = []
 
     package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 
-    /// Answers a question; the body is written by `write`.
+    /// Responds to a query. `write` appends the body.
     package func respond(_ ticket: QueryTicket, _ write: (inout ByteWriter) -> Void) {
         let start = responseBytes.count
         write(&responseBytes)
         responses.append((ticket, ByteRange(offset: start, count: responseBytes.count - start)))
     }
 
-    /// Lets every held answer with a number up to `number` go.
+    /// Releases every held response whose number is at most `number`.
     package func release(through number: UInt64) {
         releasedThrough = max(releasedThrough ?? 0, number)
     }
 
-    /// Asks for stored values; they arrive in `completeRead` with the same token.
+    /// Requests stored values. They arrive in `completeRead` with the same token.
     package func read(_ token: UInt64, keys: [[UInt8]]) {
         reads.append((token, keys))
     }

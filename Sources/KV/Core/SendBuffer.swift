@@ -1,77 +1,82 @@
 import Base
 
-/// Everything that travels between places (workers of this and of other nodes), by kind.
+/// The kinds of message exchanged between workers, on this node or on different nodes.
 ///
-/// The number is part of the wire format (Docs/FORMATS.md); numbers are never reused. 42 is taken.
-/// 60 is taken: in frames of that kind the links of two loops of a node speak to each other, and
-/// take them out before anyone else reads the mail.
+/// The raw value is part of the wire format (Docs/FORMATS.md) and is never reused. 42 is reserved.
+/// Kind 60 is used by the link endpoints of a node's loops to talk to each other; they remove those
+/// frames before anything else reads the mail.
 package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Worker to range leader: a batch of commands in a lane.
     case proposal = 1
-    /// Range host to worker: results of a batch, or why not.
+    /// Range host to worker: the results of a batch, or the reason it was rejected.
     case proposalResponse = 2
-    /// Worker to a replica: a question.
+    /// Worker to a replica: a read-only query.
     case query = 3
     case queryResponse = 4
     /// Range host to every worker of its node: the range map has changed.
     case rangeMap = 5
-    /// Replica that matches topics to the range leader: asks for its lease to go on.
+    /// Replica that matches topics to the range leader: a request to renew its read lease.
     case leaseRequest = 6
     /// Range leader to that replica: the lease is granted.
     case leaseGrant = 7
-    /// Home of a replica to the place that orders its log, and back: see `ConsensusMessages`.
+    /// Between a replica's home worker and the cluster loop: see `ConsensusMessages`.
     case entryProposal = 8
     case entryCommitted = 9
     case entryRefused = 10
     case leadership = 11
     case entriesCovered = 12
     case replicaOpened = 13
-    /// One node's consensus to another's: a message of a range's group.
+    /// Cluster loop to cluster loop: a Raft message of one range's group.
     case raft = 14
-    /// One node's consensus to another's: it lives.
+    /// Cluster loop to cluster loop: a node heartbeat.
     case nodeAlive = 15
 
     /// Dist replica to every worker of its own node: a route was added or removed.
     case routePatch = 16
-    /// Worker to the dist replica: patches up to a number are in force here.
+    /// Worker to the dist replica: this worker has applied all patches up to a number.
     case routePatchApplied = 17
-    /// Home of a replica to the place that orders its log, and back: may questions be answered?
+    /// Between a replica's home worker and the cluster loop: a Raft read-index request and its
+    /// response.
     case readRequest = 18
     case readPermit = 19
-    /// One node's consensus to another's: a piece of a range's snapshot, and what becomes of it.
+    /// Cluster loop to cluster loop: one part of a range's snapshot, and the receiver's status
+    /// reply.
     case snapshotPart = 20
     case snapshotStatus = 21
-    /// One node's consensus to another's: is a replica still a member? And: it is no more.
+    /// Cluster loop to cluster loop: a query whether a replica is still a member, and the notice
+    /// that it has been removed.
     case replicaQuery = 22
     case replicaGone = 23
-    /// Home of a leader to the place that orders its log: who is to replicate the range.
+    /// Leader's home worker to the cluster loop: the desired replica set of the range.
     case reconfigureRequest = 24
-    /// Between the place that orders a range's log and the range's home: see `SnapshotMessages`.
+    /// Between the cluster loop and a range's home worker: see `SnapshotMessages`.
     case checkpointRequest = 25
     case snapshotReady = 26
     case snapshotUnused = 27
     case replicaRemoved = 28
     case replicaStopped = 29
     case replicaForgotten = 30
-    /// The place that orders the log of `system`, to the home of its leader: nobody hears a node.
-    /// Home of a new leader to the place that orders its log: a living node does not answer.
+    /// Cluster loop to the home worker of the `system` leader: a node has stopped sending
+    /// heartbeats. New leader's home worker to the cluster loop: a live node does not respond.
     case nodeSilent = 31
 
-    /// Inbox leader to an owner: entries of a stored session's queue.
+    /// Inbox leader to an owner: entries from a persistent session's queue.
     case inboxPush = 32
     /// Owner to inbox leader: credit granted, and the cursor.
     case inboxCredit = 33
     /// Inbox leader to a worker of its node: a message of an outbox (QoS 2, will) to fan out.
     case outboxReady = 34
-    /// Inbox leader to an owner: another connection takes the client id; close.
+    /// Inbox leader to an owner: another connection is taking over the client ID, so close this
+    /// one.
     case ownerEvict = 35
     /// Owner to inbox leader: the client id is free (evicted, or the connection ended).
     case ownerReleased = 36
     /// Inbox leader to a member: a message of a group's inbox, leased to it.
     case groupPush = 37
-    /// Worker to inbox leader: QoS 0 for stored sessions, unlogged; the body of an insert command.
+    /// Worker to inbox leader: QoS 0 messages for persistent sessions, which bypass the log. The
+    /// body is that of an insert command.
     case inboxUnlogged = 38
-    /// Inbox leader to a worker of its node: route changes to carry out in dist.
+    /// Inbox leader to a worker of its node: route changes to apply in dist.
     case intentReady = 39
     /// Inbox leader to a worker of its node: queued messages were dropped, by session and reason.
     case inboxDropped = 40
@@ -84,26 +89,27 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case ownerResyncRequest = 44
     /// Worker to new inbox leader: all of its connections are announced.
     case ownerResyncDone = 45
-    /// Home of a dist replica to every worker of its own node: until when its patches hold.
+    /// Home worker of a dist replica to every worker of its node: the time until which its patches
+    /// are valid.
     case routeLease = 46
-    /// Replica of the `system` range to every loop of its own node, and from node to node: who
-    /// belongs to the cluster and lives.
+    /// Replica of the `system` range to every loop of its node, and from node to node: the node
+    /// registry (membership and liveness).
     case nodeRegistry = 47
 
     /// Worker to worker: messages with the receivers' tokens.
     case delivery = 48
     /// Worker to worker: deliveries up to a number are in their sessions' queues.
     case deliveryDone = 49
-    /// Worker to worker: a delivery to a group's member that has gone or has no room.
+    /// Worker to worker: returns a delivery because the shared group's member has gone or is full.
     case deliveryReturned = 50
-    /// Worker to worker: a delivery takes longer and is acknowledged by a number.
+    /// Worker to worker: a delivery is deferred and will be acknowledged later by its number.
     case deliveryDeferred = 51
     /// Worker to worker: the deferred delivery of that number is in its sessions' queues.
     case deliveryFinished = 52
 
-    /// Worker to worker of another node: a request of the query door for it.
+    /// Worker to a worker of another node: a forwarded admin request.
     case adminRequest = 53
-    /// Worker to the worker that passed a request on: the answer.
+    /// Worker to the worker that forwarded an admin request: the response.
     case adminResponse = 54
 
     /// Inbox leader to a worker: a new entry that the queues of several of its sessions share.
@@ -112,39 +118,41 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case inboxCommand = 56
     /// Worker of a shared group's member to a publisher's worker: the member is busy, or has room.
     case memberRoom = 57
-    /// Inbox leader to the publisher's worker: how the fan-out of an entry ended.
+    /// Inbox leader to the publisher's worker: the outcome of an outbox entry's fan-out.
     case outboxOutcome = 58
 
     /// Range leader to the first worker of other nodes: see `RangeReport`.
     case rangeReport = 64
-    /// That worker to every worker of its node: what the reports say of the range map.
+    /// The first worker to every worker of its node: range map updates taken from those reports.
     case remoteRanges = 65
 
-    /// In mail between loops of a node: what came by a link for another loop. See `LinkEndpoint`.
+    /// Mail between loops of one node: data that arrived on a link for another loop. See
+    /// `LinkEndpoint`.
     case linked = 60
 
-    /// A node that has not founded its cluster yet asks, and hears, how far others are.
+    /// A node that has not bootstrapped its cluster yet exchanges bootstrap status with the others.
     case bootstrap = 61
 
-    /// A node has greeted and said where it listens: to every loop of the node that it greeted.
+    /// To every loop of this node: a peer has announced its listen address in a handshake.
     case nodeMoved = 62
 
-    /// One node's cluster loop to another's: where its gossip is.
+    /// Cluster loop to cluster loop: the sender's gossip address.
     case gossipAddress = 63
 
     /// Recovery of ranges that have lost their majority: see `RecoveryMessage`.
     case recovery = 69
 
-    /// Only a replica that leads heeds it; another one passes it on.
+    /// Whether only the leader handles this kind. Any other replica forwards it.
     package var isForLeader: Bool {
         self == .inboxCredit || self == .groupCredit || self == .ownerReleased
             || self == .inboxUnlogged
     }
 
-    /// Never repeated, and in the order of its author: rather lost than behind a newer one.
+    /// Whether this kind is delivered at most once and in the sender's order. Such a message is
+    /// dropped rather than delivered after a newer one.
     var isOrderedOnce: Bool { self == .inboxUnlogged }
 
-    /// Sent by every replica, leading or not, to workers of its own node.
+    /// Whether every replica, leader or not, sends this kind to the workers of its own node.
     package var isLocal: Bool {
         self == .routePatch || self == .rangeMap || self == .entriesCovered
             || self == .replicaOpened || self == .snapshotUnused || self == .replicaStopped
@@ -152,18 +160,20 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// Messages of one turn, grouped by the place they go to: Core code's only way to be heard.
+/// Buffers the outgoing messages of one turn, grouped by destination. Core code has no other way to
+/// send.
 ///
 /// ```
-///  frame:  length u32 (of what follows) | kind u8 | body
-///  block:  frame frame frame ...          one block per place and turn
+///   frame:  length u32 (of what follows) | kind u8 | body
+///   block:  frame frame frame ...          one block per destination and turn
 /// ```
-/// The shell takes the blocks at the end of a turn: to another worker as one block of mail, to
-/// another node as one write on its link, to itself for the next turn. The order of frames to one
-/// place is the order of sending. Bounded by what a turn may produce.
+/// The shell takes the blocks at the end of a turn. A block for another worker becomes one block of
+/// mail, a block for another node becomes one write on the link, and a block for the same worker is
+/// delivered in the next turn. Frames to one destination keep their sending order. The size is
+/// bounded by what one turn can produce.
 ///
-/// A closure that writes a message, a command or an answer only appends: it calls nothing that
-/// sends, proposes or answers. Debug builds check that.
+/// A closure that writes a message, a command or a response must only append. It must not call
+/// anything that sends, proposes or responds. Debug builds check this.
 package final class SendBuffer {
     /// One destination's block. A class, so that the writer inside never moves.
     package final class Block {
@@ -171,8 +181,8 @@ package final class SendBuffer {
         package var bytes = ByteWriter(capacity: 512)
         init(address: WorkerAddress) { self.address = address }
 
-        /// Hands out whole frames from the front, `most` bytes of them or one longer frame, and
-        /// keeps the rest. True if there is none.
+        /// Passes whole frames from the front to `body` and removes them: at most `most` bytes, or
+        /// a single frame that is longer. Returns true if the block is empty afterwards.
         package func takeFront(_ most: Int, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
             let all = bytes.bytes
             var end = 0
@@ -187,7 +197,7 @@ package final class SendBuffer {
             return bytes.isEmpty
         }
 
-        /// Its bytes have been taken, or are for nobody.
+        /// Clears the block after its bytes have been sent or discarded.
         package func empty() {
             if bytes.count > RangeLimits.keptBytesMax {
                 bytes = ByteWriter(capacity: 512)
@@ -197,18 +207,20 @@ package final class SendBuffer {
         }
     }
 
-    /// Index in `blocks` of each place: few, so a linear look-up behind a one-entry cache.
+    /// One block per destination. There are few, so lookup is a linear search with a one-entry
+    /// cache.
     package private(set) var blocks: [Block] = []
     private var last: Block?
-    /// Something may have been written since `settled`.
+    /// Whether anything may have been written since the last call of `settled`.
     private var isTouched = false
-    /// While a replica applies that does not lead: only local messages (`MessageKind.isLocal`) are
-    /// taken.
+    /// Set while a replica that is not the leader applies entries. Only local messages
+    /// (`MessageKind.isLocal`) are accepted then.
     var isMuted = false
 
     package init() {}
 
-    /// The block for a place; its memory is kept from turn to turn, unless it is large.
+    /// Returns the block for a destination. Its memory is reused across turns unless it has grown
+    /// large.
     package func block(to address: WorkerAddress) -> Block {
         isTouched = true
         if let last, last.address == address { return last }
@@ -222,10 +234,10 @@ package final class SendBuffer {
         return block
     }
 
-    /// Whether any block may hold something; a turn that sent nothing looks no further.
+    /// Whether any block may be non-empty. Lets a turn that sent nothing skip the blocks.
     package var mayHaveMail: Bool { isTouched }
 
-    /// All blocks have been taken and are empty.
+    /// Records that all blocks have been taken and are empty.
     package func settled() { isTouched = false }
 
     /// Sends a message whose body is written by `write`.
@@ -241,8 +253,8 @@ package final class SendBuffer {
         block.bytes.patch(bigEndian: UInt32(block.bytes.count - start - 4), at: start)
     }
 
-    /// Walks the frames of a block. Returns false if the block is damaged; frames before the
-    /// damage have been handed out.
+    /// Calls `body` for each frame of a block. Returns false if the block is malformed; `body` has
+    /// then been called for the frames before the fault.
     package static func forEachFrame(
         in bytes: UnsafeRawBufferPointer, _ body: (MessageKind, RawSpan) -> Void
     ) -> Bool {

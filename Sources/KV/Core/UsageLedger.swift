@@ -1,12 +1,13 @@
 import Base
 
-/// What the tenants hold in the ranges homed on one worker: counted by the machines as commands
-/// are applied, taken by the worker once per turn.
+/// Per-tenant resource usage in the ranges homed on one worker. Machines update it as they apply
+/// commands, and the worker collects the changes once per turn.
 ///
-/// One per worker, shared by its machines; that of a node's first worker also counts the ranges of
-/// other nodes (`RemoteRanges`). Bounded by the tenants that hold something.
+/// There is one ledger per worker, shared by its machines. The ledger of a node's first worker also
+/// counts the ranges hosted on other nodes (`RemoteRanges`). Bounded by the number of tenants with
+/// non-zero usage.
 package final class UsageLedger {
-    /// Amounts of one tenant, or what they have changed by.
+    /// One tenant's usage, or a change in it.
     package struct Amounts: AdditiveArithmetic {
         package var storedSessions = 0
         package var storedBytes = 0
@@ -30,7 +31,7 @@ package final class UsageLedger {
         }
     }
 
-    /// What one tenant has in one range.
+    /// One tenant's usage in one range.
     package struct Holding: Equatable {
         package let tenant: [UInt8]
         package var amounts: Amounts
@@ -41,7 +42,7 @@ package final class UsageLedger {
         }
     }
 
-    /// One tenant's line: machines keep it as long as they hold something of the tenant.
+    /// One tenant's counters. A machine keeps the line for as long as it holds data of that tenant.
     package final class Line {
         package let tenant: [UInt8]
         private unowned let ledger: UsageLedger
@@ -51,7 +52,7 @@ package final class UsageLedger {
                 isChanged = true
             }
         }
-        /// What the worker was last told.
+        /// The amounts last reported to the worker.
         fileprivate var told = Amounts()
         fileprivate var isChanged = false
 
@@ -68,7 +69,7 @@ package final class UsageLedger {
 
     package var isUnchanged: Bool { changed.isEmpty }
 
-    /// The line of a tenant, made with the first call.
+    /// Returns a tenant's line, creating it on first use.
     package func line(of tenant: [UInt8]) -> Line {
         if let line = lines[tenant] { return line }
         let line = Line(tenant, self)
@@ -76,20 +77,21 @@ package final class UsageLedger {
         return line
     }
 
-    /// A further line of a tenant, for a machine that wants to know its own part.
+    /// Returns an additional line for a tenant, for a machine that needs to know its own share.
     package func separateLine(of tenant: [UInt8]) -> Line { Line(tenant, self) }
 
-    /// What a tenant holds, separate lines apart.
+    /// A tenant's usage, excluding separate lines.
     package func amounts(of tenant: [UInt8]) -> Amounts { lines[tenant]?.amounts ?? Amounts() }
 
-    /// Hands out what has changed since the last call.
+    /// Calls `body` with the changes since the last call.
     package func drain(_ body: (_ tenant: [UInt8], _ changes: Amounts) -> Void) {
         for line in changed {
             line.isChanged = false
             let changes = line.amounts - line.told
             line.told = line.amounts
             if changes != Amounts() { body(line.tenant, changes) }
-            // A machine that still has the line may go on with it: changes add up all the same.
+            // A machine that still references the line may keep using it: its changes are still
+            // reported.
             if line.amounts == Amounts(), lines[line.tenant] === line { lines[line.tenant] = nil }
         }
         changed.removeAll(keepingCapacity: true)

@@ -1,6 +1,6 @@
 import Base
 
-/// Puts and deletes in order, as one block of bytes: what one apply changes in the engine.
+/// The ordered puts and deletes of one apply call, encoded as one block of bytes for the engine.
 ///
 /// Layout of an operation: kind u8 (1 put, 2 delete, 3 insert), key length u32, key, and for a put
 /// or an insert value length u32, value.
@@ -11,7 +11,8 @@ package struct WriteBatch: ~Copyable {
 
     package init() {}
 
-    /// Puts a pair whose key has no value: deleting it before it reached a disk leaves no trace.
+    /// Puts a pair whose key is known to have no value. If it is deleted before it reaches the
+    /// disk, no tombstone is needed.
     package mutating func insert(key: RawSpan, value: RawSpan) {
         bytes.append(3)
         bytes.append(lengthPrefixed32: key)

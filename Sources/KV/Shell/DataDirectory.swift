@@ -3,17 +3,18 @@ import Base
 /// The directory that holds all of a node's data, held by one process at a time.
 ///
 /// ```
-///  lock       the process that holds it
-///  format     "apus data 2": which release may open it
-///  identity   cluster, node, and the liveness epoch, which rises with every start
-///  nodes      the nodes of the cluster and where they were last reached; none on a node alone
-///  log/       the entry log        state/      applied state
+///   lock       the ID of the process that holds the directory
+///   format     "apus data 2": determines which releases may open it
+///   identity   cluster, node, and the node epoch, which increases with every start
+///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
+///   log/       the entry log        state/      applied state
 /// ```
-/// Lives as long as the node. Only its owner may enter it, since it holds messages and secrets.
+/// This object lives as long as the node. Only the directory's owner may access it, since it holds
+/// messages and secrets.
 package final class DataDirectory: Sendable {
     /// Which node of which cluster the data belongs to.
     package struct Identity: Equatable, Sendable {
-        /// `none` until the node has joined or founded a cluster.
+        /// `none` until the node has joined or bootstrapped a cluster.
         package var cluster: ClusterID
         package var node: NodeID
         package var epoch: LivenessEpoch
@@ -34,8 +35,8 @@ package final class DataDirectory: Sendable {
     private let shared: Guarded<Identity>
     private let lock: OpenFile
 
-    /// Opens the directory, or makes it for a node with the id `newNode`. The epoch in `identity`
-    /// is this start's own, and was never used before.
+    /// Opens the directory, or creates it for a node with the ID `newNode`. The epoch in `identity`
+    /// is new and has never been used before.
     package init(_ path: String, newNode: NodeID, process: Int32) throws(StoreError) {
         self.path = path
         do throws(FileError) {
@@ -47,7 +48,7 @@ package final class DataDirectory: Sendable {
         lock = try Self.takeLock(path, process: process)
         let format = try Self.checkFormat(path)
         let isNew = format == nil
-        // Before anything is written: it may hold all the room that there is.
+        // Do this before writing anything, because the leftover files may occupy all free space.
         try RocksStateStore.clearIncoming(path + "/state")
         var identity =
             try isNew && !FileBytes.exists(path + "/identity")
@@ -57,8 +58,9 @@ package final class DataDirectory: Sendable {
         try Self.write(identity, path)
         shared = Guarded(identity)
         do throws(FileError) {
-            // Before there is any data: data without a format is not taken for a new directory.
-            // An older format is raised before anything is written that its release cannot read.
+            // Write the format before any data, because data without a format file is not accepted
+            // as a new directory. An older format is upgraded before anything is written that its
+            // release cannot read.
             if format != Self.formatVersion {
                 let text = "apus data \(Self.formatVersion)\n"
                 try FileBytes.replace(path + "/format", with: Array(text.utf8))
@@ -70,8 +72,8 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// Says which cluster the data belongs to, for good once there is any. Refused if it belongs to
-    /// another.
+    /// Sets the cluster that the data belongs to. This is permanent once there is data. Throws if
+    /// the data belongs to another cluster.
     package func join(_ cluster: ClusterID) throws(StoreError) {
         var identity = identity
         if identity.cluster == cluster { return }
@@ -86,7 +88,7 @@ package final class DataDirectory: Sendable {
         shared.withLock { $0.cluster = cluster }
     }
 
-    /// Makes the node another one, as long as it has no data.
+    /// Changes the node ID. Allowed only while the node has no data.
     package func rename(_ node: NodeID) throws(StoreError) {
         var identity = identity
         guard identity.node != node else { return }
@@ -96,15 +98,15 @@ package final class DataDirectory: Sendable {
         shared.withLock { $0.node = node }
     }
 
-    /// Whether ranges were ever written here; also if that cannot be told. A log is enough: its
-    /// state may lie on a volume that is not mounted.
+    /// Whether ranges were ever written here. Also true if that cannot be determined. A log alone
+    /// counts, because the state may be on a volume that is not mounted.
     package var hasState: Bool {
         [statePath, logPath].contains { folder in
             (try? Directory.names(in: folder))?.allSatisfy { $0 == "lost+found" } != true
         }
     }
 
-    /// Begins another life of the node in the same process.
+    /// Starts a new node epoch within the same process.
     package func renewEpoch() throws(StoreError) {
         var identity = identity
         identity.epoch.rawValue += 1
@@ -112,9 +114,10 @@ package final class DataDirectory: Sendable {
         shared.withLock { $0.epoch = identity.epoch }
     }
 
-    // MARK: Where the other nodes are
+    // MARK: Peer addresses
 
-    /// As the last roster had it, so that a start finds them; empty before the first.
+    /// The node addresses from the last node registry, used to find peers at startup. Empty until
+    /// the first is saved.
     package func nodes() throws(StoreError) -> [NodeID: ListenAddress] {
         let file = path + "/nodes"
         guard FileBytes.exists(file) else { return [:] }
@@ -144,7 +147,7 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// Room on the disk: below a watermark, publishes to stored sessions are refused.
+    /// The disk's free space. Below a watermark, publishes to persistent sessions are rejected.
     package func space() throws(StoreError) -> Directory.Space {
         do throws(FileError) {
             return try Directory.space(at: path)
@@ -173,14 +176,15 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// The directory's format, or nil if it is new. Anything else in it must be ours.
+    /// Returns the directory's format version, or nil if it is new. A new directory must contain no
+    /// foreign files.
     private static func checkFormat(_ path: String) throws(StoreError) -> Int? {
         let names: [String]
         let text: String
         do throws(FileError) {
             names = try Directory.names(in: path)
             guard names.contains("format") else {
-                // What the first start of a node may have left if it crashed in the middle of it.
+                // These files may be left over from a crash during the node's first start.
                 let own = ["lock", "identity", "identity.new", "format.new"]
                 if let other = names.first(where: { !own.contains($0) && $0 != "lost+found" }) {
                     throw FileError(
@@ -230,13 +234,14 @@ package final class DataDirectory: Sendable {
 }
 
 extension DataDirectory.Identity {
-    /// Four lines for people and for the next start; the last is the checksum of the others.
+    /// The identity file's contents: four human-readable lines, the last of which is a checksum of
+    /// the others.
     package var text: String {
         let lines = "cluster \(cluster)\nnode \(node.rawValue)\nepoch \(epoch.rawValue)\n"
         return lines + "checksum \(Checksum.crc32c(Array(lines.utf8)))\n"
     }
 
-    /// Nil if anything is not as it was written.
+    /// Parses an identity file. Fails if it differs in any way from what was written.
     package init?(text: String) {
         let words = text.split { $0 == "\n" }.map { $0.split(separator: " ") }
         guard words.count == 4, words.allSatisfy({ $0.count == 2 }), words[0][1].utf8.count == 32,

@@ -1,14 +1,15 @@
 import Base
 
-/// PUBACK, PUBREC, PUBREL and PUBCOMP to bytes.
+/// Encodes PUBACK, PUBREC, PUBREL and PUBCOMP.
 @usableFromInline
 package enum AckEncoding {
-    /// Bytes that a short acknowledgement takes at most.
+    /// The maximum size of an acknowledgement without properties.
     @usableFromInline
     package static var shortSizeMax: Int { 5 }
 
-    /// The hot form: no properties; the reason code is left out when it is success or the version
-    /// has none. Returns its size; `position` has room for `shortSizeMax` bytes.
+    /// The fast path: writes an acknowledgement without properties and returns its size. The reason
+    /// code is omitted if it is success or if the version has none. `position` must have room for
+    /// `shortSizeMax` bytes.
     @inlinable
     package static func write(
         _ type: PacketType, _ version: ProtocolVersion, packetID: UInt16,
@@ -23,17 +24,17 @@ package enum AckEncoding {
         return 5
     }
 
-    /// Bytes of an acknowledgement that says nothing but success.
+    /// The size of a successful acknowledgement without a reason code.
     @usableFromInline
     package static var plainSize: Int { 4 }
 
-    /// Its first two bytes, as they stand in memory.
+    /// Returns the first two bytes of such an acknowledgement, in memory order.
     @inlinable @inline(__always)
     package static func plainPrefix(_ type: PacketType) -> UInt16 {
         UInt16(bigEndian: UInt16(type.rawValue &<< 4 | type.requiredFlags) &<< 8 | 2)
     }
 
-    /// The same into a writer.
+    /// Appends an acknowledgement without properties to a writer.
     @inlinable
     package static func write(
         _ type: PacketType, _ version: ProtocolVersion, packetID: UInt16,
@@ -52,7 +53,8 @@ package enum AckEncoding {
         }
     }
 
-    /// With reason string and user properties, trimmed to `limit`. MQTT 5 only.
+    /// Encodes an MQTT 5 acknowledgement with a reason string and user properties, trimmed to
+    /// `limit` bytes.
     @discardableResult
     package static func encode(
         _ type: PacketType, packetID: UInt16, reasonCode: ReasonCode, reasonString: [UInt8]?,
@@ -78,7 +80,7 @@ package enum AckEncoding {
     }
 }
 
-/// PINGREQ and PINGRESP to bytes.
+/// Encodes PINGREQ and PINGRESP.
 @usableFromInline
 package enum PingEncoding {
     @usableFromInline

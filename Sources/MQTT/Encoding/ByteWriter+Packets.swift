@@ -1,6 +1,6 @@
 import Base
 
-/// The pieces from which the encoders of control packets are made.
+/// Building blocks for the control packet encoders.
 extension ByteWriter {
     mutating func append(variable value: Int) {
         reserve(4)
@@ -12,7 +12,7 @@ extension ByteWriter {
         append(UInt8(truncatingIfNeeded: rest))
     }
 
-    /// Writes the body, then puts its length in front of it.
+    /// Writes the body, then inserts its length before it as a variable byte integer.
     mutating func appendMeasured(_ body: (inout ByteWriter) -> Void) {
         let start = count
         body(&self)
@@ -30,7 +30,7 @@ extension ByteWriter {
         }
     }
 
-    /// A whole packet with the flags that its type requires.
+    /// Appends a whole packet, with the flags that its type requires.
     mutating func appendPacket(_ type: PacketType, _ body: (inout ByteWriter) -> Void) {
         append(type.rawValue << 4 | type.requiredFlags)
         appendMeasured(body)
@@ -51,12 +51,12 @@ extension ByteWriter {
         append(bigEndian: value)
     }
 
-    /// Nothing if the value is absent.
+    /// Appends nothing if the value is nil.
     mutating func appendProperty(_ id: PropertyID, uint32 value: UInt32?) {
         if let value { appendProperty(id, uint32: value) }
     }
 
-    /// Nothing if the value is absent; cut at 65,535 bytes.
+    /// Appends nothing if the value is nil. Truncates the value to 65,535 bytes.
     mutating func appendProperty(_ id: PropertyID, bytes value: [UInt8]?) {
         guard let value else { return }
         append(id.rawValue)
@@ -64,12 +64,12 @@ extension ByteWriter {
     }
 }
 
-/// How an answer is made to fit the receiver's maximum packet size.
+/// Trims a response packet to the receiver's maximum packet size.
 package enum ResponseTrim {
-    /// Encodes with reason string and user properties; if that is longer than `limit`, without the
-    /// reason string; if it still is, without both. Returns false and writes nothing if even that
-    /// does not fit. Every answer that carries them goes through here ([MQTT-3.4.2-2] and its
-    /// like).
+    /// Encodes with the reason string and user properties. If the result exceeds `limit`, retries
+    /// without the reason string, and then without both. Returns false and writes nothing if even
+    /// that does not fit. Every response that carries these properties is encoded here
+    /// ([MQTT-3.4.2-2] and similar statements).
     static func encode(
         limit: Int, reasonString: [UInt8]?, userProperties: UserProperties,
         into writer: inout ByteWriter,

@@ -1,10 +1,10 @@
 import Base
 
 extension Packet {
-    /// Encodes what was decoded, in canonical form: absent where absence means the same, properties
-    /// in the encoder's order. `bytes` is the buffer that the packet was decoded from.
+    /// Re-encodes a decoded packet in canonical form: default values are omitted, and properties
+    /// are in the encoder's order. `bytes` is the buffer that the packet was decoded from.
     ///
-    /// Decoding the result gives an equal packet: what clients, tests and fuzzing rely on.
+    /// Decoding the result gives an equal packet. Clients, tests and fuzzing rely on that.
     package func encode(
         _ bytes: RawSpan, _ version: ProtocolVersion, into writer: inout ByteWriter
     ) {
@@ -43,7 +43,7 @@ extension PublishPacket {
 }
 
 extension UserProperties {
-    /// The user properties of a checked block.
+    /// Extracts the user properties from a validated property block.
     static func read(
         _ block: ByteRange, _ bytes: RawSpan, _ context: PropertyContext
     ) -> UserProperties {
@@ -87,7 +87,7 @@ extension SubscribePacket {
         .read(properties, bytes, .subscribe)
     }
 
-    /// The packet as a value of its own.
+    /// Copies the packet into a value that does not depend on the buffer.
     package func request(_ bytes: RawSpan) -> SubscribeRequest {
         var request = SubscribeRequest(packetID: packetID, entries: [])
         request.subscriptionID = subscriptionID
@@ -107,7 +107,7 @@ extension UnsubscribePacket {
         .read(properties, bytes, .unsubscribe)
     }
 
-    /// The packet as a value of its own.
+    /// Copies the packet into a value that does not depend on the buffer.
     package func request(_ bytes: RawSpan) -> UnsubscribeRequest {
         var request = UnsubscribeRequest(packetID: packetID, filters: [])
         request.userProperties = userProperties(bytes)

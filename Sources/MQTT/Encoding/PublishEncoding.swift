@@ -1,18 +1,19 @@
 import Base
 
-/// The plan of one outgoing PUBLISH: exact sizes first, then bytes straight into reserved memory.
+/// The encoder of one outgoing PUBLISH. It computes the exact sizes first, then writes directly
+/// into reserved memory.
 ///
 /// ```
-///  fixed header | topic, or 0x0000 | packet id, if QoS > 0 | MQTT 5: property length | ...
+///   fixed header | topic, or 0x0000 | packet ID, if QoS > 0 | MQTT 5: property length | ...
 ///
-///  ... expiry | alias | subscription identifiers | forwarded bytes | payload
+///   ... expiry | alias | subscription identifiers | forwarded bytes | payload
 /// ```
-/// A value on the stack; holds no bytes. The caller gives the same parts to `write` whose sizes it
-/// gave to `init`. Header and payload are written apart, so that a large payload can be sent by
-/// reference.
+/// A stack value that holds no bytes. The parts passed to `write` must have the sizes passed to
+/// `init`. The header can be written separately from the payload, so that a large payload can be
+/// sent by reference.
 @usableFromInline
 package struct PublishEncoding: Sendable {
-    /// Topic with its two length bytes; 2 if only an alias is sent.
+    /// The size of the topic including its two length bytes. 2 if only an alias is sent.
     @usableFromInline let topicSize: Int
     @usableFromInline let forwardedSize: Int
     /// Value of the property length field.
@@ -21,24 +22,25 @@ package struct PublishEncoding: Sendable {
     @usableFromInline let remainingLength: Int
     @usableFromInline package let fields: PublishFields
 
-    /// Bytes up to the payload.
+    /// The size of everything before the payload.
     @inlinable
     package var headerSize: Int { totalSize &- payloadSize }
     @usableFromInline
     package let payloadSize: Int
-    /// Bytes of the whole packet: to compare with the client's maximum packet size.
+    /// The size of the whole packet, for comparison with the client's maximum packet size.
     @usableFromInline
     package let totalSize: Int
-    /// Where the packet id stands, for writing it into a shared copy; meaningless with QoS 0.
+    /// The offset of the packet ID, for patching it into a copy of a shared packet. Meaningless for
+    /// QoS 0.
     @inlinable
     package var packetIDOffset: Int {
         1 &+ VariableByteInteger.size(of: remainingLength) &+ topicSize
     }
-    /// Whether the packet can be encoded at all: four bytes of length must do.
+    /// True if the remaining length fits into its four bytes.
     @inlinable
     package var isEncodable: Bool { remainingLength <= VariableByteInteger.maximum }
 
-    /// `topicSize` counts the two length bytes; `forwardedSize` is not read below MQTT 5.
+    /// `topicSize` includes the two length bytes. `forwardedSize` is ignored for MQTT 3.x.
     @inlinable
     package init(
         _ fields: PublishFields, topicSize: Int, forwardedSize: Int, payloadSize: Int,
@@ -66,8 +68,8 @@ package struct PublishEncoding: Sendable {
         totalSize = 1 &+ VariableByteInteger.size(of: remaining) &+ remaining
     }
 
-    /// Writes `headerSize` bytes. `topic` has its two length bytes in front, `topicSize` bytes in
-    /// all; `forwarded` has at least the size given to `init`.
+    /// Writes `headerSize` bytes. `topic` must be `topicSize` bytes long, including its length
+    /// prefix. `forwarded` must have at least the size passed to `init`.
     @inlinable
     package func writeHeader(
         to destination: UnsafeMutableRawPointer, topic: UnsafeRawBufferPointer,
@@ -127,7 +129,7 @@ package struct PublishEncoding: Sendable {
     }
 }
 
-/// The numbers of an outgoing PUBLISH.
+/// The scalar fields of an outgoing PUBLISH.
 @usableFromInline
 package struct PublishFields: Sendable {
     @usableFromInline
@@ -141,10 +143,10 @@ package struct PublishFields: Sendable {
     /// Not written with QoS 0.
     @usableFromInline
     package var packetID: UInt16
-    /// 0 for none. MQTT 5 only, as is the expiry.
+    /// The topic alias, or 0 for none. Written only for MQTT 5, as is `messageExpiry`.
     @usableFromInline
     package var topicAlias: UInt16
-    /// Remaining seconds; nil for none.
+    /// The remaining message expiry in seconds, or nil for none.
     @usableFromInline
     package var messageExpiry: UInt32?
 
@@ -169,8 +171,8 @@ package struct PublishFields: Sendable {
 }
 
 extension PublishEncoding {
-    /// Encodes a PUBLISH from arrays: for clients, tests and rare senders. `topic` is without its
-    /// length and may be empty with an alias. `forwarded` are encoded properties.
+    /// Encodes a PUBLISH from arrays, for clients, tests and slow paths. `topic` has no length
+    /// prefix, and may be empty if an alias is set. `forwarded` holds encoded properties.
     @usableFromInline
     package static func encode(
         _ fields: PublishFields, topic: [UInt8], forwarded: [UInt8], subscriptionIDs: [UInt32],

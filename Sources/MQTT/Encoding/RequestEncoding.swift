@@ -1,7 +1,8 @@
 import Base
 
 extension ConnectPacket {
-    /// Encodes CONNECT. Texts are at most 65,535 bytes; the caller keeps the version's rules.
+    /// Encodes CONNECT. The caller must keep strings within 65,535 bytes and follow the rules of
+    /// the protocol version.
     package func encode(into writer: inout ByteWriter) {
         writer.appendPacket(.connect) { writer in
             let name = version.protocolName
@@ -71,9 +72,9 @@ extension WillMessage {
     }
 }
 
-/// A SUBSCRIBE to be sent: the client's side of `SubscribePacket`.
+/// A SUBSCRIBE to send: the client-side counterpart of `SubscribePacket`.
 package struct SubscribeRequest: Equatable, Sendable {
-    /// A filter and how to subscribe to it.
+    /// A topic filter and its subscription options.
     package struct Entry: Equatable, Sendable {
         package var filter: [UInt8]
         package var options: SubscriptionOptions
@@ -85,7 +86,7 @@ package struct SubscribeRequest: Equatable, Sendable {
     }
 
     package var packetID: UInt16
-    /// 0 for none. MQTT 5 only.
+    /// The subscription identifier, or 0 for none. MQTT 5 only.
     package var subscriptionID: UInt32 = 0
     package var entries: [Entry]
     package var userProperties = UserProperties()
@@ -116,7 +117,7 @@ package struct SubscribeRequest: Equatable, Sendable {
     }
 }
 
-/// An UNSUBSCRIBE to be sent: the client's side of `UnsubscribePacket`.
+/// An UNSUBSCRIBE to send: the client-side counterpart of `UnsubscribePacket`.
 package struct UnsubscribeRequest: Equatable, Sendable {
     package var packetID: UInt16
     package var filters: [[UInt8]]

@@ -32,7 +32,7 @@ extension ConnackPacket {
 }
 
 extension ConnackProperties {
-    /// Everything but reason string and user properties.
+    /// Encodes all properties except the reason string and the user properties.
     fileprivate func encode(into writer: inout ByteWriter) {
         writer.appendProperty(.sessionExpiryInterval, uint32: sessionExpiryInterval)
         if receiveMaximum != 65_535 {
@@ -67,8 +67,8 @@ extension ConnackProperties {
 }
 
 extension SubackPacket {
-    /// Encodes as SUBACK (or UNSUBACK if `type` says so), trimmed to `limit`. Below MQTT 5 every
-    /// failure of a SUBACK is 0x80 and an UNSUBACK carries no codes.
+    /// Encodes a SUBACK or an UNSUBACK, depending on `type`, trimmed to `limit` bytes. In MQTT 3.x,
+    /// every SUBACK failure is 0x80 and UNSUBACK carries no codes.
     @discardableResult
     package func encode(
         _ type: PacketType, _ version: ProtocolVersion, limit: Int,
@@ -98,7 +98,8 @@ extension SubackPacket {
 }
 
 extension DisconnectPacket {
-    /// Encodes, trimmed to `limit`. Below MQTT 5 only a client sends DISCONNECT, and empty.
+    /// Encodes the packet, trimmed to `limit` bytes. In MQTT 3.x only clients send DISCONNECT, and
+    /// it has no body.
     @discardableResult
     package func encode(
         _ version: ProtocolVersion, limit: Int, into writer: inout ByteWriter
@@ -127,7 +128,7 @@ extension DisconnectPacket {
 }
 
 extension AuthPacket {
-    /// Encodes, trimmed to `limit`.
+    /// Encodes the packet, trimmed to `limit` bytes.
     @discardableResult
     package func encode(limit: Int, into writer: inout ByteWriter) -> Bool {
         ResponseTrim.encode(

@@ -1,16 +1,16 @@
 import Base
 
-/// A cursor over the body of one packet: every read is checked, and what is short or ill-formed is
-/// a `DecodeFault`.
+/// A cursor over the body of one packet. Every read is bounds-checked, and truncated or ill-formed
+/// input throws a `DecodeFault`.
 ///
-/// Holds positions only. `end` never lies behind the buffer, so bytes before it may be loaded
-/// without a second check.
+/// Holds only offsets. `end` is never beyond the end of the buffer, so bytes before it can be
+/// loaded without a second bounds check.
 @usableFromInline
 package struct BodyReader {
     @usableFromInline var offset: Int
     /// One past the last byte that may be read.
     @usableFromInline var end: Int
-    /// What texts must not contain.
+    /// The characters that strings must not contain.
     @usableFromInline let textOptions: TextScan.Options
 
     @inlinable @inline(__always)
@@ -25,7 +25,7 @@ package struct BodyReader {
     @inlinable @inline(__always)
     var isAtEnd: Bool { offset >= end }
 
-    /// Everything that was not read yet.
+    /// The range of the bytes that have not been read yet.
     @inlinable @inline(__always)
     var rest: ByteRange { ByteRange(offset: offset, count: max(0, end &- offset)) }
 
@@ -61,13 +61,13 @@ package struct BodyReader {
         return ByteRange(offset: offset, count: count)
     }
 
-    /// Bytes behind a 16-bit length.
+    /// Reads binary data with a 16-bit length prefix.
     @inlinable @inline(__always)
     mutating func takeBinary(_ bytes: RawSpan) throws(DecodeFault) -> ByteRange {
         try take(Int(readUInt16(bytes)))
     }
 
-    /// A UTF-8 encoded string, checked.
+    /// Reads and validates a UTF-8 encoded string.
     @inlinable @inline(__always)
     mutating func takeText(_ bytes: RawSpan) throws(DecodeFault) -> ByteRange {
         let text = try takeBinary(bytes)
@@ -75,7 +75,8 @@ package struct BodyReader {
         return text
     }
 
-    /// A topic name, checked as text and for wildcards; `wildcard` is the fault of the latter.
+    /// Reads a topic name and validates it as a string. Throws `wildcard` if it contains a
+    /// wildcard.
     @inlinable @inline(__always)
     mutating func takeTopicName(
         _ bytes: RawSpan, wildcard: DecodeFault
@@ -106,7 +107,7 @@ package struct BodyReader {
         return packetID
     }
 
-    /// A variable byte integer in its shortest form.
+    /// Reads a variable byte integer, which must be in its shortest form.
     @inlinable @inline(__always)
     mutating func readVariable(_ bytes: RawSpan) throws(DecodeFault) -> UInt32 {
         if offset < end {
@@ -135,7 +136,7 @@ package struct BodyReader {
         }
     }
 
-    /// The property block: reads its length and takes it.
+    /// Reads the property length and returns the range of the property block.
     @inlinable @inline(__always)
     mutating func takeProperties(_ bytes: RawSpan) throws(DecodeFault) -> ByteRange {
         let length = Int(try readVariable(bytes))

@@ -1,15 +1,16 @@
-/// What a decoder must know beside the bytes: who reads, in which version, within which limits.
+/// The context that a decoder needs: the protocol version, the receiving side and the limits.
 @usableFromInline
 package struct DecodeOptions: Sendable {
-    /// The version that CONNECT named; not read by the CONNECT decoder itself.
+    /// The version from CONNECT. The CONNECT decoder itself ignores it.
     @usableFromInline
     package var version: ProtocolVersion
     @usableFromInline
     package var receiver: PacketReceiver
-    /// User properties allowed in one packet.
+    /// The maximum number of user properties in one packet.
     @usableFromInline
     package var userPropertiesMax: Int
-    /// Refuses control characters and non-characters, which the specification leaves open.
+    /// If true, control characters and non-characters are rejected. The specification makes this
+    /// optional.
     @usableFromInline
     package var rejectsControlCharacters: Bool
 
@@ -24,8 +25,8 @@ package struct DecodeOptions: Sendable {
         self.rejectsControlCharacters = rejectsControlCharacters
     }
 
-    /// User properties allowed in one packet unless a setting says otherwise: four times what a
-    /// generous application sends, and parsed in a few microseconds.
+    /// The default limit on user properties in one packet. It is four times what a heavy
+    /// application sends, and that many can be parsed in a few microseconds.
     @usableFromInline
     package static var defaultUserPropertiesMax: Int { 256 }
 

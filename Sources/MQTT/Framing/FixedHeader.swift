@@ -1,12 +1,13 @@
 import Base
 
-/// The first bytes of a packet, and where its body lies in the buffer.
+/// A packet's decoded fixed header, with the position of its body in the buffer.
 ///
-/// Decoded once per packet; typed decoders take it together with the same buffer. Kept in three
-/// registers, because it is passed for every packet.
+/// Decoded once per packet, and passed to the typed decoders together with the same buffer. It fits
+/// into three registers, because it is passed for every packet.
 @usableFromInline
 package struct FixedHeader: Equatable, Sendable {
-    /// Bits 0-7 first byte, 8-15 size of the fixed header, 16 remaining length not minimal.
+    /// Bits 0-7: the first byte. Bits 8-15: the size of the fixed header. Bit 16: set if the
+    /// remaining length is not minimally encoded.
     @usableFromInline let bits: UInt32
     /// Variable header and payload.
     @usableFromInline
@@ -22,36 +23,36 @@ package struct FixedHeader: Equatable, Sendable {
 
     @inlinable
     package var type: PacketType {
-        // The framing refuses type 0, the only value without a case.
+        // Framing has rejected type 0, the only value without a case.
         PacketType(rawValue: UInt8(truncatingIfNeeded: bits &>> 4) & 0x0F) ?? .pingreq
     }
     /// Bits 3 to 0 of the first byte.
     @inlinable
     package var flags: UInt8 { UInt8(truncatingIfNeeded: bits) & 0x0F }
-    /// Whether the remaining length has its shortest form: MQTT 5 demands it, 3.x does not.
+    /// Whether the remaining length is in its shortest form. MQTT 5 requires that; 3.x does not.
     @inlinable
     package var isLengthMinimal: Bool { bits &>> 16 == 0 }
-    /// Bytes of the whole packet, from the first byte of the fixed header.
+    /// The size of the whole packet, including the fixed header.
     @inlinable
     package var totalSize: Int { Int(bits &>> 8 & 0xFF) &+ Int(body.count) }
 }
 
-/// What the bytes at a position of the stream are.
+/// The result of looking for a packet at a position in the stream.
 @usableFromInline
 package enum FrameResult: Equatable, Sendable {
-    /// Not a whole packet yet. `totalSize` is the size of the packet, 0 while it is unknown.
+    /// The packet is incomplete. `totalSize` is its size, or 0 if that is not known yet.
     case needMore(totalSize: Int)
     case frame(FixedHeader)
     case fault(DecodeFault)
 }
 
 extension FixedHeader {
-    /// Bytes that a fixed header takes at most.
+    /// The maximum size of a fixed header.
     @usableFromInline
     package static var sizeMax: Int { 5 }
 
-    /// Looks for a packet at `offset`. Runs for every packet, copies nothing, and refuses a packet
-    /// larger than `maximumPacketSize` from its header alone, before anything is buffered.
+    /// Looks for a packet at `offset`. Runs for every packet and copies nothing. A packet larger
+    /// than `maximumPacketSize` is rejected from its header alone, before its body is buffered.
     @inlinable @inline(__always)
     package static func decode(
         _ bytes: RawSpan, offset: Int, maximumPacketSize: Int
@@ -74,7 +75,7 @@ extension FixedHeader {
         return decodeAny(bytes, offset: offset, maximumPacketSize: maximumPacketSize)
     }
 
-    /// Everything but a whole small packet.
+    /// The slow path: handles every case except a complete packet with a one-byte length.
     @usableFromInline
     static func decodeAny(
         _ bytes: RawSpan, offset: Int, maximumPacketSize: Int
@@ -103,16 +104,17 @@ extension FixedHeader {
                 body: ByteRange(offset: offset &+ headerSize, count: length)))
     }
 
-    /// As `PacketType.requiredFlags`, from the type's number: 2 for PUBREL, SUBSCRIBE, UNSUBSCRIBE.
+    /// Equals `PacketType.requiredFlags`, computed from the type's number: 2 for PUBREL, SUBSCRIBE
+    /// and UNSUBSCRIBE.
     @inlinable @inline(__always)
     var requiredFlags: UInt8 {
         UInt8(truncatingIfNeeded: (0b0101_0100_0000 as UInt32) &>> (bits &>> 4 & 0x0F)) &<< 1 & 2
     }
 
-    /// Checks what the header alone can break: reserved flags and the form of the length.
+    /// Validates the header itself: the reserved flags and the encoding of the length.
     ///
-    /// MQTT 3.1 gave DUP a meaning on re-sent PUBREL, SUBSCRIBE and UNSUBSCRIBE and left the
-    /// flags of other packets unused, so nothing is refused there.
+    /// Flags are not checked for MQTT 3.1, which uses DUP on resent PUBREL, SUBSCRIBE and
+    /// UNSUBSCRIBE packets and leaves the flags of other packets unused.
     @inlinable @inline(__always)
     func check(_ version: ProtocolVersion) throws(DecodeFault) {
         if version == .v5 && !isLengthMinimal { throw .remainingLengthNotMinimal }

@@ -1,11 +1,11 @@
-/// The variable byte integer of MQTT: seven bits a byte, low bits first, at most four bytes.
+/// MQTT's variable byte integer: seven bits per byte, low bits first, at most four bytes.
 @usableFromInline
 package enum VariableByteInteger {
     /// The largest value that four bytes hold.
     @usableFromInline
     package static var maximum: Int { 268_435_455 }
 
-    /// Bytes that the shortest encoding of `value` takes.
+    /// Returns the size of the shortest encoding of `value`.
     @inlinable
     package static func size(of value: Int) -> Int {
         if value < 128 { return 1 }
@@ -13,7 +13,7 @@ package enum VariableByteInteger {
         return value < 2_097_152 ? 3 : 4
     }
 
-    /// Writes the shortest encoding and returns its size; `position` has room for four bytes.
+    /// Writes the shortest encoding and returns its size. `position` must have room for four bytes.
     @inlinable
     package static func write(_ value: Int, to destination: UnsafeMutableRawPointer) -> Int {
         var rest = UInt32(truncatingIfNeeded: value)

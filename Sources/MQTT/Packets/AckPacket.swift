@@ -1,6 +1,6 @@
 import Base
 
-/// PUBACK, PUBREC, PUBREL or PUBCOMP in place.
+/// A PUBACK, PUBREC, PUBREL or PUBCOMP, decoded in place: its ranges refer to the input buffer.
 @usableFromInline
 package struct AckPacket: Equatable, Sendable {
     @usableFromInline
@@ -31,7 +31,7 @@ package struct AckPacket: Equatable, Sendable {
         return try decodeLong(header, bytes, options)
     }
 
-    /// With a reason code and perhaps properties.
+    /// Decodes an acknowledgement that has a reason code and possibly properties.
     @usableFromInline
     static func decodeLong(
         _ header: FixedHeader, _ bytes: RawSpan, _ options: DecodeOptions
@@ -52,7 +52,7 @@ package struct AckPacket: Equatable, Sendable {
 }
 
 extension BodyReader {
-    /// A reason code that the packet type has.
+    /// Reads a reason code, which must be valid for the packet type.
     mutating func readReasonCode(
         _ bytes: RawSpan, _ type: PacketType
     ) throws(DecodeFault) -> ReasonCode {
@@ -62,7 +62,7 @@ extension BodyReader {
     }
 }
 
-/// PINGREQ and PINGRESP: nothing but a header, which can still be wrong.
+/// Validates PINGREQ and PINGRESP, which consist only of a fixed header.
 @usableFromInline
 package enum PingPacket {
     @usableFromInline

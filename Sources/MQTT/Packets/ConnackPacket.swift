@@ -1,9 +1,9 @@
 import Base
 
-/// CONNACK as a value, for both ends.
+/// A CONNACK that owns its data. Used by both server and client.
 package struct ConnackPacket: Equatable, Sendable {
     package var sessionPresent: Bool
-    /// In 3.x one of the codes that `ReasonCode.connackReturnCode` maps.
+    /// For MQTT 3.x, this must be a code that `ReasonCode.connackReturnCode` maps.
     package var reasonCode: ReasonCode
     package var properties = ConnackProperties()
 
@@ -13,14 +13,14 @@ package struct ConnackPacket: Equatable, Sendable {
     }
 }
 
-/// The properties of CONNACK; what equals the value that absence means is not sent.
+/// The properties of CONNACK. A property that has its default value is not sent.
 package struct ConnackProperties: Equatable, Sendable {
-    /// Seconds; nil if the server takes the client's.
+    /// In seconds. Nil if the server accepts the client's value.
     package var sessionExpiryInterval: UInt32?
     package var receiveMaximum: UInt16 = 65_535
     package var maximumQoS: QoS = .exactlyOnce
     package var retainAvailable = true
-    /// Bytes; nil without a limit.
+    /// In bytes. Nil if there is no limit.
     package var maximumPacketSize: UInt32?
     package var assignedClientID: [UInt8]?
     package var topicAliasMaximum: UInt16 = 0
@@ -29,7 +29,7 @@ package struct ConnackProperties: Equatable, Sendable {
     package var wildcardSubscriptionAvailable = true
     package var subscriptionIDAvailable = true
     package var sharedSubscriptionAvailable = true
-    /// Seconds; nil if the server takes the client's.
+    /// In seconds. Nil if the server accepts the client's value.
     package var serverKeepAlive: UInt16?
     package var responseInformation: [UInt8]?
     package var serverReference: [UInt8]?
@@ -90,7 +90,7 @@ extension ConnackProperties {
         case .payloadFormatIndicator, .messageExpiryInterval, .contentType, .responseTopic,
             .correlationData, .subscriptionIdentifier, .requestProblemInformation,
             .willDelayInterval, .requestResponseInformation, .topicAlias:
-            // The cursor lets none of these through in CONNACK.
+            // The cursor has already rejected these properties for CONNACK.
             break
         }
     }

@@ -1,18 +1,18 @@
 import Base
 
-/// The message that a server publishes for a client whose connection ends badly.
+/// The message that a server publishes for a client whose connection closes abnormally.
 package struct WillMessage: Equatable, Sendable {
     package var topic: [UInt8]
     package var payload: [UInt8]
     package var qos: QoS
     package var retain: Bool
-    /// Seconds between the end of the connection and publication.
+    /// The delay between the end of the connection and publication, in seconds.
     package var delayInterval: UInt32 = 0
-    /// Seconds; nil if the message does not expire.
+    /// In seconds. Nil if the message does not expire.
     package var messageExpiry: UInt32?
-    /// The properties that are passed on, encoded, in order.
+    /// The encoded properties that are forwarded to subscribers, in order.
     package var forwardedProperties: [UInt8] = []
-    /// 1 says that the payload is UTF-8.
+    /// The payload format indicator. 1 means that the payload is UTF-8.
     package var payloadFormat: UInt8?
 
     package init(topic: [UInt8], payload: [UInt8], qos: QoS, retain: Bool) {
@@ -23,20 +23,21 @@ package struct WillMessage: Equatable, Sendable {
     }
 }
 
-/// CONNECT as a value that outlives its buffer, for both ends.
+/// A CONNECT that owns its data and so outlives its buffer. Used by both server and client.
 package struct ConnectPacket: Equatable, Sendable {
     package var version: ProtocolVersion
-    /// Clean session in 3.x.
+    /// Clean Start, which MQTT 3.x calls Clean Session.
     package var cleanStart: Bool
-    /// Seconds; 0 turns keep alive off.
+    /// In seconds. 0 disables keep alive.
     package var keepAlive: UInt16
-    /// Empty if the client asks for one: whether that is allowed is the session's affair.
+    /// Empty if the client wants the server to assign an ID. The session layer decides whether that
+    /// is allowed.
     package var clientID: [UInt8]
     package var username: [UInt8]?
     package var password: [UInt8]?
     package var will: WillMessage?
     package var properties = ConnectProperties()
-    /// Bit 7 of the protocol level was set, as mosquitto's bridges do with MQTT 3.x.
+    /// True if bit 7 of the protocol level was set, as mosquitto bridges do for MQTT 3.x.
     package var isBridge = false
 
     package init(
@@ -49,12 +50,12 @@ package struct ConnectPacket: Equatable, Sendable {
     }
 }
 
-/// The properties of CONNECT with the values that their absence means.
+/// The properties of CONNECT. An absent property has the default value from the specification.
 package struct ConnectProperties: Equatable, Sendable {
-    /// Seconds; 0xFFFFFFFF never expires. 0 if absent.
+    /// In seconds. 0xFFFFFFFF means that the session never expires. 0 if absent.
     package var sessionExpiryInterval: UInt32 = 0
     package var receiveMaximum: UInt16 = 65_535
-    /// Bytes; nil without a limit.
+    /// In bytes. Nil if there is no limit.
     package var maximumPacketSize: UInt32?
     package var topicAliasMaximum: UInt16 = 0
     package var requestResponseInformation = false
@@ -77,8 +78,8 @@ enum ConnectFlags {
 }
 
 extension ConnectPacket {
-    /// Decodes CONNECT and finds the version in it. An unknown version is a fault of its own scope,
-    /// so that the right CONNACK can be sent. `options.version` is not read.
+    /// Decodes CONNECT, including its protocol version; `options.version` is ignored. An unknown
+    /// version throws a fault with its own scope, so that the caller can send the right CONNACK.
     package static func decode(
         _ header: FixedHeader, _ bytes: RawSpan, _ options: DecodeOptions
     ) throws(DecodeFault) -> ConnectPacket {
@@ -136,8 +137,8 @@ extension ConnectPacket {
 }
 
 extension ConnectPacket {
-    /// Whether the bytes begin like a CONNECT of 5.0, however they go on: what a refusal's form is
-    /// chosen by.
+    /// Returns whether the bytes begin like an MQTT 5 CONNECT, whatever follows. Used to choose the
+    /// format of a rejection.
     package static func looksLikeVersion5(_ bytes: RawSpan, offset: Int) -> Bool {
         guard offset >= 0, offset < bytes.byteCount else { return false }
         var position = offset
@@ -155,7 +156,7 @@ extension ConnectPacket {
 }
 
 extension BodyReader {
-    /// Protocol name and level. The levels 0x83 and 0x84 are 3.1 and 3.1.1, spoken by a bridge.
+    /// Reads the protocol name and level. Levels 0x83 and 0x84 mean 3.1 and 3.1.1 from a bridge.
     fileprivate mutating func readVersion(
         _ bytes: RawSpan
     ) throws(DecodeFault) -> (version: ProtocolVersion, isBridge: Bool) {
@@ -172,7 +173,7 @@ extension BodyReader {
 }
 
 extension RawSpan {
-    /// Whether a part of the span has the bytes of `text`.
+    /// Returns whether a range of the span equals `text`.
     func matches(_ part: ByteRange, _ text: StaticString) -> Bool {
         guard Int(part.count) == text.utf8CodeUnitCount, part.end <= byteCount else {
             return false
@@ -216,7 +217,7 @@ extension ConnectProperties {
             .reasonString, .topicAlias, .maximumQoS, .retainAvailable,
             .wildcardSubscriptionAvailable, .subscriptionIdentifierAvailable,
             .sharedSubscriptionAvailable:
-            // The cursor lets none of these through in CONNECT.
+            // The cursor has already rejected these properties for CONNECT.
             break
         }
     }

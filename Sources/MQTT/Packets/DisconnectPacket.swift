@@ -1,10 +1,10 @@
 import Base
 
-/// DISCONNECT as a value, for both ends.
+/// A DISCONNECT that owns its data. Used by both server and client.
 package struct DisconnectPacket: Equatable, Sendable {
     package var reasonCode: ReasonCode
-    /// Seconds; nil leaves the interval of CONNECT. Whether it may rise from 0 is the session's
-    /// affair.
+    /// In seconds. Nil keeps the interval from CONNECT. The session layer checks whether it may be
+    /// raised from 0.
     package var sessionExpiryInterval: UInt32?
     package var reasonString: [UInt8]?
     package var serverReference: [UInt8]?
@@ -41,7 +41,7 @@ package struct DisconnectPacket: Equatable, Sendable {
     }
 }
 
-/// AUTH as a value, for both ends. MQTT 5 only.
+/// An AUTH packet that owns its data. Used by both server and client. MQTT 5 only.
 package struct AuthPacket: Equatable, Sendable {
     package var reasonCode: ReasonCode
     package var authenticationMethod: [UInt8]?
@@ -65,7 +65,7 @@ package struct AuthPacket: Equatable, Sendable {
             try reader.requireEnd()
             if packet.authenticationMethod == nil { throw .authenticationMethodMissing }
         }
-        // Only a server ends an exchange, and only a client begins one again.
+        // Only a server may send Success, and only a client may send Re-authenticate.
         let foreign: ReasonCode = options.receiver == .server ? .success : .reauthenticate
         if packet.reasonCode == foreign { throw .reasonCodeNotAllowed }
         return packet

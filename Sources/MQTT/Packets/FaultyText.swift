@@ -1,8 +1,9 @@
 import Base
 
-/// The text of a refused packet that is at fault: told to operators, never part of the protocol.
+/// The string that caused a packet to be rejected. Used only in diagnostics for operators, never in
+/// the protocol.
 package struct FaultyText: Equatable, Sendable {
-    /// What the text was to be.
+    /// The field that contains the string.
     package enum Kind: Sendable {
         case clientID
         case username
@@ -14,10 +15,10 @@ package struct FaultyText: Equatable, Sendable {
     package let kind: Kind
     package let range: ByteRange
 
-    /// Finds the first text of a packet that its decoder could not accept. Nil if the packet has
-    /// none, or is damaged before it: then its shape is at fault.
+    /// Finds the first string in a packet that its decoder rejected. Returns nil if there is none,
+    /// or if the packet is malformed before that string; the fault is then structural.
     ///
-    /// Walks through the packet once more, only after it was refused.
+    /// This parses the packet a second time, so call it only after a rejection.
     package static func find(
         in header: FixedHeader, _ bytes: RawSpan, _ version: ProtocolVersion
     ) -> FaultyText? {
@@ -37,7 +38,7 @@ package struct FaultyText: Equatable, Sendable {
 }
 
 extension DecodeFault {
-    /// Whether one of the packet's texts is at fault, not its shape.
+    /// True if the fault is in one of the packet's strings rather than in its structure.
     package var concernsText: Bool {
         self == .textIllFormed || self == .textNull || self == .textControlCharacter
             || self == .topicWildcard || self == .topicEmpty || self == .willTopicWildcard
@@ -72,7 +73,7 @@ private struct TextWalk {
         return isFine ? nil : FaultyText(kind: kind, range: range)
     }
 
-    /// An empty topic name is at fault too.
+    /// An empty topic name also counts as faulty.
     mutating func topicName(
         _ kind: FaultyText.Kind, _ bytes: RawSpan
     ) throws(ByteShortage) -> FaultyText? {

@@ -1,7 +1,7 @@
 import Base
 
-/// Any packet, decoded: for clients, tests and fuzzing. The broker's hot path switches on the
-/// header's type and calls the typed decoder instead.
+/// A decoded packet of any type, for clients, tests and fuzzing. The broker's hot path instead
+/// switches on the header's type and calls the typed decoder.
 package enum Packet: Equatable, Sendable {
     case connect(ConnectPacket)
     case connack(ConnackPacket)
@@ -16,7 +16,8 @@ package enum Packet: Equatable, Sendable {
     case disconnect(DisconnectPacket)
     case auth(AuthPacket)
 
-    /// Decodes whatever `header` announces. Packets that only the other end sends are faults.
+    /// Decodes the packet that `header` describes. Rejects packet types that this side must not
+    /// receive.
     package static func decode(
         _ header: FixedHeader, _ bytes: RawSpan, _ options: DecodeOptions
     ) throws(DecodeFault) -> Packet {

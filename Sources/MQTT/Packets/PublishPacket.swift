@@ -1,6 +1,6 @@
 import Base
 
-/// A PUBLISH in place: positions and numbers, no bytes, nothing allocated.
+/// A PUBLISH decoded in place. It holds only ranges and scalars, so decoding allocates nothing.
 ///
 /// All ranges refer to the buffer that was decoded. The two bytes before `topic` are its length.
 @usableFromInline
@@ -11,16 +11,16 @@ package struct PublishPacket: Equatable, Sendable {
     package var dup: Bool
     @usableFromInline
     package var retain: Bool
-    /// 1 or 0; nil when the property is absent. 1 says that the payload is UTF-8.
+    /// The payload format indicator: 1 for UTF-8, 0 for bytes, or nil if the property is absent.
     @usableFromInline
     package var payloadFormat: UInt8?
-    /// 0 with QoS 0.
+    /// The packet ID, or 0 for QoS 0.
     @usableFromInline
     package var packetID: UInt16 = 0
-    /// 0 without one.
+    /// The topic alias, or 0 if there is none.
     @usableFromInline
     package var topicAlias: UInt16 = 0
-    /// Seconds; nil if the message does not expire.
+    /// In seconds. Nil if the message does not expire.
     @usableFromInline
     package var messageExpiry: UInt32?
     /// The topic name without its length; empty only with a topic alias.
@@ -31,14 +31,14 @@ package struct PublishPacket: Equatable, Sendable {
     /// The whole property block without its length.
     @usableFromInline
     package var properties = ByteRange.empty
-    /// From the first to the last property that is passed on. What lies between belongs to it only
-    /// if `isForwardedContiguous`.
+    /// The range from the first to the last property that is forwarded to subscribers. It also
+    /// contains other properties unless `isForwardedContiguous` is true.
     @usableFromInline
     package var forwarded = ByteRange.empty
-    /// Bytes of the properties that are passed on.
+    /// The total size of the forwarded properties.
     @usableFromInline
     package var forwardedSize: UInt32 = 0
-    /// Offset 0 means absent, for each of these three.
+    /// For each of these three ranges, offset 0 means that the property is absent.
     @usableFromInline
     package var contentType = ByteRange.empty
     @usableFromInline
@@ -47,7 +47,7 @@ package struct PublishPacket: Equatable, Sendable {
     package var correlationData = ByteRange.empty
     @usableFromInline
     package var userPropertyCount: UInt32 = 0
-    /// Subscription identifiers, which only a client receives.
+    /// The number of subscription identifiers. Only a client may receive them.
     @usableFromInline
     package var subscriptionIDCount: UInt32 = 0
 
@@ -58,13 +58,13 @@ package struct PublishPacket: Equatable, Sendable {
         self.retain = retain
     }
 
-    /// No packet; for fields that hold one later.
+    /// A placeholder for fields that are assigned a packet later.
     package static var none: PublishPacket {
         PublishPacket(qos: .atMostOnce, dup: false, retain: false)
     }
 
-    /// Whether the properties that are passed on stand together, so that `forwarded` can be copied
-    /// as it is. True unless an expiry, alias or subscription identifier lies between them.
+    /// True if the forwarded properties are adjacent, so that `forwarded` can be copied as a whole.
+    /// False if a message expiry, topic alias or subscription identifier is between them.
     @inlinable
     package var isForwardedContiguous: Bool { forwarded.count == forwardedSize }
 }
@@ -97,11 +97,12 @@ extension PublishPacket {
         return packet
     }
 
-    /// Decodes a packet that repeats an earlier one but for its packet id and payload: same flags,
-    /// same topic, no properties. What was checked of the earlier holds for it. Nil for any other
-    /// packet, faulty ones included: it is decoded in full then.
+    /// A fast path for a packet that differs from `earlier` only in its packet ID and payload: it
+    /// has the same flags, the same topic and no properties. The validation of `earlier` then
+    /// applies to it too. Returns nil for any other packet, including an invalid one, and the
+    /// caller must then decode it in full.
     ///
-    /// `earlier` was decoded from the same `bytes` and has no properties.
+    /// `earlier` must have been decoded from the same `bytes` and must have no properties.
     @inlinable @inline(__always)
     package static func decode(
         _ header: FixedHeader, _ bytes: RawSpan, _ version: ProtocolVersion,
@@ -138,7 +139,7 @@ extension PublishPacket {
         return packet
     }
 
-    /// Whether `decode(like:)` may take it as the earlier packet.
+    /// True if this packet can serve as `earlier` for `decode(like:)`.
     @inlinable
     package var isRepeatable: Bool { !dup && !retain && properties.isEmpty && topicAlias == 0 }
 
@@ -185,8 +186,8 @@ extension PublishPacket {
         forwardedSize &+= part.count
     }
 
-    /// Appends the properties that are passed on, unchanged and in order. `bytes` is the buffer
-    /// that the packet was decoded from.
+    /// Appends the forwarded properties, unchanged and in order. `bytes` is the buffer that the
+    /// packet was decoded from.
     @usableFromInline
     package func writeForwarded(_ bytes: RawSpan, into writer: inout ByteWriter) {
         if isForwardedContiguous {
@@ -222,8 +223,8 @@ extension PublishPacket {
         return found
     }
 
-    /// Walks the block again; it was found correct, so a fault here can only mean that `bytes` are
-    /// not the packet's, and ends the walk.
+    /// Iterates over the property block again. The block has been validated, so a fault can only
+    /// mean that `bytes` is the wrong buffer, and it ends the iteration.
     private func forEachProperty(_ bytes: RawSpan, _ body: (Property) -> Void) {
         let options = DecodeOptions(
             version: .v5, receiver: .client, userPropertiesMax: Int(userPropertyCount),
@@ -232,7 +233,7 @@ extension PublishPacket {
         while let property = try? cursor.next(bytes) { body(property) }
     }
 
-    /// Whether the payload is what the payload format indicator says: UTF-8, if it is 1.
+    /// Returns false if the payload format indicator is 1 but the payload is not valid UTF-8.
     @usableFromInline
     package func payloadMatchesFormat(_ bytes: RawSpan) -> Bool {
         payloadFormat != 1 || TextScan.check(bytes, payload, .payload) == .valid

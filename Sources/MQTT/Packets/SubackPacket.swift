@@ -1,9 +1,9 @@
 import Base
 
-/// SUBACK or UNSUBACK as a value, for both ends.
+/// A SUBACK or UNSUBACK that owns its data. Used by both server and client.
 package struct SubackPacket: Equatable, Sendable {
     package var packetID: UInt16
-    /// One for each filter of the request, in its order. Empty in an UNSUBACK of 3.x.
+    /// One code for each filter of the request, in order. Empty in an MQTT 3.x UNSUBACK.
     package var reasonCodes: [ReasonCode]
     package var reasonString: [UInt8]?
     package var userProperties = UserProperties()

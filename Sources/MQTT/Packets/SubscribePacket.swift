@@ -1,6 +1,6 @@
 import Base
 
-/// The options byte behind a topic filter of SUBSCRIBE.
+/// The options byte that follows a topic filter in SUBSCRIBE.
 @usableFromInline
 package struct SubscriptionOptions: Hashable, Sendable {
     /// As on the wire: bits 0-1 maximum QoS, 2 no local, 3 retain as published, 4-5 retain
@@ -8,7 +8,7 @@ package struct SubscriptionOptions: Hashable, Sendable {
     @usableFromInline
     package var rawValue: UInt8
 
-    /// What to do with retained messages at the time of the SUBSCRIBE.
+    /// Whether retained messages are sent when the subscription is made.
     @usableFromInline
     package enum RetainHandling: UInt8, CaseIterable, Sendable {
         case send = 0
@@ -16,7 +16,8 @@ package struct SubscriptionOptions: Hashable, Sendable {
         case doNotSend = 2
     }
 
-    /// From a byte that was checked before; reserved bits and values are cut off.
+    /// Wraps a byte that has already been validated. Reserved bits are cleared, and reserved values
+    /// are replaced by valid ones.
     @inlinable
     package init(rawValue: UInt8) {
         var bits = rawValue & 0x3F
@@ -45,7 +46,7 @@ package struct SubscriptionOptions: Hashable, Sendable {
         RetainHandling(rawValue: (rawValue >> 4) & 3) ?? .doNotSend
     }
 
-    /// Checks a byte from a packet. MQTT 3.1 leaves the upper bits unused.
+    /// Validates an options byte from a packet. MQTT 3.1 leaves the upper bits unused.
     static func decode(
         _ byte: UInt8, _ version: ProtocolVersion
     ) throws(DecodeFault) -> SubscriptionOptions {
@@ -57,22 +58,24 @@ package struct SubscriptionOptions: Hashable, Sendable {
     }
 }
 
-/// One topic filter of a SUBSCRIBE, in place.
+/// One topic filter of a SUBSCRIBE, decoded in place.
 @usableFromInline
 package struct SubscribeEntry: Equatable, Sendable {
-    /// Well-formed UTF-8; its syntax as a filter is `TopicFilter`'s affair, answered per filter.
+    /// The filter, validated only as UTF-8. `TopicFilter` checks its syntax later, so that each
+    /// filter gets its own result.
     @usableFromInline
     package var filter: ByteRange
     @usableFromInline
     package var options: SubscriptionOptions
 }
 
-/// A SUBSCRIBE in place: checked as a whole, then walked with `next` without allocation.
+/// A SUBSCRIBE decoded in place. It is validated as a whole, and then iterated with `next` without
+/// allocation.
 @usableFromInline
 package struct SubscribePacket: Equatable, Sendable {
     @usableFromInline
     package var packetID: UInt16
-    /// 0 without one.
+    /// The subscription identifier, or 0 if there is none.
     @usableFromInline
     package var subscriptionID: UInt32 = 0
     /// The whole property block without its length.
@@ -81,7 +84,7 @@ package struct SubscribePacket: Equatable, Sendable {
     /// The payload: filters and options.
     @usableFromInline
     package var entries = ByteRange.empty
-    /// Filters in the payload, at least 1.
+    /// The number of filters in the payload, at least 1.
     @usableFromInline
     package var entryCount = 0
 
@@ -112,8 +115,8 @@ package struct SubscribePacket: Equatable, Sendable {
         return packet
     }
 
-    /// The entry at `position` of the payload, which starts at 0 and is moved behind it; nil
-    /// behind the last.
+    /// Returns the entry at `position` in the payload and advances `position`, which must start at
+    /// 0. Returns nil after the last entry.
     ///
     /// ```
     ///  var position = 0
@@ -130,7 +133,7 @@ package struct SubscribePacket: Equatable, Sendable {
     }
 }
 
-/// An UNSUBSCRIBE in place.
+/// An UNSUBSCRIBE decoded in place.
 @usableFromInline
 package struct UnsubscribePacket: Equatable, Sendable {
     @usableFromInline
@@ -141,7 +144,7 @@ package struct UnsubscribePacket: Equatable, Sendable {
     /// The payload: filters.
     @usableFromInline
     package var entries = ByteRange.empty
-    /// Filters in the payload, at least 1.
+    /// The number of filters in the payload, at least 1.
     @usableFromInline
     package var entryCount = 0
 
@@ -166,14 +169,14 @@ package struct UnsubscribePacket: Equatable, Sendable {
         return packet
     }
 
-    /// The filter at `position` of the payload, as in `SubscribePacket`.
+    /// Returns the filter at `position` and advances `position`, like `SubscribePacket.next`.
     @usableFromInline
     package func next(_ bytes: RawSpan, _ position: inout Int) -> ByteRange? {
         FilterList.next(bytes, entries, &position)
     }
 }
 
-/// The common walk over length-prefixed filters.
+/// Iterates over length-prefixed filters, for both SUBSCRIBE and UNSUBSCRIBE.
 enum FilterList {
     static func next(_ bytes: RawSpan, _ list: ByteRange, _ position: inout Int) -> ByteRange? {
         guard position >= 0, position + 2 <= list.count, list.end <= bytes.byteCount else {

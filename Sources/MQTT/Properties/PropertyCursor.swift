@@ -1,24 +1,24 @@
 import Base
 
-/// One property in place.
+/// One property, decoded in place.
 struct Property {
     var id: PropertyID
-    /// The value of a number or flag.
+    /// The value of a numeric or boolean property.
     var number: UInt32 = 0
-    /// The value of a text or of bytes; of a user property its name.
+    /// The value of a string or binary property. For a user property, its name.
     var value = ByteRange.empty
-    /// Identifier and value as they stand, for passing on.
+    /// The encoded identifier and value, for forwarding unchanged.
     var whole = ByteRange.empty
 }
 
-/// Walks a property block once, from its first to its last byte, and refuses what the
-/// specification refuses: strange, repeated or ill-valued properties.
+/// Iterates once over a property block and validates it as the specification requires. Rejects
+/// properties that are not allowed in the context, are repeated, or have invalid values.
 struct PropertyCursor {
     private var reader: BodyReader
     private let allowed: UInt64
     private let repeatable: UInt64
     private var seen: UInt64 = 0
-    /// User properties that may still come.
+    /// The number of further user properties that are allowed.
     private var userPropertiesLeft: Int
 
     @inline(__always)
@@ -32,7 +32,7 @@ struct PropertyCursor {
         userPropertiesLeft = options.userPropertiesMax
     }
 
-    /// The next property, or nil behind the last.
+    /// Returns the next property, or nil after the last.
     @inline(__always)
     mutating func next(_ bytes: RawSpan) throws(DecodeFault) -> Property? {
         guard !reader.isAtEnd else { return nil }
@@ -83,7 +83,7 @@ struct PropertyCursor {
         if property.number == 0 { try Self.refuseZero(property.id) }
     }
 
-    /// The numbers that must not be 0.
+    /// Throws for the properties whose value must not be 0.
     @inline(__always)
     private static func refuseZero(_ id: PropertyID) throws(DecodeFault) {
         if id == .topicAlias { throw .topicAliasZero }

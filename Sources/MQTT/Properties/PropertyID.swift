@@ -28,12 +28,12 @@ package enum PropertyID: UInt8, CaseIterable, Sendable {
     case subscriptionIdentifierAvailable = 0x29
     case sharedSubscriptionAvailable = 0x2A
 
-    /// A set of identifiers is one word: all of them are below 64.
+    /// The identifier's bit in a set. All identifiers are below 64, so a set fits into one word.
     @inline(__always)
     var bit: UInt64 { 1 &<< UInt64(rawValue) }
 }
 
-/// Where a property block stands: what may be in it depends on that alone.
+/// The location of a property block, which determines the properties that it may contain.
 package enum PropertyContext: CaseIterable, Sendable {
     case connect
     case will
@@ -91,8 +91,8 @@ package enum PropertyContext: CaseIterable, Sendable {
             | PropertyID.authenticationMethod.bit | PropertyID.authenticationData.bit
     }
 
-    /// What a server passes on unchanged and in order: payload format, content type, response
-    /// topic, correlation data, user properties.
+    /// The properties that a server forwards unchanged and in order: payload format indicator,
+    /// content type, response topic, correlation data and user properties.
     @inline(__always)
     static var forwarded: UInt64 {
         PropertyID.payloadFormatIndicator.bit | PropertyID.contentType.bit
@@ -100,7 +100,7 @@ package enum PropertyContext: CaseIterable, Sendable {
             | PropertyID.userProperty.bit
     }
 
-    /// What may stand in a block more than once.
+    /// The properties that may appear more than once in a block.
     @inline(__always)
     var repeatable: UInt64 {
         let user = PropertyID.userProperty.bit

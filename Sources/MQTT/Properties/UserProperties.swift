@@ -1,20 +1,20 @@
 import Base
 
-/// User properties as they stand in a packet: encoded, in order, duplicates included.
+/// User properties in their wire encoding, in order and including duplicates.
 ///
 /// ```
 ///  0x26 | length | name | length | value | 0x26 | ...
 /// ```
 @usableFromInline
 package struct UserProperties: Equatable, Sendable {
-    /// The properties with their identifiers; well-formed.
+    /// The encoded properties, including their identifiers. Always well-formed.
     package private(set) var bytes: [UInt8]
 
     package init() { bytes = [] }
 
     package var isEmpty: Bool { bytes.isEmpty }
 
-    /// Adds a pair. Parts longer than 65,535 bytes are cut there.
+    /// Appends a pair. A name or value longer than 65,535 bytes is truncated.
     package mutating func append(name: [UInt8], value: [UInt8]) {
         bytes.append(PropertyID.userProperty.rawValue)
         for text in [name, value] {
@@ -29,7 +29,7 @@ package struct UserProperties: Equatable, Sendable {
         append(name: Array(name.utf8), value: Array(value.utf8))
     }
 
-    /// Takes over a property that was checked in its packet.
+    /// Copies a property that has already been validated in its packet.
     mutating func append(checked property: Property, _ packet: RawSpan) {
         bytes += packet.array(property.whole)
     }

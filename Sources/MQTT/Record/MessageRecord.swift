@@ -1,42 +1,45 @@
 import Base
 
-/// The bytes of a message from the door to its last delivery: encoded once, then carried unchanged
-/// through mailbox, link, log and store.
+/// The internal encoding of a message, from ingress to its last delivery. A message is encoded
+/// once, and then passes unchanged through mailbox, link, log and store.
 ///
-/// Version 1, big-endian, 40 bytes of header, 48 where retain is set:
+/// Version 1 is big-endian. The header has 40 bytes, or 48 if the retain flag is set:
 /// ```
-///   0 version            u8 = 1
-///   1 headerSize         u8 >= 40; readers skip what they do not know behind byte 48
-///   2 flags              u8: 0-1 QoS, 2 retain, 3 has expiry; others 0, ignored when read
-///   3 reserved           u8 = 0
-///   4 expirySeconds      u32, from publishedAt; 0xFFFFFFFF without expiry
-///   8 publishedAt        u64, milliseconds of wall time since 1970
-///  16 publisherHash      u64, BucketHash of tenant, 0x00, client id
-///  24 tenantLength       u16
-///  26 clientLength       u16
-///  28 topicLength        u16, without the prefix
-///  30 reserved           u16 = 0
-///  32 propertiesLength   u32
-///  36 payloadLength      u32
-///  40 retainVersion      u64, of the topic, once it is committed; 0 before, and as retained
-///  headerSize: tenant | client id | topic length u16, topic | properties | payload
+///    0 version            u8 = 1
+///    1 headerSize         u8 >= 40; readers skip unknown fields after byte 48
+///    2 flags              u8: 0-1 QoS, 2 retain, 3 has expiry; others 0, ignored when read
+///    3 reserved           u8 = 0
+///    4 expirySeconds      u32, from publishedAt; 0xFFFFFFFF without expiry
+///    8 publishedAt        u64, milliseconds of wall time since 1970
+///   16 publisherHash      u64, BucketHash of tenant, 0x00, client ID
+///   24 tenantLength       u16
+///   26 clientLength       u16
+///   28 topicLength        u16, without the prefix
+///   30 reserved           u16 = 0
+///   32 propertiesLength   u32
+///   36 payloadLength      u32
+///   40 retainVersion      u64, the topic's version once committed; 0 before that, and in
+///                         the stored retained copy
+///   headerSize: tenant | client ID | topic length u16, topic | properties | payload
 /// ```
-/// The topic stands as in a PUBLISH, length first; the properties are the ones that are passed on,
-/// encoded as in MQTT 5. DUP and the packet id belong to a delivery and are not in the record.
+/// The topic has a length prefix, as in a PUBLISH. The properties are those that are forwarded to
+/// subscribers, in their MQTT 5 encoding. DUP and the packet ID belong to a delivery and are not in
+/// the record.
 @usableFromInline
 package enum MessageRecord {
     @usableFromInline
     package static var version: UInt8 { 1 }
     @usableFromInline
     package static var headerSize: Int { 40 }
-    /// Of a message that is to be retained.
+    /// The header size of a message with the retain flag.
     @usableFromInline
     package static var retainedHeaderSize: Int { 48 }
     /// The value of `expirySeconds` that means never.
     @inlinable
     package static var noExpiry: UInt32 { 0xFFFF_FFFF }
 
-    /// The version that the topic got with this message; 0 if it is not known, or never was.
+    /// Returns the retain version that this message gave its topic, or 0 if it is unknown or none
+    /// was assigned.
     package static func retainVersion(of record: UnsafeRawBufferPointer) -> UInt64 {
         guard record.count >= retainedHeaderSize, record[1] >= UInt8(retainedHeaderSize),
             record[2] & 4 != 0
@@ -44,7 +47,8 @@ package enum MessageRecord {
         return UInt64(bigEndian: record.loadUnaligned(fromByteOffset: 40, as: UInt64.self))
     }
 
-    /// Notes the version in a record that nobody else reads yet and that has retain set.
+    /// Stores the retain version. The record must have the retain flag, and must not be shared with
+    /// any reader yet.
     package static func setRetainVersion(
         _ version: UInt64, in record: UnsafeMutableRawBufferPointer
     ) {
@@ -54,14 +58,14 @@ package enum MessageRecord {
         record.storeBytes(of: version.bigEndian, toByteOffset: 40, as: UInt64.self)
     }
 
-    /// Who published: tells sessions apart for no-local and for ordered shared subscriptions.
+    /// Identifies the publisher's session, for No Local and for ordered shared subscriptions.
     @usableFromInline
     package static func publisherHash(tenant: [UInt8], clientID: [UInt8]) -> UInt64 {
         BucketHash.hash(tenant + [0] + clientID)
     }
 }
 
-/// The numbers of a message record.
+/// The scalar fields of a message record.
 @usableFromInline
 package struct MessageRecordFields: Equatable, Sendable {
     @usableFromInline
@@ -89,7 +93,8 @@ package struct MessageRecordFields: Equatable, Sendable {
     }
 }
 
-/// The plan of one record: its exact size first, then its bytes straight into reserved memory.
+/// The encoder of one record. It computes the exact size first, then writes directly into reserved
+/// memory.
 @usableFromInline
 package struct MessageRecordEncoding: Sendable {
     @usableFromInline
@@ -98,7 +103,7 @@ package struct MessageRecordEncoding: Sendable {
     package let tenantSize: Int
     @usableFromInline
     package let clientIDSize: Int
-    /// Without the two length bytes.
+    /// The size of the topic, excluding its two length bytes.
     @usableFromInline
     package let topicSize: Int
     @usableFromInline
@@ -106,7 +111,7 @@ package struct MessageRecordEncoding: Sendable {
     @usableFromInline
     package let payloadSize: Int
 
-    /// Sizes come from values that the protocol bounds; texts are at most 65,535 bytes.
+    /// The protocol bounds all these sizes. Strings are at most 65,535 bytes.
     @inlinable
     package init(
         _ fields: MessageRecordFields, tenantSize: Int, clientIDSize: Int, topicSize: Int,
@@ -126,7 +131,7 @@ package struct MessageRecordEncoding: Sendable {
         self.payloadSize = payloadSize
     }
 
-    /// Bytes of the record.
+    /// The size of the whole record.
     @inlinable
     package var size: Int { payloadOffset &+ payloadSize }
     @inlinable

@@ -1,6 +1,6 @@
 import Base
 
-/// Why bytes are no message record.
+/// The reason why bytes are not a valid message record.
 @usableFromInline
 package enum MessageRecordFault: UInt8, Error, CaseIterable, Sendable {
     case tooShort
@@ -11,7 +11,7 @@ package enum MessageRecordFault: UInt8, Error, CaseIterable, Sendable {
     case topicLengthMismatch
 }
 
-/// A message record read in place: positions and numbers.
+/// A message record decoded in place. It holds only ranges and scalars.
 @usableFromInline
 package struct MessageRecordView: Equatable, Sendable {
     @usableFromInline
@@ -28,7 +28,7 @@ package struct MessageRecordView: Equatable, Sendable {
     @usableFromInline
     package var payload: ByteRange
 
-    /// The topic with its two length bytes in front, as a PUBLISH begins.
+    /// The topic including its two-byte length prefix, as at the start of a PUBLISH.
     @inlinable
     package var prefixedTopic: ByteRange {
         ByteRange(offset: Int(topic.offset) &- 2, count: Int(topic.count) &+ 2)
@@ -51,19 +51,20 @@ package struct MessageRecordView: Equatable, Sendable {
         return fields.publishedAt.advanced(bySeconds: UInt64(seconds))
     }
 
-    /// Seconds left at `now`, rounded up; 0 once it has expired, nil if it never does.
+    /// Returns the seconds left at `now`, rounded up. Returns 0 if the message has expired, and nil
+    /// if it never expires.
     @inlinable
     package func remainingExpiry(at now: WallTime) -> UInt32? {
         guard let end = expiresAt, let seconds = fields.expirySeconds else { return nil }
         if now >= end { return 0 }
         let left = (end.milliseconds &- now.milliseconds &+ 999) / 1000
-        // A clock that stepped back must not lengthen a life.
+        // Clamp, so that a clock that stepped backwards does not extend the expiry interval.
         return UInt32(truncatingIfNeeded: min(left, UInt64(seconds)))
     }
 }
 
 extension MessageRecordView {
-    /// Reads a record from anywhere: every length is checked against the bytes there are.
+    /// Decodes an untrusted record. Every length is checked against the buffer's size.
     @usableFromInline
     package static func decode(_ bytes: RawSpan) throws(MessageRecordFault) -> MessageRecordView {
         guard bytes.byteCount >= MessageRecord.headerSize else { throw .tooShort }
@@ -78,15 +79,16 @@ extension MessageRecordView {
         return view
     }
 
-    /// Reads a record that this node wrote or has checked: no judgement, only the loads. Foreign
-    /// bytes give ranges that a span refuses, never memory outside it.
+    /// Decodes a record that this node wrote or has already validated, without any checks. Invalid
+    /// bytes can yield ranges that fail a span's bounds check, but never an access outside the
+    /// span.
     @inlinable
     package init(trusted bytes: RawSpan) {
         self = MessageRecordView.layOut(bytes)
     }
 
-    /// The positions as the header gives them. Needs at least a header's bytes. Cannot overflow:
-    /// the sum of all lengths is below 2^34.
+    /// Computes the ranges from the header's lengths. `bytes` must hold at least a header. Cannot
+    /// overflow, because the sum of all lengths is below 2^34.
     @inlinable
     static func layOut(_ bytes: RawSpan) -> MessageRecordView {
         let flags = load(bytes, 2, UInt8.self)

@@ -1,13 +1,13 @@
 import Base
 
-/// Strict UTF-8 in one pass over bytes in place: well-formed, without U+0000, optionally without
-/// topic wildcards, optionally without control characters and non-characters.
+/// Validates strict UTF-8 in place, in one pass. Depending on the options, it also rejects U+0000,
+/// topic wildcards, and control characters and non-characters.
 ///
-/// Plain ASCII goes eight bytes at a time; any other byte sends the text through a byte-wise
-/// decoder. Linear, no allocation, no recursion.
+/// Plain ASCII is checked eight bytes at a time. Text with any other byte falls back to a bytewise
+/// decoder. Runs in linear time, without allocation or recursion.
 @usableFromInline
 package enum TextScan {
-    /// What the first objectionable byte was.
+    /// The result of a scan: `valid`, or the first problem found.
     @usableFromInline
     package enum Verdict: UInt8, Sendable {
         case valid
@@ -17,7 +17,7 @@ package enum TextScan {
         case controlCharacter
     }
 
-    /// What is looked for beside ill-formed UTF-8.
+    /// The characters to reject in addition to ill-formed UTF-8.
     @usableFromInline
     package struct Options: Equatable, Sendable {
         @usableFromInline let bits: UInt8
@@ -25,20 +25,20 @@ package enum TextScan {
         @inlinable
         init(bits: UInt8) { self.bits = bits }
 
-        /// Nothing: a payload that claims to be UTF-8.
+        /// Rejects nothing else. Used for a payload that is declared to be UTF-8.
         @inlinable
         package static var payload: Options { Options(bits: 0) }
-        /// U+0000.
+        /// Rejects U+0000.
         @inlinable
         package static var text: Options { Options(bits: 1) }
-        /// U+0000 and wildcards.
+        /// Rejects U+0000 and wildcards.
         @inlinable
         package static var topicName: Options { Options(bits: 3) }
 
-        /// The same and control characters and non-characters.
+        /// These options, also rejecting control characters and non-characters.
         @inlinable
         package var strict: Options { Options(bits: bits | 4) }
-        /// The same and wildcards.
+        /// These options, also rejecting wildcards.
         @inlinable
         var withoutWildcards: Options { Options(bits: bits | 2) }
 
@@ -58,8 +58,9 @@ package enum TextScan {
         isPlain(bytes, part, options) ? .valid : scan(bytes, part, options)
     }
 
-    /// Whether the part is ASCII without U+0000 and without `+` and `#`: valid whatever is looked
-    /// for, control characters excepted. No early exit, so that it is a straight line of code.
+    /// Returns true if the range is ASCII without U+0000, `+` and `#`. Such text is valid under all
+    /// options except the one that rejects control characters. The loop has no early exit, which
+    /// avoids branches.
     @inlinable @inline(__always)
     static func isPlain(_ bytes: RawSpan, _ part: ByteRange, _ options: Options) -> Bool {
         let start = Int(part.offset)
@@ -73,13 +74,14 @@ package enum TextScan {
                 bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt64.self))
             offset &+= 8
         }
-        // The last eight bytes, some of them perhaps a second time.
+        // Check the last eight bytes, which may overlap bytes already checked.
         plain &= plainBytes(
             bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: end &- 8, as: UInt64.self))
         return plain == 0x8080_8080_8080_8080
     }
 
-    /// Up to seven bytes as one word that repeats some of them: repeating changes no verdict.
+    /// Checks up to seven bytes as one word. Some bytes appear in it twice, which does not affect
+    /// the result.
     @inlinable @inline(__always)
     static func isPlainShort(_ bytes: RawSpan, _ start: Int, _ count: Int) -> Bool {
         var word: UInt64 = 0x6161_6161_6161_6161
@@ -99,11 +101,12 @@ package enum TextScan {
         return plainBytes(word) == 0x8080_8080_8080_8080
     }
 
-    /// The top bit of each of eight bytes: set if the byte is plain. Exact while no byte below it
-    /// has its top bit set; a byte that has it clears its own, which is enough.
+    /// Returns a word in which the top bit of each byte is set if that byte is plain. A non-ASCII
+    /// byte can carry into the next byte and make its bit wrong. That is harmless, because the
+    /// non-ASCII byte's own bit is cleared.
     ///
-    /// Adding 0x7F sets the top bit of every ASCII byte but 0, and `+` and `#` differ only in bit
-    /// 3, so that one comparison finds both.
+    /// Adding 0x7F sets the top bit of every ASCII byte except 0. `+` and `#` differ only in bit 3,
+    /// so one comparison finds both.
     @inlinable @inline(__always)
     static func plainBytes(_ word: UInt64) -> UInt64 {
         let wildcard = (word | 0x0808_0808_0808_0808) ^ 0x2B2B_2B2B_2B2B_2B2B

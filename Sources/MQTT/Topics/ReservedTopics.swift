@@ -1,6 +1,7 @@
 /// The topic names that belong to the broker. Other names that begin with `$` are ordinary topics.
 package enum ReservedTopics {
-    /// Where mosquitto bridges report whether they are connected: `<prefix><client id>/state`.
+    /// The prefix of the topic on which mosquitto bridges report their connection state:
+    /// `<prefix><client id>/state`.
     private static let bridgePrefix = Array("$SYS/broker/connection/".utf8)
     private static let roots = ["$SYS", "$share", "$oshare"].map { Array($0.utf8) }
 
@@ -18,7 +19,8 @@ package enum ReservedTopics {
         contains(topic) && !topic.elementsEqual(bridgePrefix + clientID + "/state".utf8)
     }
 
-    /// Whether only the broker publishes to a topic. Such topics count against no quota.
+    /// Returns whether only the broker publishes to a topic. Such topics do not count towards any
+    /// quota.
     package static func isBrokerStatistic(_ topic: some Collection<UInt8>) -> Bool {
         topic.starts(with: "$SYS/".utf8) && !topic.starts(with: bridgePrefix)
     }

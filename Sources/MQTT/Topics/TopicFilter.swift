@@ -1,28 +1,28 @@
 import Base
 
-/// How receivers of a filter share its messages.
+/// How the subscribers of a filter share its messages.
 @usableFromInline
 package enum ShareKind: UInt8, CaseIterable, Sendable {
     /// Not shared: every subscriber gets every message.
     case none = 0
-    /// `$share`: any member of the group.
+    /// `$share`: each message goes to any one member of the group.
     case unordered = 1
     /// `$oshare`: one publisher's messages go to one member while members are stable.
     case ordered = 2
 }
 
-/// A topic filter, taken apart in place.
+/// A topic filter, parsed in place.
 @usableFromInline
 package struct TopicFilter: Equatable, Sendable {
     @usableFromInline
     package var share: ShareKind
-    /// Of a shared subscription; else empty.
+    /// The group name of a shared subscription. Otherwise empty.
     @usableFromInline
     package var group: ByteRange
-    /// The filter that is matched: without `$share` and group.
+    /// The filter to match, without the `$share` prefix and the group name.
     @usableFromInline
     package var filter: ByteRange
-    /// Levels of `filter`, a last `#` included.
+    /// The number of levels in `filter`, including a final `#`.
     @usableFromInline
     package var levelCount: Int
     /// Whether `filter` has a `+` or `#`. Without one it is matched by equality.
@@ -32,7 +32,7 @@ package struct TopicFilter: Equatable, Sendable {
     @usableFromInline
     package var hasMultiLevel: Bool
 
-    /// Takes bytes from anywhere apart and checks everything: text, syntax, share name, limits.
+    /// Parses untrusted bytes and validates the UTF-8, the syntax, the share name and the limits.
     @usableFromInline
     package static func parse(
         _ bytes: RawSpan, _ part: ByteRange, _ limits: TopicLimits
@@ -63,7 +63,7 @@ package struct TopicFilter: Equatable, Sendable {
             let byte = bytes.unsafeLoad(fromByteOffset: offset, as: UInt8.self)
             if byte == 0x2B || byte == 0x23 { throw .shareGroupWildcard }
         }
-        // The slash behind the name belongs to the prefix; a filter must follow it.
+        // The slash after the group name belongs to the prefix, and a filter must follow it.
         let used = Int(name.count) + 1
         guard used < rest.count else { throw .shareFilterMissing }
         self.share = share
@@ -94,14 +94,16 @@ package struct TopicFilter: Equatable, Sendable {
 /// `$share/` and `$oshare/` at the beginning of a filter.
 @usableFromInline
 package enum SharedPrefix {
-    /// The kind and the size of the prefix with its slash, or nil.
+    /// Returns the share kind and the size of the prefix including its slash, or nil if there is no
+    /// prefix.
     @usableFromInline
     package static func find(
         _ bytes: RawSpan, _ part: ByteRange
     ) -> (share: ShareKind, size: Int)? {
         if begins(bytes, part, "$share/") { return (.unordered, 7) }
         if begins(bytes, part, "$oshare/") { return (.ordered, 8) }
-        // Without its slash the name has neither group nor filter: refused, not taken literally.
+        // A bare `$share` has neither group nor filter. Treat it as a prefix, so that it is
+        // rejected rather than matched literally.
         if bytes.matches(part, "$share") { return (.unordered, 6) }
         if bytes.matches(part, "$oshare") { return (.ordered, 7) }
         return nil

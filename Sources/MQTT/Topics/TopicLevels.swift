@@ -1,11 +1,11 @@
 import Base
 
-/// Walks the levels of a topic name or filter by bytes, without allocation or recursion.
+/// Iterates over the levels of a topic name or filter, without allocation or recursion.
 ///
 /// `a//b` has the levels `a`, empty and `b`; `/` has two empty ones.
 @usableFromInline
 package struct TopicLevels: Sendable {
-    /// Start of the next level; beyond `end` when there is none.
+    /// The start of the next level, or a value beyond `end` if there is none.
     @usableFromInline var offset: Int
     @usableFromInline let end: Int
 
@@ -15,7 +15,7 @@ package struct TopicLevels: Sendable {
         end = part.end
     }
 
-    /// The next level as a part of `bytes`, or nil behind the last.
+    /// Returns the range of the next level, or nil after the last.
     @inlinable
     package mutating func next(_ bytes: RawSpan) -> ByteRange? {
         guard offset <= end, end <= bytes.byteCount else { return nil }
@@ -30,17 +30,18 @@ package struct TopicLevels: Sendable {
 }
 
 extension TopicLevels {
-    /// The longest name whose levels `count` counts: so many fit a byte.
+    /// The length of the longest name that `count` supports. Its level count still fits into a
+    /// byte.
     @usableFromInline
     static var countedBytesMax: Int { 254 }
 
-    /// The number of levels of a name, eight bytes at a time. The part lies inside of `bytes`.
+    /// Counts the levels of a name, eight bytes at a time. `part` must be within `bytes`.
     @inlinable
     static func count(_ bytes: RawSpan, _ part: ByteRange) -> Int {
         let start = Int(part.offset)
         let end = part.end
         var offset = start
-        // Slashes by their position in the word, one byte each.
+        // Each byte of `sums` counts the slashes at that position in a word.
         var sums: UInt64 = 0
         while offset &+ 8 <= end {
             sums &+= slashes(
@@ -50,7 +51,7 @@ extension TopicLevels {
         var count = 1
         if offset < end {
             if part.count >= 8 {
-                // The last eight bytes, without those that were counted: zeros take their places.
+                // Load the last eight bytes, and shift out those that were already counted.
                 let word = bytes.unsafeLoadUnaligned(
                     fromUncheckedByteOffset: end &- 8, as: UInt64.self)
                 sums &+= slashes(UInt64(littleEndian: word) &>> UInt64((offset &+ 8 &- end) &* 8))
@@ -66,7 +67,7 @@ extension TopicLevels {
         return count &+ Int((sums &* 0x0101_0101_0101_0101) &>> 56)
     }
 
-    /// 1 in each byte that is a slash.
+    /// Returns a word with 1 in each byte that is a slash.
     @inlinable @inline(__always)
     static func slashes(_ word: UInt64) -> UInt64 {
         let others = word ^ 0x2F2F_2F2F_2F2F_2F2F
@@ -75,10 +76,10 @@ extension TopicLevels {
     }
 }
 
-/// Small comparisons of parts of spans, for topic code.
+/// Byte comparisons on ranges of spans, for topic code.
 @usableFromInline
 package enum LevelBytes {
-    /// Whether a part is this one byte.
+    /// Returns whether the range consists of exactly this byte.
     @inlinable
     package static func isByte(_ bytes: RawSpan, _ part: ByteRange, _ byte: UInt8) -> Bool {
         part.count == 1

@@ -1,13 +1,15 @@
-/// How large topic names and filters may be: settings of a tenant.
+/// The size limits on topic names and filters, from a tenant's settings.
 @usableFromInline
 package struct TopicLimits: Equatable, Sendable {
-    /// Bytes of the whole name or filter, `$share` and group included.
+    /// The maximum size of the whole name or filter in bytes, including `$share` and the group
+    /// name.
     @usableFromInline
     package var lengthMax: Int
-    /// Bytes of one level.
+    /// The maximum size of one level in bytes.
     @usableFromInline
     package var levelLengthMax: Int
-    /// Levels; of a shared filter those behind the group.
+    /// The maximum number of levels. For a shared filter, only the levels after the group name
+    /// count.
     @usableFromInline
     package var levelsMax: Int
 
@@ -18,19 +20,20 @@ package struct TopicLimits: Equatable, Sendable {
         self.levelsMax = levelsMax
     }
 
-    /// What the protocol itself allows.
+    /// The limits of the protocol itself.
     @usableFromInline
     package static let protocolLimits = TopicLimits(
         lengthMax: 65_535, levelLengthMax: 65_535, levelsMax: 65_536)
 
-    /// Bytes of a filter with a share name or a wildcard, whatever the limits say. A group's inbox
-    /// is named after its filter, and where the matching of a topic goes on is told by the levels
-    /// of one, both behind 16-bit lengths: 255 bytes are left for what is written beside them.
+    /// The maximum size of a filter with a share name or a wildcard, regardless of the tenant's
+    /// limits. A group's inbox name contains its filter, and the cursor from which matching resumes
+    /// contains a filter's levels. Both have 16-bit length prefixes, and this limit leaves 255
+    /// bytes for their other fields.
     @usableFromInline
     package static let patternLengthMax = 0xFF00
 }
 
-/// Why a topic name or filter is refused.
+/// The reason why a topic name or filter is rejected.
 @usableFromInline
 package enum TopicFault: UInt8, Error, CaseIterable, Sendable {
     case empty
@@ -40,16 +43,17 @@ package enum TopicFault: UInt8, Error, CaseIterable, Sendable {
     case notText
     /// `+` or `#` in a topic name.
     case wildcardInName
-    /// `+` or `#` beside other characters of its level.
+    /// `+` or `#` does not fill its whole level.
     case wildcardInsideLevel
     /// `#` before the last level.
     case multiLevelNotLast
     case shareGroupEmpty
     case shareGroupWildcard
-    /// `$share/group` without a filter behind it.
+    /// `$share/group` is not followed by a filter.
     case shareFilterMissing
 
-    /// Whether a topic filter with this fault is a protocol violation, not just refused.
+    /// Returns whether a topic filter with this fault is a protocol violation, rather than merely
+    /// rejected.
     package func isMalformed(in version: ProtocolVersion) -> Bool {
         switch self {
         case .tooLong, .tooManyLevels, .levelTooLong: false
@@ -61,7 +65,7 @@ package enum TopicFault: UInt8, Error, CaseIterable, Sendable {
         }
     }
 
-    /// What is wrong, as a phrase.
+    /// A short description of the fault.
     @usableFromInline
     package var what: StaticString {
         switch self {

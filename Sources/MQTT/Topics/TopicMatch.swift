@@ -1,8 +1,10 @@
 import Base
 
-/// Whether a filter matches a topic name: the definition by which tries and indexes are judged.
+/// Tests whether a filter matches a topic name. This is the reference definition against which
+/// tries and indexes are checked.
 ///
-/// Level by level, linear, no allocation. Filters are without their `$share` prefix.
+/// Compares level by level, in linear time and without allocation. Filters must not have a `$share`
+/// prefix.
 @usableFromInline
 package enum TopicMatch {
     @usableFromInline
@@ -10,7 +12,7 @@ package enum TopicMatch {
         matches(filter, ByteRange(whole: filter), topic: topic, ByteRange(whole: topic))
     }
 
-    /// As above for bytes that lie in a table or message, which stay where they are.
+    /// Matches bytes that are stored in a table or a message, without copying them.
     @usableFromInline
     package static func matches(
         filter: UnsafeRawBufferPointer, topic: UnsafeRawBufferPointer
@@ -18,7 +20,7 @@ package enum TopicMatch {
         matches(filter: RawSpan(_unsafeBytes: filter), topic: RawSpan(_unsafeBytes: topic))
     }
 
-    /// As above for parts of buffers.
+    /// Matches ranges of buffers.
     @usableFromInline
     package static func matches(
         _ filterBytes: RawSpan, _ filter: ByteRange, topic topicBytes: RawSpan,
@@ -45,8 +47,8 @@ package enum TopicMatch {
     }
 }
 
-/// Whether every topic name that one filter matches is matched by another: what a permission for
-/// filters with wildcards needs.
+/// Tests whether every topic name that one filter matches is also matched by another. Used to
+/// authorize subscriptions with wildcards.
 @usableFromInline
 package enum FilterSubset {
     /// True if `bytes` matches nothing that `other` does not match. Both are valid filters without
@@ -70,7 +72,8 @@ package enum FilterSubset {
             if isOuterMulti { return true }
             guard let level else { return false }
             if LevelBytes.isByte(bytes, level, 0x23) {
-                // # at the first level has at least one level: it equals +/#.
+                // At the first level, # always matches at least one level, so it is equivalent to
+                // +/#.
                 guard isFirst, isOuterSingle, let next = outer.next(other) else { return false }
                 return LevelBytes.isByte(other, next, 0x23)
             }

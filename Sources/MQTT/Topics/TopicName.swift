@@ -1,9 +1,9 @@
 import Base
 
-/// The rules for topic names: what a message is published to.
+/// Validates topic names, which are the topics that messages are published to.
 @usableFromInline
 package enum TopicName {
-    /// Full check of bytes from anywhere: text, wildcards and limits.
+    /// Fully validates untrusted bytes: UTF-8, wildcards and limits.
     @usableFromInline
     package static func check(
         _ bytes: RawSpan, _ part: ByteRange, _ limits: TopicLimits
@@ -18,13 +18,15 @@ package enum TopicName {
         try checkLimits(bytes, part, limits)
     }
 
-    /// The limits alone, for a name that a decoder has checked as text: lengths and levels.
+    /// Checks only the length and level limits, for a name that a decoder has already validated as
+    /// a string.
     @inlinable
     package static func checkLimits(
         _ bytes: RawSpan, _ part: ByteRange, _ limits: TopicLimits
     ) throws(TopicFault) {
         guard part.count <= limits.lengthMax else { throw .tooLong }
-        // Nearly every name: no level can be too long, so that only their number is left.
+        // The common case: the name is too short for any level to be too long, so only the level
+        // count matters.
         if part.count <= limits.levelLengthMax, part.count <= TopicLevels.countedBytesMax,
             part.end <= bytes.byteCount
         {

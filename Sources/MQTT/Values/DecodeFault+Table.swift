@@ -1,4 +1,4 @@
-/// The table of faults: one row each, in the order of the cases.
+/// The table of faults, with one row per case in declaration order.
 extension DecodeFault {
     private static func malformed(
         _ what: StaticString, _ statement: StaticString, _ statement3: StaticString

@@ -1,7 +1,7 @@
-/// What is wrong with a packet: the answer of every decoder to bytes that it refuses.
+/// The error that every decoder throws for an invalid packet.
 ///
-/// One byte, so that throwing it costs nothing. What it means (reason code, scope, statement) is
-/// one row of the table below. Every fault ends the connection; only its answer differs.
+/// It is one byte, so throwing it is cheap. Its reason code, scope and specification statement come
+/// from one row of `rows`. Every fault closes the connection; only the response differs.
 @usableFromInline
 package enum DecodeFault: UInt8, Error, CaseIterable, Sendable {
     // Framing
@@ -11,7 +11,7 @@ package enum DecodeFault: UInt8, Error, CaseIterable, Sendable {
     case packetTypeReserved
     case packetTypeUnexpected
     case flagsReserved
-    // Shape
+    // Structure
     case truncated
     case trailingBytes
     case variableIntegerMalformed
@@ -60,22 +60,22 @@ package enum DecodeFault: UInt8, Error, CaseIterable, Sendable {
     case subscriptionQoSReserved
     case retainHandlingReserved
     case noLocalOnShared
-    // Answers
+    // Responses
     case connackFlagsReserved
     case acknowledgeListEmpty
     case reasonCodeNotAllowed
 }
 
-/// How far a fault reaches.
+/// The category of a fault.
 @usableFromInline
 package enum DecodeFaultScope: Sendable {
-    /// The bytes are no packet of the protocol.
+    /// The bytes are not a well-formed MQTT packet.
     case malformed
-    /// The packet can be read but the protocol forbids it.
+    /// The packet can be parsed, but the protocol forbids it.
     case protocolError
-    /// The packet is correct and larger than this node allows.
+    /// The packet is valid, but exceeds a limit of this node.
     case limit
-    /// CONNECT asks for a protocol that is not spoken here.
+    /// CONNECT requests an unsupported protocol or version.
     case version
 }
 
@@ -87,11 +87,12 @@ extension DecodeFault {
     @usableFromInline
     package var scope: DecodeFaultScope { row.scope }
 
-    /// What is wrong, as a phrase for logs and reason strings.
+    /// A short description of the fault, for logs and reason strings.
     @usableFromInline
     package var what: StaticString { row.what }
 
-    /// The statement of MQTT 5 that the packet breaks; empty where its text has no number.
+    /// The number of the MQTT 5 normative statement that the packet violates. Empty if the rule has
+    /// no number.
     @usableFromInline
     package var statement: StaticString { row.statement }
 
@@ -104,9 +105,9 @@ extension DecodeFault {
     struct Row {
         var reasonCode: ReasonCode
         var scope: DecodeFaultScope
-        /// Statement of MQTT 5.
+        /// The normative statement in MQTT 5.
         var statement: StaticString
-        /// Statement of MQTT 3.1.1.
+        /// The normative statement in MQTT 3.1.1.
         var statement3: StaticString
         var what: StaticString
     }

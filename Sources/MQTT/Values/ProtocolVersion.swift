@@ -1,4 +1,4 @@
-/// The version of the protocol that a connection speaks: a value, never a subclass.
+/// The protocol version of a connection. Versions differ by this value, not by subclass.
 ///
 /// The raw value is the protocol level byte of CONNECT.
 @usableFromInline
@@ -17,7 +17,7 @@ package enum ProtocolVersion: UInt8, CaseIterable, Comparable, Sendable {
     package var protocolName: StaticString { self == .v31 ? "MQIsdp" : "MQTT" }
 }
 
-/// Quality of service of a message or the maximum of a subscription.
+/// The quality of service of a message, or the maximum QoS of a subscription.
 @usableFromInline
 package enum QoS: UInt8, CaseIterable, Comparable, Sendable, BitwiseCopyable {
     case atMostOnce = 0
@@ -47,7 +47,7 @@ package enum PacketType: UInt8, CaseIterable, Sendable {
     case disconnect = 14
     case auth = 15
 
-    /// The flag bits that the type must carry; PUBLISH gives them meanings of its own.
+    /// The flag bits that a packet of this type must have. PUBLISH defines its own flags instead.
     @inlinable
     package var requiredFlags: UInt8 {
         switch self {
@@ -59,7 +59,7 @@ package enum PacketType: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// Which end reads a packet: some properties are allowed in one direction only.
+/// The side that receives a packet. Some properties are allowed in one direction only.
 @usableFromInline
 package enum PacketReceiver: Sendable {
     case server

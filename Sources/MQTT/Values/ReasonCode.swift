@@ -1,6 +1,7 @@
 /// The reason codes of MQTT 5, named as in its table 2-6.
 ///
-/// Below 0x80 success, from 0x80 failure. The names that share the value 0 are aliases.
+/// Codes below 0x80 indicate success, and the others failure. The names that share the value 0 are
+/// aliases.
 @usableFromInline
 package enum ReasonCode: UInt8, CaseIterable, Sendable, BitwiseCopyable {
     case success = 0x00
@@ -69,8 +70,8 @@ package enum ReasonCode: UInt8, CaseIterable, Sendable, BitwiseCopyable {
 }
 
 extension ReasonCode {
-    /// The CONNACK return code of MQTT 3.1 and 3.1.1, or nil where those versions have none: then
-    /// the connection is closed without CONNACK.
+    /// The CONNACK return code for MQTT 3.1 and 3.1.1. Nil if those versions have none, in which
+    /// case the connection is closed without a CONNACK.
     @usableFromInline
     package var connackReturnCode: UInt8? {
         switch self {
@@ -96,7 +97,7 @@ extension ReasonCode {
         }
     }
 
-    /// The reason code that a CONNACK return code of MQTT 3.x stands for; nil for reserved ones.
+    /// Maps an MQTT 3.x CONNACK return code to its reason code. Returns nil for reserved values.
     @usableFromInline
     package init?(connackReturnCode: UInt8) {
         switch connackReturnCode {

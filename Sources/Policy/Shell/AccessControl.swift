@@ -1,14 +1,15 @@
 import Base
 
-/// Who may connect and do what, as the configuration says now: the authenticator and authoriser
-/// that loops ask, and the tenants' table.
+/// The authenticator, the authorizer and the tenant table that the loops use, built from the
+/// current configuration.
 ///
 /// A reload replaces all parts together. If a file is broken, the old parts stay, because new users
 /// under old rules could get more access than the operator wrote; only revocations take effect.
 /// Loops call `permissions(for:)` again for every connection when `epoch` rises, which disconnects
 /// clients whose login is no longer valid.
 ///
-/// Lives as long as the process; `stop` ends its threads. Reloads must not run concurrently.
+/// Exists for the lifetime of the process; `stop` stops its threads. Reloads must not run
+/// concurrently.
 package final class AccessControl: Authenticator, Authoriser {
     private struct Parts {
         var authenticator: any Authenticator
@@ -55,13 +56,13 @@ package final class AccessControl: Authenticator, Authoriser {
     package let tenants: TenantStore
     private let parts: Guarded<Parts>
     private let pool: BlockingPool
-    /// One for all configurations: it remembers passwords that were right.
+    /// Shared across reloads, because it caches verified passwords.
     private let passwords: PasswordAuthenticator
     private let wallTime: @Sendable () -> WallTime
-    /// One number for every change of rules.
+    /// The epoch, which is incremented on every change of the rules.
     private let published = AtomicCells(count: 1)
 
-    /// `random` gives so many unpredictable bytes.
+    /// `random` returns the requested number of unpredictable bytes.
     package init(
         _ configuration: Configuration, wallTime: @escaping @Sendable () -> WallTime,
         random: @escaping @Sendable (Int) -> [UInt8]
@@ -113,7 +114,7 @@ package final class AccessControl: Authenticator, Authoriser {
         if hasChanged { published.add(0, 1) }
     }
 
-    /// Ends the threads that check passwords.
+    /// Stops the threads that verify passwords.
     package func stop() { pool.stop() }
 
     package var methods: [String] { parts.withLock { $0.authenticator }.methods }

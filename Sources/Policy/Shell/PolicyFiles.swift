@@ -1,6 +1,6 @@
 import Base
 
-/// Reads the password, rule, ban and API key files. Blocks, so it must not run on a loop.
+/// Reads the password, rule, ban and API key files. Blocks, so it must not run on an event loop.
 package enum PolicyFiles {
     package static func passwords(_ path: String) throws(PolicyFileError) -> PasswordTable {
         try PasswordTable(bytes(path), path: path)

@@ -1,10 +1,11 @@
 import Base
 
-/// The addresses that connect to one listener, known to all loops.
+/// The per-address connection counts and rates of one listener, shared by all loops.
 ///
-/// The kernel spreads an address's connections over the loops unevenly, so a share per loop would
-/// refuse too early or too late: one table counts for all. It is cut by address into parts with a
-/// lock each, taken once when a connection comes and once when it has gone, never for a packet.
+/// The kernel spreads one address's connections unevenly over the loops, so a per-loop share of the
+/// limit would reject too early or too late. One table therefore counts for all loops. It is
+/// sharded by address, with one lock per shard. The lock is taken once when a connection opens and
+/// once when it closes, never for a packet.
 package final class SharedAddressTable: Sendable {
     private final class Part {
         var table: AddressTable
@@ -34,8 +35,9 @@ package final class SharedAddressTable: Sendable {
         part(of: peer).withLock { $0.table.connections(of: peer) }
     }
 
-    /// The same part for all of an IPv6 client's /64. Multiplied, because the low bits of
-    /// addresses repeat; who chooses his address gains a shared lock by it, nothing else.
+    /// Returns the shard of an address. All addresses of an IPv6 /64 map to the same shard. The key
+    /// is mixed by multiplication, because the low bits of addresses repeat. An attacker who
+    /// chooses addresses can cause only contention on one lock.
     private func part(of peer: IPAddress) -> Guarded<Part> {
         let key = peer.isV4 ? peer.low : peer.high
         let mixed = (key &* 0x9E37_79B9_7F4A_7C15) >> 60

@@ -1,14 +1,14 @@
 import Base
 
-/// The usage of every tenant on this node, shared by all loops.
+/// The resource usage of every tenant on this node, shared by all loops.
 ///
-/// A loop asks once per tenant and keeps the account; what is counted in it takes no lock.
+/// A loop looks up each tenant's account once and keeps it. Updating an account takes no lock.
 package final class TenantAccountTable: Sendable {
     private let accounts: Guarded<[TenantName: TenantAccount]>
 
     package init() { accounts = Guarded([:]) }
 
-    /// The account of a tenant, made with the first call.
+    /// Returns the tenant's account, creating it on the first call.
     package func account(of tenant: TenantName) -> TenantAccount {
         accounts.withLock { accounts in
             if let known = accounts[tenant] { return known }

@@ -2,11 +2,11 @@ import Base
 
 /// The process's tenant table, shared by all loops.
 ///
-/// Loops compare one atomic number per turn and take the lock only after a change or for a tenant
-/// that is new to them; never for a message. Writers are the configuration and the API.
+/// Each loop checks one atomic epoch per turn. It takes the lock only after a change or for a
+/// tenant that it has not seen, never for a message. The configuration and the API are the writers.
 package final class TenantStore: Sendable {
     private let table: Guarded<TenantTable>
-    /// The epoch, and the number of changes that were noted.
+    /// Cell 0 is the epoch. Cell 1 is the number of updates that were recorded in `changes`.
     private let published = AtomicCells(count: 2)
     private let changes = Guarded<[TenantChange]>([])
 
@@ -15,7 +15,7 @@ package final class TenantStore: Sendable {
         self.table = Guarded(table)
     }
 
-    /// Rises with every change.
+    /// Increases with every change.
     package var epoch: UInt64 { published.acquire(0) }
 
     package func settings(for tenant: TenantName) -> TenantSettings {
@@ -29,7 +29,7 @@ package final class TenantStore: Sendable {
     /// A copy of the whole table.
     package var snapshot: TenantTable { table.withLock { $0 } }
 
-    /// Puts a new table in the place of the old one, made from it.
+    /// Replaces the table with the result of applying `change` to it.
     package func replace(_ change: (TenantTable) -> TenantTable) {
         let (before, after) = table.withLock { table in
             let before = table
@@ -54,7 +54,8 @@ package final class TenantStore: Sendable {
         return try outcome.get()
     }
 
-    /// Compares outside the lock: a table may have very many tenants.
+    /// Records which settings changed. Runs outside the table's lock, because a table may have very
+    /// many tenants.
     private func note(_ before: TenantTable, _ after: TenantTable) {
         guard before.epoch != after.epoch else { return }
         let found = Set(before.names).union(after.names).sorted().lazy.compactMap { name in
@@ -68,7 +69,8 @@ package final class TenantStore: Sendable {
         published.add(1, 1)
     }
 
-    /// What was changed since the last call, for whoever tells of it: at most `keptMax` tenants.
+    /// Removes and returns the changes since the last call, so that the caller can report them.
+    /// Covers at most `keptMax` tenants.
     package func takeChanges(since seen: inout UInt64) -> [TenantChange] {
         let count = published.acquire(1)
         guard count != seen else { return [] }
@@ -80,13 +82,14 @@ package final class TenantStore: Sendable {
     }
 }
 
-/// Which settings of a tenant were changed.
+/// The settings of one tenant that changed.
 package struct TenantChange: Equatable, Sendable {
-    /// Changes kept until somebody asks for them; of more, nothing is told.
+    /// The maximum number of changes buffered until `takeChanges`. Further changes are not
+    /// reported.
     static let keptMax = 1_000
 
     package let tenant: TenantName
-    /// Names of the settings.
+    /// The names of the changed settings.
     package let settings: [String]
 
     init?(_ tenant: TenantName, _ before: TenantSettings, _ after: TenantSettings) {

@@ -1,5 +1,5 @@
-/// A large value that is seldom there, behind one pointer: who holds one pays for a pointer when he
-/// is copied, not for the value's parts.
+/// Boxes a large value that is usually absent. Copying the containing struct then copies one
+/// pointer instead of all of the value's fields.
 struct Box<Value> {
     fileprivate indirect enum Slot {
         case empty

@@ -1,22 +1,22 @@
 import Base
 
-/// A log in memory: the whole log of a volatile group, of tests and of the simulator, and the tail
-/// that the shell keeps of a log on disk.
+/// An in-memory Raft log. It is the whole log for volatile groups, tests and the simulator. For a
+/// log on disk, it is the tail that the shell keeps in memory.
 ///
-/// Owned by whoever drives the group, on one loop. Grows until it is compacted.
+/// Owned by the code that drives the group, on one loop. It grows until it is compacted.
 package final class MemoryLog: RaftLogReader {
     package private(set) var hardState = HardState()
     package private(set) var configuration = GroupConfiguration()
-    /// What stands before the first entry.
+    /// The term and index that precede the first entry.
     package private(set) var base = EntryID(term: 0, index: 0)
     private var entries: [RaftEntry] = []
     private var latest = RaftSnapshot()
-    /// Memory of the entries, roughly.
+    /// The approximate memory size of the entries.
     package private(set) var byteCount = 0
 
     package init() {}
 
-    /// The tail of a log that is kept elsewhere.
+    /// Creates the in-memory tail of a log that is stored elsewhere.
     package init(hardState: HardState, configuration: GroupConfiguration, base: EntryID) {
         self.hardState = hardState
         self.configuration = configuration
@@ -43,7 +43,8 @@ package final class MemoryLog: RaftLogReader {
     }
 
     package func snapshot() throws(LogReadError) -> RaftSnapshot {
-        // What was cut off lies in the state machine, which the shell sends in its own way.
+        // The compacted entries are reflected in the state machine, which the shell transfers
+        // separately.
         if latest.last.index < base.index {
             return RaftSnapshot(last: base, configuration: configuration)
         }
@@ -51,7 +52,8 @@ package final class MemoryLog: RaftLogReader {
         return latest
     }
 
-    /// The last entry that may go if as many bytes are to stay.
+    /// Returns the index up to which the log must be compacted so that at most `byteCount` bytes
+    /// remain.
     package func index(keeping byteCount: Int) -> UInt64 {
         var left = self.byteCount
         var index = base.index
@@ -64,7 +66,7 @@ package final class MemoryLog: RaftLogReader {
     }
 }
 
-/// Writing, in the order of the `Ready` batches.
+/// Writes, which must be applied in the order of the `Ready` batches.
 extension MemoryLog {
     package func save(_ state: HardState) { hardState = state }
 
@@ -76,7 +78,7 @@ extension MemoryLog {
         entries.reduce(0) { $0 + byteCount($1) }
     }
 
-    /// Appends entries; what stood at their indexes and behind goes.
+    /// Appends entries, replacing any existing entries from their first index onwards.
     package func append(_ new: [RaftEntry]) {
         guard let first = new.first?.index, let last = new.last?.index, last >= firstIndex else {
             return
@@ -95,7 +97,7 @@ extension MemoryLog {
         entries.append(contentsOf: new[known...])
     }
 
-    /// Puts a snapshot from the leader in place of the log.
+    /// Replaces the log with a snapshot from the leader.
     package func install(_ snapshot: RaftSnapshot) {
         latest = snapshot
         configuration = snapshot.configuration
@@ -104,7 +106,7 @@ extension MemoryLog {
         byteCount = 0
     }
 
-    /// Notes a snapshot of the own state machine, and the configuration for the next start.
+    /// Records a snapshot of the local state machine, and its configuration for the next start.
     package func note(_ snapshot: RaftSnapshot) {
         invariant(
             snapshot.last.index <= lastIndex,

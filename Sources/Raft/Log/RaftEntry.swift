@@ -1,13 +1,14 @@
-/// What an entry of the log is for.
+/// The type of a log entry.
 package enum EntryKind: UInt8, Sendable {
-    /// A command of the state machine; without payload, the entry with which a leader begins.
+    /// A state machine command. With an empty payload, it is the no-op entry that a new leader
+    /// appends.
     case command = 0
-    /// A change of one replica, in the older form of the log.
+    /// A configuration change of a single replica, in the legacy format.
     case singleChange = 1
     case configurationChange = 2
 }
 
-/// Where an entry stands: no two entries of one term and index are ever different.
+/// The term and index of an entry. Two entries with the same term and index are always identical.
 package struct EntryID: Equatable, Sendable {
     package var term: UInt64
     package var index: UInt64
@@ -18,8 +19,8 @@ package struct EntryID: Equatable, Sendable {
     }
 }
 
-/// An entry of the replicated log. Its payload is shared, never copied, on its way through
-/// messages, store and state machine.
+/// An entry in the replicated log. Its payload is shared, never copied, as it passes through
+/// messages, storage and the state machine.
 package struct RaftEntry: Equatable, Sendable {
     package var term: UInt64
     package var index: UInt64
@@ -37,8 +38,8 @@ package struct RaftEntry: Equatable, Sendable {
 
     package var id: EntryID { EntryID(term: term, index: index) }
 
-    /// What the entry weighs against limits of messages: its payload and its numbers, each by its
-    /// length in groups of seven bits, as the common scripts count.
+    /// The entry's size as counted against message limits: its payload plus its numbers, each at
+    /// its varint length (groups of seven bits). This matches the sizes in the shared test scripts.
     package var weight: UInt64 {
         let count = UInt64(payload.count)
         let numbers = 4 + Self.groups(of: term) + Self.groups(of: index)
@@ -53,10 +54,11 @@ package struct RaftEntry: Equatable, Sendable {
 extension [RaftEntry] {
     package var weight: UInt64 { reduce(0) { $0 &+ $1.weight } }
 
-    /// Bytes of payload: the entry with which a leader begins weighs nothing.
+    /// The total payload size in bytes. A new leader's empty entry counts as zero.
     package var payloadByteCount: UInt64 { reduce(0) { $0 &+ UInt64($1.payload.count) } }
 
-    /// How many entries from `start` on weigh at most `weightMax`, but one in any case.
+    /// Returns how many entries from `start` fit within `weightMax`. The first entry is always
+    /// included.
     func countWithin(_ weightMax: UInt64, from start: Int, to end: Int) -> Int {
         if weightMax == .max { return end - start }
         var weight: UInt64 = 0
@@ -67,7 +69,8 @@ extension [RaftEntry] {
         return end - start
     }
 
-    /// A part; the whole is shared.
+    /// Returns the entries in `range`. If that is the whole array, its storage is shared instead of
+    /// copied.
     func part(_ range: Range<Int>) -> [RaftEntry] {
         range.count == count ? self : Array(self[range])
     }

@@ -1,27 +1,29 @@
 import Base
 
-/// The log of one replica: its stable part, read through the shell, and the unstable end.
+/// The log of one replica. It combines the stable part, which is read through the shell, with the
+/// unstable tail.
 ///
-/// Moves three marks: `applied <= applying <= committed`. Bounded by compaction, which the shell
-/// decides, and by the limits of uncommitted and of applying entries.
+/// Tracks three indexes, with the invariant `applied <= applying <= committed`. The log is bounded
+/// by compaction, which the shell decides on, and by the limits on uncommitted entries and on
+/// entries being applied.
 struct RaftLog: ~Copyable {
     let stable: any RaftLogReader
     private(set) var unstable: UnstableLog
-    /// The last entry. Kept here because every append, vote and heartbeat asks.
+    /// The last entry. Cached because every append, vote and heartbeat needs it.
     private(set) var last: EntryID
-    /// The last entry known to be stable: the one before a new append, whose term is asked for
-    /// each follower. Index 0 if not known.
+    /// The last entry known to be stable, or index 0 if unknown. Cached because it precedes a new
+    /// append, so its term is looked up for each follower.
     private var lastStable: EntryID
-    /// The highest entry known to be on disk at a quorum.
+    /// The highest index known to be persisted on a quorum.
     private(set) var committed: UInt64
-    /// The highest entry that the state machine was told to apply.
+    /// The highest index that has been handed to the state machine to apply.
     private(set) var applying: UInt64
-    /// The highest entry that the state machine has applied.
+    /// The highest index that the state machine has applied.
     private(set) var applied: UInt64
-    /// Weight of the entries being applied.
+    /// The total weight of the entries being applied.
     private var applyingWeight: UInt64 = 0
     let applyingWeightMax: UInt64
-    /// Nothing more to apply until some of it is done.
+    /// True if no more entries are handed out until some of those being applied are done.
     private var isApplyingPaused = false
     private let lines: LineSink
 
@@ -55,7 +57,7 @@ struct RaftLog: ~Copyable {
         return try stable.term(at: index)
     }
 
-    /// Zero where the log has no term to tell.
+    /// Returns the entry's term, or zero if the entry is compacted or unavailable.
     func termOrZero(at index: UInt64) -> UInt64 {
         do throws(LogReadError) { return try term(at: index) } catch { return 0 }
     }
@@ -64,12 +66,12 @@ struct RaftLog: ~Copyable {
         do throws(LogReadError) { return try term(at: id.index) == id.term } catch { return false }
     }
 
-    /// Whether a candidate whose log ends there has all that this replica may have promised.
+    /// Whether a candidate whose log ends at `other` is at least as up to date as this log.
     func isUpToDate(_ other: EntryID) -> Bool {
         (other.term, other.index) >= (last.term, last.index)
     }
 
-    /// Entries from an index on, as one message may carry them.
+    /// Returns the entries from `index` onwards, up to the weight that one message may carry.
     func entries(from index: UInt64, weightMax: UInt64) throws(LogReadError) -> [RaftEntry] {
         index > last.index ? [] : try entries(index..<last.index + 1, weightMax: weightMax)
     }
@@ -85,14 +87,14 @@ struct RaftLog: ~Copyable {
         let cut = min(range.upperBound, unstable.offset)
         var found = try stable.entries(range.lowerBound..<cut, weightMax: weightMax)
         let weight = weightMax == .max ? 0 : found.weight
-        // Fewer than asked for: the next one would have been too much.
+        // A short result from the stable log means that the next entry would exceed the limit.
         if range.upperBound <= cut || UInt64(found.count) < cut - range.lowerBound
             || weight >= weightMax
         {
             return found
         }
         let rest = unstable.part(cut..<range.upperBound, weightMax: weightMax - weight)
-        // One comes in any case, so it alone may weigh too much.
+        // `part` always returns at least one entry, so a single entry may exceed the limit.
         if rest.count > 1 || rest.weight <= weightMax - weight { found += rest }
         return found
     }
@@ -106,17 +108,17 @@ struct RaftLog: ~Copyable {
 // MARK: - Appending
 
 extension RaftLog {
-    /// What became of entries from a leader.
+    /// The result of appending entries from a leader.
     enum AppendResult {
-        /// The log equals the leader's up to this index.
+        /// The log matches the leader's up to this index.
         case matches(upTo: UInt64)
-        /// The log has another entry, or none, before the new ones.
+        /// The entry that precedes the new ones is missing or has a different term.
         case differs
-        /// Somebody wants to replace what is committed.
+        /// The new entries would overwrite committed entries.
         case contradicts
     }
 
-    /// Takes entries that follow `previous`, as far as they are new.
+    /// Appends the entries that follow `previous`, skipping those that the log already has.
     mutating func append(
         _ entries: [RaftEntry], after previous: EntryID, leaderCommit: UInt64
     ) -> AppendResult {
@@ -136,7 +138,7 @@ extension RaftLog {
         return .matches(upTo: end)
     }
 
-    /// Appends entries; what stood at their indexes and behind goes.
+    /// Appends entries, replacing any existing entries from their first index onwards.
     mutating func append(_ entries: [RaftEntry]) {
         guard let first = entries.first, let end = entries.last else { return }
         invariant(
@@ -146,8 +148,9 @@ extension RaftLog {
         last = end.id
     }
 
-    /// Where this log may end to agree with another, of which one entry is known: the highest
-    /// index up to `index` with a term up to `term`. A term of zero is not known.
+    /// Given one entry of another log, returns the last point at which this log could still match
+    /// it: the highest index up to `index` whose term is at most `term`. A returned term of zero
+    /// means that the term is unknown.
     func latestAgreement(upTo index: UInt64, term: UInt64) -> EntryID {
         var index = index
         while index > 0 {
@@ -173,18 +176,18 @@ extension RaftLog {
     }
 }
 
-// MARK: - Marks
+// MARK: - Commit, apply and stable indexes
 
 extension RaftLog {
-    /// Raises the commit index; the caller has seen that the log reaches so far.
+    /// Raises the commit index. The caller must have checked that the log contains `index`.
     mutating func commit(upTo index: UInt64) {
         guard index > committed else { return }
         invariant(index <= last.index, "commit \(index) is past the last index \(last.index)")
         committed = index
     }
 
-    /// Sets the commit index that was persisted. It need not be on disk when a snapshot is, and
-    /// then lags behind it.
+    /// Restores the persisted commit index. It may lag behind a persisted snapshot, because the
+    /// snapshot can reach the disk before the commit index does.
     mutating func restoreCommit(_ index: UInt64) {
         invariant(index <= last.index, "stored commit \(index) is past last index \(last.index)")
         committed = max(committed, index)
@@ -200,13 +203,14 @@ extension RaftLog {
         isApplyingPaused = applyingWeight >= applyingWeightMax
     }
 
-    /// Notes that entries were handed out to be applied.
+    /// Records that entries were handed out to be applied.
     mutating func accept(applying entries: [RaftEntry], fromUnstable: Bool) {
         guard let index = entries.last?.index else { return }
         invariant(index <= committed, "applying \(index) is past commit \(committed)")
         applying = index
         applyingWeight &+= applyingWeightMax == .max ? 0 : entries.weight
-        // If there were more, the next one weighs too much.
+        // If more entries could have been applied, the next one must have exceeded the weight
+        // limit.
         isApplyingPaused =
             applyingWeight >= applyingWeightMax || index < lastAppliable(fromUnstable)
     }
@@ -215,13 +219,13 @@ extension RaftLog {
         fromUnstable ? committed : min(committed, unstable.offset - 1)
     }
 
-    /// Whether there is something to apply. A snapshot goes first.
+    /// Whether there are committed entries to apply. A pending snapshot must be applied first.
     func hasNextCommitted(fromUnstable: Bool) -> Bool {
         !isApplyingPaused && !unstable.hasSnapshot && applying < lastAppliable(fromUnstable)
     }
 
-    /// The next entries to apply. Those that are not on this replica's disk only if that is done
-    /// before they are applied.
+    /// Returns the next entries to apply. With `fromUnstable`, this includes entries that are not
+    /// on this replica's disk yet, and the caller must persist them before applying them.
     func nextCommitted(fromUnstable: Bool) -> [RaftEntry] {
         guard hasNextCommitted(fromUnstable: fromUnstable) else { return [] }
         let range = applying + 1..<lastAppliable(fromUnstable) + 1

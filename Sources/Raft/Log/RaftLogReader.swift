@@ -1,37 +1,37 @@
 /// Why a part of the stable log cannot be read now.
 package enum LogReadError: Error, Equatable {
-    /// Cut off behind a snapshot: whoever needs it is sent the snapshot.
+    /// The entry was compacted into a snapshot. A follower that needs it is sent the snapshot.
     case compacted
-    /// Not at hand now; asked for again with the next answer to a heartbeat.
+    /// The entry is temporarily unavailable. The read is retried on the next heartbeat response.
     case unavailable
 }
 
-/// The stable part of a group's log, as consensus reads it. The shell writes it, in the order of
-/// the `Ready` batches.
+/// Read access to the stable part of a group's log. The shell writes the log, in the order of the
+/// `Ready` batches.
 ///
-/// Entries behind the applied index are always at hand; older ones may be `unavailable` while
-/// somebody fetches them.
+/// Entries after the applied index are always available. Older entries may be `unavailable` while
+/// the shell fetches them.
 package protocol RaftLogReader: AnyObject {
-    /// What was persisted last, for a replica that starts.
+    /// The most recently persisted state, which a replica reads at startup.
     var hardState: HardState { get }
     var configuration: GroupConfiguration { get }
 
-    /// The first entry that may be read; everything before is in the snapshot.
+    /// The first index that can be read. All earlier entries are covered by the snapshot.
     var firstIndex: UInt64 { get }
-    /// The last entry; `firstIndex - 1` if there is none.
+    /// The last index, or `firstIndex - 1` if the log is empty.
     var lastIndex: UInt64 { get }
 
     /// The term of an entry from `firstIndex - 1` to `lastIndex`.
     func term(at index: UInt64) throws(LogReadError) -> UInt64
 
-    /// Entries from the begin of the range that weigh at most `weightMax` together, but one in
-    /// any case.
+    /// Returns entries from the start of `range` with a total weight of at most `weightMax`. The
+    /// first entry is always included.
     func entries(
         _ range: Range<UInt64>, weightMax: UInt64
     ) throws(LogReadError) -> [RaftEntry]
 
-    /// A snapshot for a follower that needs what is compacted; `unavailable` while it is made. It
-    /// must be newer than the change that brought the follower into the group, who refuses it
-    /// otherwise: best make it when it is asked for.
+    /// Returns a snapshot for a follower that needs compacted entries. Throws `unavailable` while
+    /// the snapshot is being created. The snapshot must be newer than the configuration change that
+    /// added the follower, or the follower rejects it. It is therefore best created on demand.
     func snapshot() throws(LogReadError) -> RaftSnapshot
 }

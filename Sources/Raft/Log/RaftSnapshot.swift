@@ -1,8 +1,8 @@
-/// The state machine at an index, in place of the log up to there.
+/// The state machine's state at an index. It replaces the log up to that index.
 ///
-/// `content` is the shell's: a small state as it is, or where to fetch a large one.
+/// The shell defines `content`: either a small state inline, or where to fetch a large one.
 package struct RaftSnapshot: Equatable, Sendable {
-    /// The last entry that is contained. Index 0 is no snapshot.
+    /// The last entry that the snapshot includes. Index 0 means that there is no snapshot.
     package var last: EntryID
     package var configuration: GroupConfiguration
     package var content: [UInt8]

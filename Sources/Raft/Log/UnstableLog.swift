@@ -1,21 +1,22 @@
 import Base
 
-/// The end of the log that is not known to be on disk: entries, and a snapshot that replaces all
-/// before them.
+/// The tail of the log that is not known to be on disk yet: entries, and possibly a snapshot that
+/// replaces everything before them.
 ///
 /// ```
 ///   ... stable ...| offset ... being written ...| offsetInProgress ... not handed out yet ...
 /// ```
 ///
-/// `offset` may lie below the end of the stable log: the next write then cuts it.
+/// `offset` may be below the end of the stable log, in which case the next write truncates the
+/// stable log.
 struct UnstableLog: ~Copyable {
     private var storedSnapshot = Box<RaftSnapshot>()
-    /// The snapshot's last entry; index 0 without one.
+    /// The snapshot's last entry, or index 0 if there is no snapshot.
     private(set) var snapshotLast = EntryID(term: 0, index: 0)
-    /// The entry at place 0 has the index `offset`.
+    /// `entries[0]` has the log index `offset`.
     private(set) var entries: [RaftEntry] = []
     private(set) var offset: UInt64
-    /// Entries below are being written. Invariant: offset <= offsetInProgress.
+    /// Entries below this index are being written. Invariant: offset <= offsetInProgress.
     private(set) var offsetInProgress: UInt64
     private var isSnapshotInProgress = false
     private let lines: LineSink
@@ -37,7 +38,8 @@ struct UnstableLog: ~Copyable {
     /// One past the last entry.
     var end: UInt64 { offset + UInt64(entries.count) }
 
-    /// The term of an entry, or of the snapshot's last; nil if neither is here.
+    /// Returns the term of an unstable entry or of the snapshot's last entry, or nil if `index` is
+    /// neither.
     func term(at index: UInt64) -> UInt64? {
         if index >= offset { return index < end ? entries[Int(index - offset)].term : nil }
         return hasSnapshot && snapshotLast.index == index ? snapshotLast.term : nil
@@ -46,20 +48,20 @@ struct UnstableLog: ~Copyable {
     var hasNextEntries: Bool { offsetInProgress < end }
     var hasNextSnapshot: Bool { hasSnapshot && !isSnapshotInProgress }
 
-    /// What nobody writes yet.
+    /// The entries that have not been handed out for writing yet.
     func nextEntries() -> [RaftEntry] {
         hasNextEntries ? entries.part(Int(offsetInProgress - offset)..<entries.count) : []
     }
 
     func nextSnapshot() -> RaftSnapshot? { isSnapshotInProgress ? nil : snapshot }
 
-    /// Everything has been handed out to be written.
+    /// Records that all entries and the snapshot have been handed out for writing.
     mutating func acceptInProgress() {
         offsetInProgress = end
         isSnapshotInProgress = hasSnapshot
     }
 
-    /// Entries of a range that lies here, up to a weight.
+    /// Returns the entries in `range`, which must be unstable, up to `weightMax`.
     func part(_ range: Range<UInt64>, weightMax: UInt64) -> [RaftEntry] {
         invariant(
             range.lowerBound >= offset && range.upperBound <= end,
@@ -71,8 +73,9 @@ struct UnstableLog: ~Copyable {
 }
 
 extension UnstableLog {
-    /// The log is on disk up to an entry, and no write on its way can replace it. False if the
-    /// entry is not, or no longer, the one that stands here.
+    /// Records that the log is on disk up to entry `id`. The caller guarantees that no write in
+    /// flight can replace it. Returns false if the unstable log does not contain that entry, or no
+    /// longer does.
     mutating func becomeStable(upTo id: EntryID) -> Bool {
         guard let term = term(at: id.index) else {
             lines.info("entry at index \(id.index) missing from unstable log; ignoring")
@@ -95,7 +98,7 @@ extension UnstableLog {
         return true
     }
 
-    /// A snapshot is in place. False if it is not the one that was waited for.
+    /// Records that a snapshot has been installed. Returns false if it is not the pending snapshot.
     mutating func becomeStable(snapshotAt index: UInt64) -> Bool {
         guard hasSnapshot, snapshotLast.index == index else { return false }
         keep(nil)
@@ -111,7 +114,7 @@ extension UnstableLog {
         isSnapshotInProgress = false
     }
 
-    /// Appends entries; what stood at their indexes and behind goes.
+    /// Appends entries, replacing any existing entries from `index` onwards.
     mutating func append(_ new: [RaftEntry], from index: UInt64) {
         if index == end {
             if entries.isEmpty { entries = new } else { entries.append(contentsOf: new) }

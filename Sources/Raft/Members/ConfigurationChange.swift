@@ -1,12 +1,12 @@
 import Base
 
-/// What happens to one replica in a change of the configuration.
+/// The part of a configuration change that affects one replica.
 package struct ReplicaChange: Equatable, Sendable {
-    /// The numbers are part of the log's format.
+    /// The raw values are part of the log format.
     package enum Kind: UInt8, Sendable {
         case addVoter = 0
         case remove = 1
-        /// Nothing for consensus; the context tells the state machine more.
+        /// Has no effect on Raft. The change's context carries information for the state machine.
         case update = 2
         case addLearner = 3
     }
@@ -20,23 +20,24 @@ package struct ReplicaChange: Equatable, Sendable {
     }
 }
 
-/// A change of who belongs to a group, as it stands in the log.
+/// A change of a group's membership, as stored in the log.
 ///
-/// Without changes and with an automatic transition it leaves a joint configuration.
+/// A value with no changes and an automatic transition leaves the joint configuration.
 package struct ConfigurationChange: Equatable, Sendable {
-    /// How a change of several replicas goes through its joint configuration.
+    /// Whether the change uses a joint configuration, and how that configuration is left.
     package enum Transition: UInt8, Sendable {
-        /// Joint only if more than one replica changes; left by itself.
+        /// Uses a joint configuration only if more than one replica changes, and leaves it
+        /// automatically.
         case automatic = 0
-        /// Joint in any case; left by itself.
+        /// Always uses a joint configuration, and leaves it automatically.
         case jointImplicit = 1
-        /// Joint in any case; left when a change without content is proposed.
+        /// Always uses a joint configuration, and leaves it when an empty change is proposed.
         case jointExplicit = 2
     }
 
     package var transition: Transition
     package var changes: [ReplicaChange]
-    /// For the state machine alone.
+    /// Opaque data for the state machine.
     package var context: [UInt8]
 
     package init(
@@ -51,9 +52,10 @@ package struct ConfigurationChange: Equatable, Sendable {
     package var entersJoint: Bool { transition != .automatic || changes.count > 1 }
 }
 
-/// Bytes in the log: version u8 = 1, transition u8, count u16, (kind u8, replica u64) each, and
-/// the context up to the end. No bytes at all are the change that leaves a joint configuration:
-/// the leader proposes it by itself, and nothing can refuse it for its size.
+/// The log encoding: version u8 = 1, transition u8, count u16, then (kind u8, replica u64) for each
+/// change, then the context up to the end. An empty payload is the change that leaves a joint
+/// configuration. The leader proposes that change automatically, and its empty payload ensures that
+/// no size limit can reject it.
 extension ConfigurationChange {
     package var payload: [UInt8] {
         var writer = ByteWriter(capacity: 4 + changes.count * 9 + context.count)
@@ -68,7 +70,8 @@ extension ConfigurationChange {
         return writer.array
     }
 
-    /// Nil if the bytes are no change: they may come from another node.
+    /// Returns nil if the payload is malformed, which is possible because it may come from another
+    /// node.
     package init?(payload: [UInt8]) {
         self.init([])
         if payload.isEmpty { return }

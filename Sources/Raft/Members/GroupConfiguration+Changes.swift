@@ -1,4 +1,5 @@
-/// A change that cannot be made. The configuration stays as it is, on every replica alike.
+/// Why a configuration change is invalid. The configuration stays unchanged, identically on every
+/// replica.
 package enum ConfigurationError: Error, Equatable {
     case alreadyJoint
     case notJoint
@@ -21,7 +22,7 @@ extension ConfigurationError: CustomStringConvertible {
     }
 }
 
-/// Changes of who belongs to a group (thesis, section 4.3). They touch the incoming half alone.
+/// Membership changes (Raft thesis, section 4.3). They modify only the incoming half of the voters.
 extension GroupConfiguration {
     package func applying(
         _ change: ConfigurationChange
@@ -34,7 +35,7 @@ extension GroupConfiguration {
         return try changingOne(change.changes)
     }
 
-    /// From `(1 2 3)` to `(changed)&&(1 2 3)`.
+    /// Enters a joint configuration: `(1 2 3)` becomes `(changed)&&(1 2 3)`.
     package func enteringJoint(
         _ changes: [ReplicaChange], leavesAutomatically: Bool
     ) throws(ConfigurationError) -> GroupConfiguration {
@@ -47,14 +48,15 @@ extension GroupConfiguration {
         return changed
     }
 
-    /// From `(1 2 3)&&(old)` to `(1 2 3)`.
+    /// Leaves a joint configuration: `(1 2 3)&&(old)` becomes `(1 2 3)`.
     package func leavingJoint() throws(ConfigurationError) -> GroupConfiguration {
         if !voters.isJoint { throw .notJoint }
         return GroupConfiguration(
             voters: JointQuorum(incoming: voters.incoming), learners: learners.union(learnersNext))
     }
 
-    /// At most one voter more or less: any majority of the old set meets any of the new one.
+    /// Applies a simple change, which adds or removes at most one voter. Every majority of the old
+    /// set then overlaps every majority of the new set.
     package func changingOne(
         _ changes: [ReplicaChange]
     ) throws(ConfigurationError) -> GroupConfiguration {
@@ -68,7 +70,7 @@ extension GroupConfiguration {
     }
 
     private mutating func make(_ changes: [ReplicaChange]) throws(ConfigurationError) {
-        // Nobody is changed where the state machine has struck a change out.
+        // The state machine cancels a change by setting its replica to `.none`.
         for change in changes where change.replica != .none {
             switch change.kind {
             case .addVoter: makeVoter(change.replica)

@@ -1,11 +1,11 @@
-/// Who belongs to a group, and how.
+/// A group's members and their roles.
 ///
-/// Invariants: no learner is a voter of either half. A voter that is to become a learner while
-/// the outgoing half still counts on it waits in `learnersNext`. Outside a joint configuration
+/// Invariants: no learner is a voter in either half. A voter that is being demoted to a learner
+/// stays in `learnersNext` while it is still in the outgoing half. Outside a joint configuration,
 /// `learnersNext` is empty and `leavesAutomatically` is false.
 package struct GroupConfiguration: Equatable, Sendable {
     package var voters: JointQuorum
-    /// Replicas that receive the log and decide nothing.
+    /// Replicas that receive the log but do not count towards a quorum.
     package var learners: ReplicaSet
     /// Outgoing voters that become learners when the joint configuration is left.
     package var learnersNext: ReplicaSet
@@ -22,19 +22,20 @@ package struct GroupConfiguration: Equatable, Sendable {
         self.leavesAutomatically = leavesAutomatically
     }
 
-    /// A group at its beginning.
+    /// Creates a group's initial configuration.
     package init(voters: [ReplicaID], learners: [ReplicaID] = []) {
         self.init(
             voters: JointQuorum(incoming: ReplicaSet(voters)), learners: ReplicaSet(learners))
     }
 
-    /// Whether the one voter decides alone.
+    /// Whether a single voter forms the quorum.
     package var isSingleton: Bool { voters.incoming.count == 1 && !voters.isJoint }
 
-    /// Everybody who receives the log.
+    /// All replicas that receive the log: voters and learners.
     package var members: ReplicaSet { voters.all.union(learners) }
 
-    /// Whether the invariants hold. A configuration from outside is asked before it is believed.
+    /// Whether the invariants hold. A configuration from an external source must be checked before
+    /// it is used.
     package var isConsistent: Bool {
         guard learners.isDisjoint(with: voters.all), !voters.all.contains(.none),
             !learners.contains(.none), learnersNext.isDisjoint(with: voters.incoming),

@@ -1,19 +1,19 @@
 import Base
 
-/// Appends on their way to one follower, each known by its last index: a ring that bounds their
-/// number and bytes.
+/// A ring of the appends in flight to one follower, each identified by its last index. It bounds
+/// their number and total size.
 ///
-/// The limit of bytes is soft: the message that crosses it still goes out. Memory grows with what
-/// is really in flight, because a process holds thousands of groups.
+/// The byte limit is soft: the message that crosses it is still sent. The ring grows only as far as
+/// needed, because a process holds thousands of groups.
 package struct InflightWindow: Sendable {
     private struct Append: Sendable {
         var lastIndex: UInt64
         var byteCount: UInt64
     }
 
-    /// Messages that may be in flight.
+    /// The maximum number of messages in flight.
     private let countMax: Int
-    /// Bytes from which on nothing more is sent.
+    /// Once this many bytes are in flight, nothing more is sent.
     private let byteCountMax: UInt64
     private var ring: [Append] = []
     private var start = 0
@@ -27,7 +27,7 @@ package struct InflightWindow: Sendable {
 
     package var isFull: Bool { count >= countMax || byteCount >= byteCountMax }
 
-    /// Notes an append. The caller has seen that there is room, and indexes rise.
+    /// Records a sent append. The window must not be full, and indexes must increase.
     package mutating func add(lastIndex: UInt64, byteCount: UInt64) {
         invariant(!isFull, "append to a full window: \(count) are in flight")
         if count == ring.count { grow() }
@@ -38,7 +38,7 @@ package struct InflightWindow: Sendable {
         self.byteCount += byteCount
     }
 
-    /// The follower has everything up to an index.
+    /// Frees the appends that the follower has acknowledged, up to `index`.
     package mutating func free(upTo index: UInt64) {
         while count > 0, ring[start].lastIndex <= index {
             byteCount -= ring[start].byteCount

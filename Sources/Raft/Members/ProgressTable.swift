@@ -1,16 +1,16 @@
 import Base
 
-/// The members of a group as one replica sees them: the configuration, the progress of each, and
-/// the votes of a running election.
+/// One replica's view of its group: the configuration, each member's progress, and the votes of the
+/// current election.
 package struct ProgressTable: ~Copyable, Sendable {
     package private(set) var configuration: GroupConfiguration
-    /// By ascending id. Exactly the members of the configuration.
+    /// Exactly the members of the configuration, in ascending order of id.
     package internal(set) var members: [ReplicaProgress]
     private var votes: [(id: ReplicaID, isGranted: Bool)] = []
     private let inflights: InflightWindow
 
-    /// A new table. Everybody counts as active, or a leader could lose its quorum before a new
-    /// member had a chance to speak.
+    /// Creates a table in which every member counts as recently active. Otherwise a leader could
+    /// lose its quorum before a new member had a chance to respond.
     package init(
         _ configuration: GroupConfiguration, lastIndex: UInt64, inflights: InflightWindow
     ) {
@@ -24,7 +24,7 @@ package struct ProgressTable: ~Copyable, Sendable {
         }
     }
 
-    /// The table for another configuration: who stays keeps its progress.
+    /// Returns the table for a new configuration. Members that remain keep their progress.
     package func changed(to configuration: GroupConfiguration, lastIndex: UInt64) -> ProgressTable {
         var table = ProgressTable(configuration, lastIndex: lastIndex, inflights: inflights)
         table.votes = votes
@@ -44,7 +44,7 @@ package struct ProgressTable: ~Copyable, Sendable {
         return nil
     }
 
-    /// The highest index that the voters have in their logs, as far as they have answered.
+    /// The highest index that a quorum of voters has acknowledged.
     func agreedIndex() -> UInt64 {
         let members = members
         return configuration.voters.agreedIndex { id in
@@ -52,7 +52,7 @@ package struct ProgressTable: ~Copyable, Sendable {
         }
     }
 
-    /// The newest round of reads that a quorum has confirmed.
+    /// The latest read round that a quorum has confirmed.
     func confirmedRead() -> UInt64 {
         let members = members
         return configuration.voters.agreedIndex { id in
@@ -60,7 +60,7 @@ package struct ProgressTable: ~Copyable, Sendable {
         }
     }
 
-    /// Whether a quorum has been heard of since the last look.
+    /// Whether a quorum has been active since the last quorum check.
     func hasActiveQuorum() -> Bool {
         let members = members
         return configuration.voters.result { id in
@@ -72,7 +72,7 @@ package struct ProgressTable: ~Copyable, Sendable {
 extension ProgressTable {
     mutating func resetVotes() { votes.removeAll(keepingCapacity: true) }
 
-    /// The first vote of a replica counts.
+    /// Records a vote. Only a replica's first vote counts.
     mutating func record(_ isGranted: Bool, from id: ReplicaID) {
         if vote(of: id) == nil { votes.append((id, isGranted)) }
     }

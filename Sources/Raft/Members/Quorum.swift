@@ -1,19 +1,19 @@
-/// How a vote stands.
+/// The state of a vote.
 package enum VoteResult: Sendable {
-    /// Neither side can be sure yet.
+    /// The outcome is still undecided.
     case pending
-    /// So many have refused that it cannot be won any more.
+    /// So many voters have rejected that the vote can no longer be won.
     case lost
     case won
 }
 
-/// A set decides by majority.
+/// Majority quorum calculations.
 extension ReplicaSet {
     package var majorityCount: Int { count / 2 + 1 }
 
-    /// The largest number that a majority has reached. `reached` answers nil for a replica that
-    /// has not been heard. An empty set agrees with everything, so that a configuration with one
-    /// empty half decides like the other half.
+    /// Returns the highest index that a majority has reached. `reached` returns nil for a replica
+    /// that has not responded. An empty set agrees with any index, so that a joint configuration
+    /// with one empty half behaves like its other half.
     package func agreedIndex(_ reached: (ReplicaID) -> UInt64?) -> UInt64 {
         if ids.isEmpty { return .max }
         return withUnsafeTemporaryAllocation(of: UInt64.self, capacity: ids.count) { sorted in
@@ -30,8 +30,8 @@ extension ReplicaSet {
         }
     }
 
-    /// How a vote stands. `vote` answers nil for a replica that has not voted. An empty set has
-    /// won, for the reason given at `agreedIndex`.
+    /// Tallies a vote. `vote` returns nil for a replica that has not voted. An empty set always
+    /// wins, for the reason given at `agreedIndex`.
     package func result(_ vote: (ReplicaID) -> Bool?) -> VoteResult {
         if ids.isEmpty { return .won }
         var granted = 0
@@ -48,8 +48,8 @@ extension ReplicaSet {
     }
 }
 
-/// The voters of a group. While it changes from one set to another, both must agree; otherwise
-/// `outgoing` is empty.
+/// The voters of a group. During a joint configuration, decisions need a majority of both sets.
+/// Otherwise `outgoing` is empty.
 package struct JointQuorum: Equatable, Sendable {
     package var incoming: ReplicaSet
     package var outgoing: ReplicaSet

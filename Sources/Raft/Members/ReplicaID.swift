@@ -1,18 +1,19 @@
-/// One replica of one group. Given once and never reused: a node that loses its copy of a range
-/// comes back under a new id, so that no promise of the old one is taken for its own.
+/// Identifies one replica of one group. An id is never reused. A node that loses its copy of a
+/// range rejoins with a new id, so that the old replica's votes and acknowledgements are not
+/// attributed to the new one.
 package struct ReplicaID: Hashable, Comparable, Sendable {
     package var rawValue: UInt64
 
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// Nobody: no leader, no vote.
+    /// No replica, as in no leader or no vote.
     package static var none: ReplicaID { ReplicaID(0) }
-    /// Where work for the local log goes if storage is asynchronous.
+    /// The destination of log writes when storage is asynchronous.
     package static var appendThread: ReplicaID { ReplicaID(.max) }
-    /// Where committed entries go if storage is asynchronous.
+    /// The destination of committed entries when storage is asynchronous.
     package static var applyThread: ReplicaID { ReplicaID(.max - 1) }
 
-    /// Whether this is a place inside the node rather than a replica.
+    /// Whether the id denotes a local storage or apply thread rather than a replica.
     package var isLocalThread: Bool { rawValue >= Self.applyThread.rawValue }
 
     package static func < (left: ReplicaID, right: ReplicaID) -> Bool {
@@ -21,6 +22,6 @@ package struct ReplicaID: Hashable, Comparable, Sendable {
 }
 
 extension ReplicaID: CustomStringConvertible {
-    /// Hexadecimal, as in the lines of the log.
+    /// Hexadecimal, as in log messages.
     package var description: String { String(rawValue, radix: 16) }
 }

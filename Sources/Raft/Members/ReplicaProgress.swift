@@ -1,42 +1,45 @@
 import Base
 
-/// What the leader knows of one follower, and how it sends to it.
+/// The leader's view of one follower's log, and its flow control state for that follower.
 ///
 /// ```
-///            rejected, unreachable              needs what is compacted
-///   replicate ----------------------> probe ------------------------------> snapshot
-///       ^                            ^  |                                      |
-///       +------- accepted -----------|--+   <------- reported done, failed ----+
-///       +------- the log reaches the follower again ---------------------------+
+///             rejected, unreachable              needs compacted entries
+///    replicate ----------------------> probe ------------------------------> snapshot
+///        ^                            ^  |                                      |
+///        +------- accepted -----------|--+   <------- reported done, failed ----+
+///        +------- the follower can catch up from the log again -----------------+
 /// ```
 package struct ReplicaProgress: Sendable {
-    /// How the leader sends.
+    /// How the leader replicates to the follower.
     package enum State: Sendable {
-        /// One append per heartbeat, to find where the logs agree.
+        /// The leader sends one append per heartbeat, to find where the logs match.
         case probe
-        /// One append after the other, without waiting for answers.
+        /// The leader pipelines appends without waiting for responses.
         case replicate
-        /// Nothing until a snapshot has arrived.
+        /// The leader sends no appends until the follower has received a snapshot.
         case snapshot
     }
 
     package let id: ReplicaID
-    /// Up to here the follower's log equals the leader's. Moved by its answers.
+    /// The index up to which the follower's log matches the leader's. The follower's responses
+    /// advance it.
     package internal(set) var match: UInt64
-    /// The next entry to send. What lies between is in flight. Invariant: match < next.
+    /// The next index to send. Entries between `match` and `next` are in flight. Invariant: match <
+    /// next.
     package internal(set) var next: UInt64
-    /// The highest commit index that was sent, and not lost for all we know.
+    /// The highest commit index that was sent and is not known to have been lost.
     var sentCommit: UInt64 = 0
     package private(set) var state = State.probe
-    /// Index of the snapshot on its way; zero without one.
+    /// The index of the snapshot in flight, or zero if there is none.
     package internal(set) var pendingSnapshot: UInt64 = 0
-    /// Heard of since the last look at the quorum. Always true of the leader.
+    /// Whether the follower has responded since the last quorum check. Always true for the leader
+    /// itself.
     package internal(set) var isRecentlyActive = false
-    /// No appends until the next answer to a heartbeat.
+    /// If true, no appends are sent until the next heartbeat response.
     var isFlowPaused = false
     package internal(set) var isLearner: Bool
     var inflights: InflightWindow
-    /// The newest round of reads that the follower has confirmed.
+    /// The latest read round that the follower has confirmed.
     var confirmedRead: UInt64 = 0
 
     init(
@@ -51,7 +54,7 @@ package struct ReplicaProgress: Sendable {
         self.inflights = inflights
     }
 
-    /// Forgets everything at the begin of a term; keeps the memory of the window.
+    /// Resets the progress at the start of a term. The in-flight window keeps its storage.
     mutating func reset(match: UInt64, next: UInt64) {
         self.match = match
         self.next = next
@@ -68,7 +71,8 @@ package struct ReplicaProgress: Sendable {
         inflights.removeAll()
     }
 
-    /// Looks for the place where the logs agree: behind the snapshot if one was on its way.
+    /// Starts probing for the index at which the logs match. If a snapshot was in flight, probing
+    /// starts after it.
     mutating func becomeProbe() {
         let sent = state == .snapshot ? pendingSnapshot : 0
         enter(.probe)
@@ -88,12 +92,12 @@ package struct ReplicaProgress: Sendable {
         sentCommit = index
     }
 
-    /// Whether nothing may be sent now.
+    /// Whether sending appends is paused.
     package var isPaused: Bool { state == .snapshot || isFlowPaused }
 }
 
 extension ReplicaProgress {
-    /// An append with these entries has left.
+    /// Records that an append with these entries was sent.
     mutating func didSend(entryCount: Int, byteCount: UInt64, commit: UInt64) {
         switch state {
         case .replicate:
@@ -101,7 +105,8 @@ extension ReplicaProgress {
                 next += UInt64(entryCount)
                 inflights.add(lastIndex: next - 1, byteCount: byteCount)
             }
-            // What fills the window, or finds it full, is a probe: the next waits for an answer.
+            // An append that fills the window, or finds it full, acts as a probe: the next append
+            // waits for a response.
             isFlowPaused = inflights.isFull
         case .probe:
             if entryCount > 0 { isFlowPaused = true }
@@ -111,12 +116,14 @@ extension ReplicaProgress {
         sentCommit = commit
     }
 
-    /// Whether a commit index would tell the follower anything about entries that it has.
+    /// Whether sending this commit index would let the follower commit more of the entries that it
+    /// has been sent.
     func canRaiseCommit(to commit: UInt64) -> Bool {
         commit > sentCommit && sentCommit < next - 1
     }
 
-    /// The follower has everything up to an index. False if that is old news.
+    /// Records that the follower has acknowledged all entries up to `index`. Returns false if the
+    /// acknowledgement is stale.
     mutating func accept(_ index: UInt64) -> Bool {
         guard index > match else { return false }
         match = index
@@ -125,8 +132,9 @@ extension ReplicaProgress {
         return true
     }
 
-    /// The follower refused the append behind `rejected`; it may agree up to `hint`. False if that
-    /// is old news: it answers something that has been overtaken.
+    /// Records that the follower rejected the append that follows index `rejected`. Its log may
+    /// match up to `hint`. Returns false if the rejection is stale, because it refers to a
+    /// superseded append.
     mutating func reject(_ rejected: UInt64, hint: UInt64) -> Bool {
         if state == .replicate {
             guard rejected > match else { return false }
@@ -137,8 +145,8 @@ extension ReplicaProgress {
         guard next - 1 == rejected else { return false }
         next = max(min(rejected, hint + 1), match + 1)
         sentCommit = min(sentCommit, next - 1)
-        // Who refuses what it has acknowledged has lost its log. There is nothing else to send it;
-        // the same again waits for a heartbeat.
+        // A follower that rejects an index that it has acknowledged has lost its log. There is
+        // nothing else to send it, so wait for a heartbeat before resending the same append.
         isFlowPaused = rejected == match
         return true
     }

@@ -1,9 +1,9 @@
-/// A few replicas, each once, in ascending order: voters, learners.
+/// A small set of replicas, such as voters or learners, in ascending order.
 ///
-/// Groups have three to seven members, so a sorted array beats every hash table, and its order is
-/// the same in every process.
+/// Groups have three to seven members, so a sorted array is faster than a hash table. Its order is
+/// also the same in every process.
 package struct ReplicaSet: Equatable, Sendable {
-    /// Ascending, without repetition.
+    /// In ascending order, without duplicates.
     package private(set) var ids: [ReplicaID]
 
     package init(_ ids: [ReplicaID] = []) {
@@ -12,7 +12,7 @@ package struct ReplicaSet: Equatable, Sendable {
         for id in ids { insert(id) }
     }
 
-    /// Takes ids that are known to be in order.
+    /// Creates a set from ids that are already sorted.
     init(ascending ids: [ReplicaID]) { self.ids = ids }
 
     package var isEmpty: Bool { ids.isEmpty }
@@ -43,7 +43,7 @@ package struct ReplicaSet: Equatable, Sendable {
         !ids.contains(where: other.contains)
     }
 
-    /// How many replicas are in exactly one of the two.
+    /// The number of replicas that are in exactly one of the two sets.
     package func countOfDifferences(to other: ReplicaSet) -> Int {
         ids.count { !other.contains($0) } + other.ids.count { !contains($0) }
     }

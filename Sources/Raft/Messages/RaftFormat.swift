@@ -1,17 +1,18 @@
 import Base
 
-/// Why bytes are no message, entry or state. Whoever sent or kept them is at fault.
+/// Why bytes could not be decoded as a message, entry or state. The fault is with the sender or the
+/// storage.
 package enum RaftDecodeError: Error, Equatable {
     case truncated
-    /// Something follows where nothing should.
+    /// There are unexpected trailing bytes.
     case tooLong
     case unknownVersion(UInt8)
-    /// A number that stands for nothing, or for something that never leaves a node.
+    /// A value is undefined, or is valid only within a node.
     case unknownValue(UInt8)
 }
 
-/// The bytes of messages between nodes, and of what the shell keeps on disk (Docs/FORMATS.md).
-/// Checksums are the carrier's.
+/// The encoding of messages between nodes and of the state that the shell stores on disk
+/// (Docs/FORMATS.md). The transport or storage layer adds the checksums.
 extension RaftMessage {
     private static let version: UInt8 = 1
 
@@ -22,7 +23,8 @@ extension RaftMessage {
         static let hasSnapshot: UInt8 = 8
     }
 
-    /// Only what may leave the node; the shell does the rest itself.
+    /// Encodes a message for the network. Local storage messages are handled by the shell and must
+    /// not be encoded.
     package func encode(into writer: inout ByteWriter) {
         invariant(kind.isForNetwork, "\(kind) must not be sent to another node")
         writer.append(Self.version)
@@ -40,7 +42,7 @@ extension RaftMessage {
         if let snapshot { snapshot.encode(into: &writer) }
     }
 
-    /// A heartbeat has few numbers and there are many: those that are zero are left out.
+    /// Omits fields that are zero, because heartbeats are frequent and use few of the fields.
     private func encodeNumbers(into writer: inout ByteWriter) {
         let present = writer.count
         writer.append(0 as UInt8)
@@ -60,7 +62,7 @@ extension RaftMessage {
         writer.patch(bigEndian: bits, at: present)
     }
 
-    /// Reads one message that fills the bytes.
+    /// Decodes one message, which must span all of `bytes`.
     package init(decoding bytes: RawSpan) throws(RaftDecodeError) {
         var reader = ByteReader(bytes)
         let version = try reader.number(bytes, UInt8.self)
@@ -99,7 +101,7 @@ extension RaftMessage {
     }
 }
 
-/// Numbers and counts that are believed only as far as there are bytes for them.
+/// Checked reads. A count is accepted only if the remaining bytes can hold that many items.
 extension ByteReader {
     fileprivate mutating func number<I: FixedWidthInteger & BitwiseCopyable>(
         _ bytes: RawSpan, _ type: I.Type
@@ -121,7 +123,7 @@ extension ByteReader {
         return count
     }
 
-    /// Bytes behind a 32-bit length.
+    /// Reads a 32-bit length and that many bytes.
     fileprivate mutating func content(_ bytes: RawSpan) throws(RaftDecodeError) -> [UInt8] {
         do throws(ByteShortage) {
             return bytes.array(try takeLengthPrefixed32(bytes))
@@ -132,10 +134,10 @@ extension ByteReader {
 }
 
 extension RaftEntry {
-    /// Bytes of an entry without payload.
+    /// The encoded size of an entry, excluding its payload.
     fileprivate static let headByteCount = 21
 
-    /// As in messages, so on disk.
+    /// Messages and the on-disk log use this same encoding.
     package func encode(into writer: inout ByteWriter) {
         writer.append(kind.rawValue)
         writer.append(bigEndian: term)
@@ -184,7 +186,7 @@ extension GroupConfiguration {
         }
     }
 
-    /// Reads the next configuration. Whether it makes sense, `isConsistent` says.
+    /// Reads the next configuration without validating it. Check `isConsistent` before using it.
     package init(_ reader: inout ByteReader, _ bytes: RawSpan) throws(RaftDecodeError) {
         let flags = try reader.number(bytes, UInt8.self)
         guard flags < 2 else { throw .unknownValue(flags) }
@@ -202,7 +204,7 @@ extension GroupConfiguration {
         var ids: [ReplicaID] = []
         for _ in 0..<(try reader.count(bytes, UInt16.self, byteCount: 8)) {
             let id = try reader.replica(bytes)
-            // Ascending: a set is written in one way only, and read in one pass.
+            // Ids must ascend, so that a set has only one encoding and is read in one pass.
             if let last = ids.last, last >= id { throw .unknownValue(0) }
             ids.append(id)
         }
@@ -220,7 +222,7 @@ extension HardState {
         writer.append(bigEndian: commit)
     }
 
-    /// Reads a state that fills the bytes.
+    /// Decodes a hard state, which must span all of `bytes`.
     package init(decoding bytes: RawSpan) throws(RaftDecodeError) {
         var reader = ByteReader(bytes)
         let version = try reader.number(bytes, UInt8.self)

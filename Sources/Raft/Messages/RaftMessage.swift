@@ -1,8 +1,9 @@
-/// What replicas tell each other, and a replica its own storage.
+/// The types of messages between replicas, and between a replica and its local storage.
 ///
-/// Up to `timeoutNow` the numbers are part of the format between nodes; the rest never leaves one.
+/// The raw values up to `timeoutNow` are part of the wire format. The other kinds never leave a
+/// node.
 package enum MessageKind: UInt8, Sendable, CaseIterable {
-    /// Entries for the leader to append, from a replica that does not lead.
+    /// A proposal that a non-leader forwards for the leader to append.
     case propose = 1
     case append = 2
     case appendResponse = 3
@@ -13,11 +14,12 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case snapshot = 8
     case heartbeat = 9
     case heartbeatResponse = 10
-    /// Asks the leader to hand over to `from`, whoever passes the wish on.
+    /// Asks the leader to transfer leadership to `from`, regardless of which replica forwards the
+    /// request.
     case transferLeader = 11
     case readIndex = 12
     case readIndexResponse = 13
-    /// Stand for election at once.
+    /// Tells the recipient to start an election immediately.
     case timeoutNow = 14
 
     case storageAppend = 15
@@ -25,10 +27,10 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case storageApply = 17
     case storageApplyResponse = 18
 
-    /// Whether it may travel between nodes.
+    /// Whether the message may be sent between nodes.
     package var isForNetwork: Bool { rawValue <= Self.timeoutNow.rawValue }
 
-    /// Whether it answers something that a member was asked.
+    /// Whether the message is a response to a request.
     var isResponse: Bool {
         switch self {
         case .appendResponse, .voteResponse, .preVoteResponse, .heartbeatResponse,
@@ -40,31 +42,34 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
         }
     }
 
-    /// Whether it promises something that must be on disk first: a vote, or entries held.
+    /// Whether the message asserts state that must be persisted before it is sent: a vote, or
+    /// appended entries.
     var isPromise: Bool {
         self == .appendResponse || self == .voteResponse || self == .preVoteResponse
     }
 }
 
-/// One message of one group. Small enough to be passed by value; what few messages have hangs
-/// behind one pointer.
+/// A Raft message within one group. It is small enough to pass by value, because rarely used fields
+/// are boxed behind one pointer.
 package struct RaftMessage: Equatable, Sendable {
     package var kind: MessageKind
-    /// A response that refuses.
+    /// True for a response that rejects the request.
     package var isRejected = false
-    /// A vote that the old leader has asked for: it is given although that leader still lives.
+    /// Marks a vote request for a leadership transfer. The vote may be granted even though the
+    /// current leader is still alive.
     package var isTransfer = false
     package var to: ReplicaID
     package var from: ReplicaID
-    /// The sender's term; zero for what has none: proposals, reads, and what is applied.
+    /// The sender's term, or zero for messages that have none: proposals, reads and apply messages.
     package var term: UInt64
-    /// The entry that this is about. For an append the one before the new entries, for a vote the
-    /// candidate's last, for a response the last that is held, or the one that was refused.
+    /// The index that the message refers to. In an append, it is the index before the new entries.
+    /// In a vote request, it is the candidate's last index. In a response, it is the last index
+    /// accepted, or the index that was rejected.
     package var index: UInt64
     package var logTerm: UInt64
     package var commit: UInt64 = 0
-    /// With a refused append, where the logs may agree. With heartbeats the newest round of reads
-    /// that waits. With reads the reader's own number.
+    /// In an append rejection, the index at which the logs may match. In a heartbeat, the latest
+    /// pending read round. In a read, the reader's context number.
     package var hint: UInt64 = 0
     package var entries: [RaftEntry]
     private var attachment: Attachment = .none
@@ -83,8 +88,8 @@ package struct RaftMessage: Equatable, Sendable {
     }
 }
 
-/// Work for the local log: everything of one batch that must be on disk before the responses go.
-/// The snapshot first, then the message's entries.
+/// One batch of writes for the local log, all of which must be on disk before the responses are
+/// sent. The snapshot is written first, then the message's entries.
 package struct StorageWork: Equatable, Sendable {
     package var hardState: HardState?
     package var snapshot: RaftSnapshot? {
@@ -92,7 +97,8 @@ package struct StorageWork: Equatable, Sendable {
         set { storedSnapshot = Box(newValue) }
     }
     private var storedSnapshot: Box<RaftSnapshot>
-    /// To be delivered when this and all work before it is on disk; some go to this replica.
+    /// The messages to deliver once this work and all earlier work is on disk. Some are addressed
+    /// to this replica.
     package var responses: [RaftMessage]
 
     package init(
@@ -111,7 +117,7 @@ extension RaftMessage {
         case work(StorageWork)
     }
 
-    /// Of a snapshot message, and of the response to storing one.
+    /// Set on a snapshot message, and on the response to storing a snapshot.
     package var snapshot: RaftSnapshot? {
         get {
             switch attachment {
@@ -123,7 +129,7 @@ extension RaftMessage {
         set { attachment = newValue.map { .snapshot($0) } ?? .none }
     }
 
-    /// Of `storageAppend` and `storageApply`.
+    /// Set on `storageAppend` and `storageApply` messages.
     package var work: StorageWork? {
         get { if case .work(let work) = attachment { work } else { nil } }
         set { attachment = newValue.map { .work($0) } ?? .none }
@@ -133,7 +139,7 @@ extension RaftMessage {
 }
 
 extension MessageKind: CustomStringConvertible {
-    /// The name in lines of the log, and in scripts.
+    /// The name used in log messages and test scripts.
     package var description: String {
         switch self {
         case .propose: "MsgProp"

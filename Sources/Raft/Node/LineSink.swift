@@ -1,4 +1,4 @@
-/// How much a line of the log matters.
+/// The severity of a log message.
 package enum LineLevel: Int, Comparable, Sendable {
     case debug = 0
     case info = 1
@@ -10,7 +10,7 @@ package enum LineLevel: Int, Comparable, Sendable {
     }
 }
 
-/// Where a replica tells what it decides, if anybody listens. If nobody does, no text is made.
+/// Receives a replica's log messages. If there is no writer, the message text is never built.
 package struct LineSink {
     private let write: ((LineLevel, String) -> Void)?
 

@@ -1,8 +1,9 @@
 extension RaftNode {
-    /// Puts a committed change into force, when the state machine applies its entry. A change that
-    /// cannot be made changes nothing, and does so on every replica.
+    /// Applies a committed configuration change. Called when the state machine applies the change's
+    /// entry. An invalid change has no effect, identically on every replica.
     ///
-    /// Not called for a change that the state machine rejects; that, too, on every replica.
+    /// Do not call this for a change that the state machine rejects. Every replica must reject the
+    /// same changes.
     @discardableResult
     package mutating func apply(
         _ change: ConfigurationChange
@@ -14,7 +15,7 @@ extension RaftNode {
         return changed
     }
 
-    /// What follows from a new configuration.
+    /// Updates the leader's state after the configuration has changed.
     mutating func activate(_ configuration: GroupConfiguration) {
         lines.info("\(id) switched to configuration \(configuration)")
         if role != .leader { return }
@@ -23,10 +24,10 @@ extension RaftNode {
             return
         }
         if commitWhatIsAgreed() {
-            // Fewer have to agree now.
+            // The quorum is smaller now, so more entries were committed.
             broadcastAppend()
         } else {
-            // New members need not wait for a heartbeat.
+            // Send to new members now, so that they need not wait for a heartbeat.
             var slice = SentSlice()
             for position in table.members.indices where table.members[position].id != id {
                 _ = trySendAppend(to: position, evenIfEmpty: false, &slice)
@@ -35,7 +36,7 @@ extension RaftNode {
         if transferee != .none, !configuration.voters.contains(transferee) { transferee = .none }
     }
 
-    /// The state machine has applied entries.
+    /// Records that the state machine has applied entries.
     mutating func didApply(_ entries: [RaftEntry]) {
         guard let last = entries.last else { return }
         didApply(
@@ -48,7 +49,7 @@ extension RaftNode {
         guard table.configuration.leavesAutomatically, log.applied >= pendingChangeIndex,
             role == .leader
         else { return }
-        // Tried with each entry that is applied, until it works or another leader does it.
+        // Retried with each applied entry, until the proposal succeeds or another leader makes it.
         if case .dropped = propose([RaftEntry(kind: .configurationChange)]) {
             lines.debug(
                 "not initiating automatic transition out of joint configuration "

@@ -1,20 +1,21 @@
-/// Why a replica stands for election.
+/// Why a replica starts an election.
 enum CampaignReason {
-    /// It asks whether it could win.
+    /// A pre-vote, which checks whether the replica could win.
     case preElection
     case election
-    /// The leader has asked it to.
+    /// The leader is transferring leadership to this replica.
     case transfer
 }
 
 extension RaftNode {
-    /// Stands for election now, as if the timeout had passed.
+    /// Starts an election now, as if the election timeout had expired.
     package mutating func campaign() {
         wake()
         campaignIfAllowed(options.hasPreVote ? .preElection : .election)
     }
 
-    /// Whether it may lead: a voter with a log of its own.
+    /// Whether this replica may become leader. It must be a voter, have no pending snapshot, and
+    /// not lack the entry of a forced configuration change.
     package var isPromotable: Bool {
         guard let own = table.position(of: id) else { return false }
         return !table.members[own].isLearner && !log.unstable.hasSnapshot && !lacksForcedEntry
@@ -35,8 +36,8 @@ extension RaftNode {
         }
     }
 
-    /// Whether a committed change of the configuration is not applied yet: this replica may not be
-    /// a voter any more, or not know who else is.
+    /// Whether a committed configuration change has not been applied yet. If so, this replica may
+    /// no longer be a voter, or may not know the current voters.
     private var hasUnappliedChange: Bool {
         var next = log.applied + 1
         while next <= log.committed {
@@ -67,7 +68,7 @@ extension RaftNode {
         }
         for voter in table.configuration.voters.all.ids {
             if voter == id {
-                // The own vote counts as soon as it is on disk.
+                // The replica's own vote counts once it is on disk.
                 let response = kind == .vote ? MessageKind.voteResponse : .preVoteResponse
                 send(RaftMessage(response, to: id, term: electionTerm))
                 continue
@@ -118,9 +119,9 @@ extension RaftNode {
             becomeLeader()
             broadcastAppend()
         case .won:
-            // The others are enough, but the own vote is not on disk. After a crash this replica
-            // would not remember the term, could win it a second time and write other entries
-            // under the same term and index. So it waits for its own vote.
+            // The other votes form a quorum, but this replica's own vote is not on disk yet. After
+            // a crash it would forget the term, and could win the same term again and write
+            // different entries with the same term and index. It therefore waits for its own vote.
             break
         case .lost:
             becomeFollower(term: term, leader: .none)
@@ -137,7 +138,8 @@ extension RaftNode {
         "\(id) [logterm: \(log.last.term), index: \(log.last.index), vote: \(vote)]"
     }
 
-    /// Learners vote as well: one may have been promoted without knowing it yet, and be needed.
+    /// Grants or rejects a vote request. Learners vote too, because a learner may have been
+    /// promoted without knowing it yet, and its vote may be needed.
     mutating func decideVote(_ message: RaftMessage) {
         let isFree =
             vote == message.from || vote == .none && leader == .none
@@ -147,7 +149,7 @@ extension RaftNode {
         lines.info(
             "\(voteLine) cast \(message.kind) for \(message.from) [logterm: \(message.logTerm), "
                 + "index: \(message.index)] at term \(term)")
-        // The term of the question: of a pre-vote it is not ours.
+        // Respond with the request's term, which for a pre-vote is not this replica's term.
         let kind = message.kind == .vote ? MessageKind.voteResponse : .preVoteResponse
         send(RaftMessage(kind, to: message.from, term: message.term))
         if message.kind == .vote {

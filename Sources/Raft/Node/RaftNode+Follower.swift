@@ -24,7 +24,7 @@ extension RaftNode {
             lines.info(
                 "\(id) [term \(term)] received MsgTimeoutNow from \(message.from) and starts an "
                     + "election to get leadership.")
-            // No pre-vote: this is no replica that was cut off.
+            // Skip the pre-vote, because this replica is not recovering from a partition.
             campaignIfAllowed(.transfer)
         case .appendResponse, .vote, .voteResponse, .preVote, .preVoteResponse, .heartbeatResponse,
             .storageAppend, .storageAppendResponse, .storageApply, .storageApplyResponse:
@@ -90,9 +90,10 @@ extension RaftNode {
         send(RaftMessage(.appendResponse, to: message.from, index: index))
     }
 
-    /// Tells the leader where the logs may agree: not behind an entry whose term is higher than the
-    /// one that the leader has there, because terms only rise. So a long tail that nobody else has
-    /// costs one question per term, not one per entry.
+    /// Rejects an append, with a hint of where the logs may match. Terms only increase, so the logs
+    /// cannot match at an entry whose term is higher than the leader's term at the rejected index.
+    /// With this hint, a long divergent tail costs one round trip per term instead of one per
+    /// entry.
     private mutating func refuseEntries(_ message: RaftMessage) {
         let agreement = log.latestAgreement(
             upTo: min(message.index, log.last.index), term: message.logTerm)
@@ -105,8 +106,9 @@ extension RaftNode {
 
     private mutating func takeHeartbeat(_ message: RaftMessage) -> StepResult {
         if message.commit > log.last.index {
-            // The leader knows entries of ours that we do not have. Either it lies, or our disk
-            // has lost what was promised; then no vote of ours can be trusted.
+            // The leader believes that this replica has entries that it lacks. Either the leader is
+            // wrong, or the local disk has lost acknowledged entries, in which case this replica's
+            // votes cannot be trusted.
             lines.error(
                 "\(id) has lost entries: \(message.from) says commit \(message.commit), the log "
                     + "ends at \(log.last.index)")
@@ -140,7 +142,8 @@ extension RaftNode {
         return .taken
     }
 
-    /// Takes a snapshot in place of the log. False if it tells nothing new.
+    /// Replaces the log with a snapshot. Returns false if the snapshot is not installed, for
+    /// example because the log already covers it.
     private mutating func restore(_ snapshot: RaftSnapshot) -> Bool {
         let last = snapshot.last
         if last.index <= log.committed { return false }
@@ -172,7 +175,7 @@ extension RaftNode {
             + "\(log.last.term)]"
     }
 
-    /// Store and state machine have taken a snapshot.
+    /// Records that storage and the state machine have installed a snapshot.
     mutating func didInstall(_ snapshot: RaftSnapshot) {
         log.becomeStable(snapshot)
         didApply(upTo: snapshot.last.index, weight: 0)

@@ -35,7 +35,7 @@ extension RaftNode {
         } else if message.isRejected {
             takeRejection(message, at: position)
         } else if message.index > log.last.index {
-            // It cannot have what this log does not have.
+            // A follower cannot have acknowledged entries that the leader does not have.
             return .refused
         } else {
             takeAcknowledgement(message, at: position)
@@ -43,9 +43,9 @@ extension RaftNode {
         return .taken
     }
 
-    /// A follower does not have the entry before the new ones. `hint` and `logTerm` say where its
-    /// log may agree; our own terms may say more: behind an entry with a higher term than the
-    /// follower has there, nothing can agree.
+    /// Handles an append rejection: the follower lacks the entry that precedes the new ones. `hint`
+    /// and `logTerm` indicate where its log may match. The leader's own log can narrow that down,
+    /// because no entry with a term higher than the follower's `logTerm` can match.
     private mutating func takeRejection(_ message: RaftMessage, at position: Int) {
         lines.debug(
             "\(id) received MsgAppResp(rejected, hint: (index \(message.hint), term "
@@ -61,17 +61,18 @@ extension RaftNode {
         sendAppend(to: position)
     }
 
-    /// A follower, or the own disk, has everything up to an index.
+    /// Handles an acknowledgement, from a follower or the local disk, of all entries up to an
+    /// index.
     private mutating func takeAcknowledgement(_ message: RaftMessage, at position: Int) {
         let isNew = table.members[position].accept(message.index)
         let progress = table.members[position]
-        // What is no news may still be the answer to a probe.
+        // An acknowledgement that does not advance `match` may still be the response to a probe.
         guard isNew || progress.state == .probe && progress.match == message.index else { return }
         switch progress.state {
         case .probe:
             table.members[position].becomeReplicate()
         case .snapshot:
-            // Whatever snapshot it took, the log reaches it again.
+            // Whichever snapshot the follower installed, it can now catch up from the log.
             if progress.match + 1 >= log.firstIndex {
                 lines.debug(
                     "\(id) recovered from needing snapshot, resumed sending replication messages "
@@ -89,7 +90,8 @@ extension RaftNode {
         }
     }
 
-    /// After an acknowledgement: a new commit index for all, or what the window has room for.
+    /// Called after an acknowledgement. Broadcasts the commit index if it advanced, and sends the
+    /// follower as many entries as its window allows.
     private mutating func sendWhatIsNew(to position: Int) {
         let isOwn = table.members[position].id == id
         if commitWhatIsAgreed() {
@@ -105,7 +107,8 @@ extension RaftNode {
 
     private mutating func takeHeartbeatResponse(_ message: RaftMessage, at position: Int) {
         table.members[position].isFlowPaused = false
-        // An empty append as well: if all that filled the window was lost, its answer frees it.
+        // Send even an empty append. If every append in a full window was lost, the response frees
+        // the window.
         if table.members[position].match < log.last.index || table.members[position].state == .probe
         {
             sendAppend(to: position)
@@ -116,8 +119,9 @@ extension RaftNode {
         respondToConfirmedReads()
     }
 
-    /// Raises the commit index to what a quorum has, if that is an entry of this term: of an older
-    /// one a majority may still be replaced (thesis, figure 3.7).
+    /// Raises the commit index to the highest index that a quorum has, but only if that entry is
+    /// from the current term. An entry from an older term can still be overwritten even if a
+    /// majority has it (Raft thesis, figure 3.7).
     mutating func commitWhatIsAgreed() -> Bool {
         let index = table.agreedIndex()
         guard index > log.committed, log.contains(EntryID(term: term, index: index)) else {
@@ -128,11 +132,11 @@ extension RaftNode {
     }
 }
 
-// MARK: - Handing over
+// MARK: - Leadership transfer
 
 extension RaftNode {
-    /// Hands leadership to another voter, as soon as it has the whole log. Given up after an
-    /// election timeout. Until then proposals are dropped.
+    /// Transfers leadership to another voter as soon as that voter has the whole log. The transfer
+    /// is abandoned after an election timeout. Proposals are dropped while it is in progress.
     package mutating func transferLeader(to replica: ReplicaID) {
         wake()
         _ = step(RaftMessage(.transferLeader, to: .none, from: replica))
@@ -173,10 +177,11 @@ extension RaftNode {
     }
 }
 
-// MARK: - What the shell reports
+// MARK: - Reports from the shell
 
 extension RaftNode {
-    /// The last message to a replica could not be sent: what is in flight is probably lost.
+    /// Reports that the last message to a replica could not be sent. The appends in flight are
+    /// probably lost.
     package mutating func reportUnreachable(_ replica: ReplicaID) {
         guard role == .leader else { return }
         guard let position = table.position(of: replica) else {
@@ -189,8 +194,8 @@ extension RaftNode {
                 + "[\(table.members[position])]")
     }
 
-    /// A snapshot has been delivered, or has failed. Without this the leader waits for ever if the
-    /// follower's answer is lost.
+    /// Reports that a snapshot was delivered or failed. Without this report, the leader would wait
+    /// forever if the follower's response were lost.
     package mutating func reportSnapshot(to replica: ReplicaID, isDelivered: Bool) {
         guard role == .leader, let position = table.position(of: replica),
             table.members[position].state == .snapshot
@@ -200,7 +205,7 @@ extension RaftNode {
         lines.debug(
             "\(id) snapshot \(isDelivered ? "succeeded" : "failed"), resumed sending replication "
                 + "messages to \(replica) [\(table.members[position])]")
-        // The next append waits for the follower's answer, or for a heartbeat.
+        // The next append waits for the follower's response or for a heartbeat.
         table.members[position].isFlowPaused = true
     }
 }

@@ -1,30 +1,33 @@
 import Base
 
-/// What became of a proposal. Committed it is only when it comes out of a `Ready`.
+/// The immediate result of a proposal. The proposal is committed only once a `Ready` lists it as
+/// committed.
 package enum ProposalResult: Equatable, Sendable {
-    /// In the leader's log. Another leader may still replace it.
+    /// Appended to the leader's log. A later leader may still overwrite it.
     case appended(EntryID)
-    /// A change that does not fit the configuration now: an empty entry stands in its place.
+    /// The configuration change is not valid at the moment, so an empty entry was appended instead.
     case ignored(EntryID)
-    /// On its way to the leader.
+    /// Forwarded to the leader.
     case passedOn
-    /// There is no leader, it hands over, or too much waits for its commit.
+    /// Dropped because there is no leader, a leadership transfer is in progress, or too much data
+    /// is uncommitted.
     case dropped
 }
 
 extension RaftNode {
-    /// Proposes a command of the state machine. Batch what comes in one turn into one payload.
+    /// Proposes a state machine command. Callers should batch one turn's commands into one payload.
     package mutating func propose(_ payload: [UInt8]) -> ProposalResult {
         propose(RaftEntry(payload: payload))
     }
 
-    /// Proposes a change of who belongs to the group. One at a time; a joint configuration that is
-    /// not left by itself is left by a change without content.
+    /// Proposes a membership change. Only one change may be pending at a time. To leave a joint
+    /// configuration that is not left automatically, propose an empty change.
     ///
-    /// A change is in force on a replica when that applies it, not before. So let the leader be one
-    /// who stays (`transferLeader`), and keep three voters: if those who leave have more of the log
-    /// than those who stay, and it gets lost that the change is committed, then the one half is not
-    /// elected and the other half may not stand for election.
+    /// A change takes effect on a replica only when that replica applies it. The leader should
+    /// therefore be a replica that stays in the group (see `transferLeader`), and the group should
+    /// keep three voters. Otherwise the group can get stuck if the departing replicas have more of
+    /// the log than the remaining ones and the commit of the change is not propagated. The
+    /// remaining replicas then cannot win an election, and the departing ones may not start one.
     package mutating func propose(_ change: ConfigurationChange) -> ProposalResult {
         propose(RaftEntry(kind: .configurationChange, payload: change.payload))
     }
@@ -36,7 +39,7 @@ extension RaftNode {
         return step(message) == .taken ? .passedOn : .dropped
     }
 
-    /// The leader's part.
+    /// Handles a proposal on the leader.
     mutating func propose(_ entries: consuming [RaftEntry]) -> ProposalResult {
         if entries.isEmpty || table.position(of: id) == nil { return .dropped }
         if transferee != .none {
@@ -60,8 +63,8 @@ extension RaftNode {
         return isIgnored ? .ignored(log.last) : .appended(log.last)
     }
 
-    /// Whether a change may enter the log now. The look is best effort: the configuration that
-    /// counts is the one when it is applied.
+    /// Whether a configuration change may be appended now. This check is best effort: the change is
+    /// validated against the configuration that is current when it is applied.
     private mutating func admit(
         _ change: ConfigurationChange, _ entry: RaftEntry, at index: UInt64
     ) -> Bool {
@@ -86,9 +89,9 @@ extension RaftNode {
         return true
     }
 
-    /// Appends entries to the leader's log. False if too much waits for its commit. Entries without
-    /// payload are never refused; how large the others are makes no difference, or small ones would
-    /// keep a large one out for good.
+    /// Appends entries to the leader's log. Returns false if too much data is uncommitted. Entries
+    /// without a payload are never rejected. The size of the new entries is ignored, because
+    /// otherwise small entries could starve a large one.
     mutating func append(_ entries: consuming [RaftEntry]) -> Bool {
         let byteCount = entries.payloadByteCount
         if byteCount > 0, uncommittedByteCount >= options.uncommittedByteCountMax {
@@ -102,14 +105,14 @@ extension RaftNode {
             entries[position].index = log.last.index + 1 + UInt64(position)
         }
         log.append(entries)
-        // The leader counts its own copy when it is on disk, like everybody's.
+        // Like any other replica's copy, the leader's own copy counts only once it is on disk.
         send(RaftMessage(.appendResponse, to: id, index: log.last.index))
         return true
     }
 }
 
 extension ConfigurationChange {
-    /// The change as the common scripts write it.
+    /// Formats the change as the shared test scripts expect it.
     func text(in entry: RaftEntry) -> String {
         if entry.payload.isEmpty { return "" }
         let changes = changes.map { "type:\($0.kind) node_id:\($0.replica.rawValue)" }

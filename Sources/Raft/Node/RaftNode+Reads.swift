@@ -1,7 +1,7 @@
 extension RaftNode {
-    /// Asks for an index from which the state machine may answer a read linearizably. The answer
-    /// comes as a `ReadState` with the reader's number. It may never come, for instance if the
-    /// leader changes: ask again.
+    /// Requests a read index: an index from which the state machine can serve a linearizable read.
+    /// The result is a `ReadState` with the same `context`. It may never arrive, for example if the
+    /// leader changes, so the caller must retry.
     package mutating func read(_ context: UInt64) {
         wake()
         var message = RaftMessage(.readIndex, to: .none, from: id)
@@ -9,12 +9,13 @@ extension RaftNode {
         _ = step(message)
     }
 
-    /// The leader's part.
+    /// Handles a read request on the leader.
     mutating func read(_ message: RaftMessage) {
         if table.configuration.isSingleton {
             respond(readOf(message))
         } else if log.termOrZero(at: log.committed) != term {
-            // What an older leader has committed may not be known yet.
+            // Until it commits an entry of its own term, the leader may not know what earlier
+            // leaders committed.
             earlyReads.append(message)
         } else {
             startRead(message)
@@ -35,7 +36,7 @@ extension RaftNode {
         broadcastHeartbeat()
     }
 
-    /// The first entry of the term is committed.
+    /// Starts the deferred reads, once the first entry of the term is committed.
     mutating func startEarlyReads() {
         if earlyReads.isEmpty { return }
         let messages = earlyReads

@@ -1,25 +1,26 @@
 import Base
 
 extension RaftNode {
-    /// Whether `ready` would say anything.
+    /// Whether `ready` would return any work.
     package var hasReady: Bool {
         !messages.isEmpty || !promises.isEmpty || log.unstable.hasNextEntries
             || log.hasNextCommitted(fromUnstable: appliesUnstable) || hardState != lastHardState
             || softState != lastSoftState || log.unstable.hasNextSnapshot || !readStates.isEmpty
     }
 
-    /// Entries may be applied before they are known to be on this replica's disk only if the shell
-    /// writes them first.
+    /// Whether entries may be handed out to be applied before they are known to be on this
+    /// replica's disk. This is allowed only with synchronous storage, where the shell writes them
+    /// first.
     private var appliesUnstable: Bool { !options.hasAsynchronousStorage }
 
-    /// Takes everything that is to be done.
+    /// Takes all pending work.
     package mutating func ready() -> Ready {
         var ready = Ready()
         takeReady(into: &ready)
         return ready
     }
 
-    /// Takes everything that is to be done into a batch that is used again and again.
+    /// Takes all pending work into a batch that the caller reuses.
     package mutating func takeReady(into ready: inout Ready) {
         invariant(completions.isEmpty, "ready() called again before advance()")
         ready.entries = log.unstable.nextEntries()
@@ -52,8 +53,9 @@ extension RaftNode {
         if !readStates.isEmpty { readStates = [] }
     }
 
-    /// Synchronous storage: the batch is persisted before its messages go, so promises may go with
-    /// them, and this replica hears its own in `advance`.
+    /// Handles synchronous storage. The batch is persisted before its messages are sent, so
+    /// `promises` can be sent with them. Those addressed to this replica are delivered in
+    /// `advance`.
     private mutating func addPromises(to ready: inout Ready) {
         for promise in promises {
             if promise.to == id {
@@ -75,8 +77,9 @@ extension RaftNode {
             var work = StorageWork(hardState: ready.hardState)
             if ready.hasSnapshot { work.snapshot = ready.snapshot }
             swap(&work.responses, &promises)
-            // Behind the promises: the leader counts its own copy while the new entries are still
-            // here, where their terms are found at once.
+            // This response goes after the promises, so that the leader counts its own copy while
+            // the new entries are still in the unstable log, where their terms are cheap to look
+            // up.
             if let response = appendResponse(to: ready) { work.responses.append(response) }
             var message = RaftMessage(
                 .storageAppend, to: .appendThread, from: id, entries: ready.entries)
@@ -91,12 +94,13 @@ extension RaftNode {
         }
     }
 
-    /// Says that the log is on disk up to its present end.
+    /// Builds the response that confirms that the log is on disk up to its current end.
     ///
-    /// Entries may be replaced while they are written, and replaced by the same ones again, by a
-    /// write that is still on its way. The response therefore carries the term, and one of an older
-    /// term does not count. So that the last entries are released all the same, every write while
-    /// there are unstable entries has such a response: each new term brings one.
+    /// There is an ABA problem: entries may be replaced while they are being written, and then
+    /// replaced with the original entries again by a write that is still in flight. The response
+    /// therefore carries the term, and a response from an older term is ignored. To ensure that the
+    /// last entries are still released, every write includes such a response while there are
+    /// unstable entries, and each new term causes a write.
     private func appendResponse(to ready: Ready) -> RaftMessage? {
         let hasUnstable = !log.unstable.entries.isEmpty
         if !hasUnstable && !ready.hasSnapshot { return nil }
@@ -113,10 +117,11 @@ extension RaftNode {
         RaftMessage(.storageApplyResponse, to: id, from: .applyThread, entries: entries)
     }
 
-    /// The last batch is persisted, sent and applied. Not with asynchronous storage.
+    /// Reports that the last batch has been persisted, sent and applied. Must not be called with
+    /// asynchronous storage.
     package mutating func advance() {
         invariant(!options.hasAsynchronousStorage, "advance() called with asynchronous storage")
-        // What these bring about may leave completions for the next batch, not for this one.
+        // Any completions that result from stepping these messages belong to the next batch.
         var done: [RaftMessage] = []
         swap(&done, &completions)
         for message in done { _ = step(message) }

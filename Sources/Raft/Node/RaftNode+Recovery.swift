@@ -1,10 +1,10 @@
 import Base
 
-/// Steps outside the protocol, for a group whose majority is lost for good. The caller must know
-/// that no replica leads or can be elected.
+/// Unsafe recovery operations outside the Raft protocol, for a group that has permanently lost its
+/// quorum. The caller must know that no replica is leader or can be elected.
 extension RaftNode {
-    /// Appends an entry in a new term and declares the whole log committed. As always, entries are
-    /// applied once they are on disk.
+    /// Forces a configuration change: appends its entry in a new term and declares the whole log
+    /// committed. As usual, entries are applied once they are on disk.
     package mutating func force(_ change: ConfigurationChange, term newTerm: UInt64) {
         invariant(newTerm > term, "\(id): forced term \(newTerm) must exceed term \(term)")
         becomeFollower(term: newTerm, leader: .none)
@@ -16,14 +16,15 @@ extension RaftNode {
         log.commit(upTo: log.last.index)
     }
 
-    /// Puts a configuration into force that does not follow from the last one.
+    /// Activates a configuration that is not derived from the previous one.
     package mutating func replaceConfiguration(by configuration: GroupConfiguration) {
         wake()
         table = table.changed(to: configuration, lastIndex: log.last.index)
         activate(configuration)
     }
 
-    /// It has heard of the term of an imposed entry and does not have that entry yet: the
-    /// configurations before it are void, and it must not be elected by one of them.
+    /// True if this replica has seen the term of a forced entry but does not have that entry yet.
+    /// All earlier configurations are then invalid, and the replica must not be elected under one
+    /// of them.
     var lacksForcedEntry: Bool { term - min(term, log.last.term) >= options.forcedTermLeap }
 }

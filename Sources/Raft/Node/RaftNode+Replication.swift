@@ -1,18 +1,20 @@
 import Base
 
-/// The entries that the last append carried. Followers who are equally far share them.
+/// Caches the entries of the last append, so that followers at the same index share them.
 struct SentSlice {
     var start: UInt64 = 0
     var entries: [RaftEntry] = []
 }
 
 extension RaftNode {
-    /// The shell has learnt by another way that entries of this log are committed.
+    /// Raises the commit index when the shell has learned out of band that entries of this log are
+    /// committed.
     package mutating func learnCommit(upTo index: UInt64) {
         log.commit(upTo: min(index, log.last.index))
     }
 
-    /// Sends every follower what it does not have, and the commit index in any case.
+    /// Sends each follower the entries that it lacks. Even an empty append is sent, to carry the
+    /// commit index.
     mutating func broadcastAppend() {
         var slice = SentSlice()
         for position in table.members.indices where table.members[position].id != id {
@@ -25,8 +27,8 @@ extension RaftNode {
         _ = trySendAppend(to: position, evenIfEmpty: true, &slice)
     }
 
-    /// Sends one append, or a snapshot if the log does not reach back so far. False if nothing was
-    /// sent.
+    /// Sends one append, or a snapshot if the required entries have been compacted. Returns false
+    /// if nothing was sent.
     mutating func trySendAppend(
         to position: Int, evenIfEmpty: Bool, _ slice: inout SentSlice
     ) -> Bool {
@@ -34,7 +36,8 @@ extension RaftNode {
         if table.members[position].isPaused { return false }
         do throws(LogReadError) {
             let previousTerm = try log.term(at: next - 1)
-            // Towards a full window only empty appends, whose answers free it if all was lost.
+            // While the window is full, send only empty appends. Their responses free the window if
+            // all of its appends were lost.
             let isFull =
                 table.members[position].state == .replicate
                 && table.members[position].inflights.isFull
@@ -96,7 +99,7 @@ extension RaftNode {
         return true
     }
 
-    /// Tells every follower that the leader lives, and what it may commit: no more than what it is
+    /// Sends a heartbeat to every follower. Its commit index is capped at what that follower is
     /// known to have.
     mutating func broadcastHeartbeat(stillAt last: EntryID? = nil) {
         for position in table.members.indices where table.members[position].id != id {

@@ -1,17 +1,18 @@
-/// What became of a message.
+/// The result of processing a message.
 package enum StepResult: Equatable, Sendable {
     case taken
-    /// A proposal that nobody took: there is no leader, it hands over, or too much waits.
+    /// The proposal was dropped because there is no leader, a leadership transfer is in progress,
+    /// or too much data is uncommitted.
     case proposalDropped
-    /// An answer from somebody who is no member, or no longer.
+    /// The message is a response from a replica that is not, or is no longer, a member.
     case unknownReplica
-    /// Not what a replica of this group sends. Nothing has changed.
+    /// No correct replica of this group would send the message. Nothing has changed.
     case refused
 }
 
 extension RaftNode {
-    /// Takes a message from another replica. Bytes from outside end here: whatever is wrong with
-    /// them is refused.
+    /// Processes a message from another replica. This is where untrusted input is validated: an
+    /// invalid message is rejected with `refused`.
     @discardableResult
     package mutating func receive(_ message: RaftMessage) -> StepResult {
         guard message.kind.isForNetwork, message.isPlausible, message.to == id,
@@ -20,7 +21,7 @@ extension RaftNode {
         return admit(message)
     }
 
-    /// Takes a response that storage has to deliver to this replica.
+    /// Processes a response that local storage delivers to this replica.
     @discardableResult
     package mutating func complete(_ response: RaftMessage) -> StepResult { admit(response) }
 
@@ -68,7 +69,8 @@ extension RaftNode {
         }
     }
 
-    /// Follows a higher term. False if the message is to be ignored.
+    /// Handles a message with a higher term, normally by becoming a follower in that term. Returns
+    /// false if the message must be ignored.
     private mutating func meetHigherTerm(_ message: RaftMessage) -> Bool {
         let isVote = message.kind == .vote || message.kind == .preVote
         if isVote, !message.isTransfer, hasLiveLeader {
@@ -79,7 +81,7 @@ extension RaftNode {
                     + "expired (remaining ticks: \(remaining))")
             return false
         }
-        // A pre-vote asks, and is granted, for a term that nobody has entered yet.
+        // Pre-vote requests and grants carry a future term that no replica has entered yet.
         if message.kind == .preVote || message.kind == .preVoteResponse && !message.isRejected {
             return true
         }
@@ -92,7 +94,7 @@ extension RaftNode {
         return true
     }
 
-    /// Whether a leader was heard so lately that no election can be needed.
+    /// Whether a leader was heard from so recently that no election can be needed.
     private var hasLiveLeader: Bool {
         options.checksQuorum && leader != .none && electionElapsedTicks < options.electionTicks
     }
@@ -102,21 +104,22 @@ extension RaftNode {
     private mutating func respondToLowerTerm(_ message: RaftMessage) {
         switch message.kind {
         case .heartbeat where responsesOldLeaders, .append where responsesOldLeaders:
-            // The old leader may not hear of us otherwise: it ignores our elections, or we do not
-            // hold any. It steps down by this answer, and a replica that is stuck in a higher term
-            // is freed.
+            // The old leader might otherwise never learn of the higher term, because it ignores
+            // this replica's elections or this replica starts none. The response makes it step
+            // down, which frees a replica that is stuck in a higher term.
             send(RaftMessage(.appendResponse, to: message.from))
         case .preVote:
-            // A candidate with a higher term and a shorter log must not wait for ever.
+            // Reject explicitly, so that a candidate with a higher term and a shorter log does not
+            // wait forever.
             rejectVote(message)
         case .storageAppendResponse:
             if message.index != 0 {
-                // What was written may be replaced by writes on their way.
+                // Writes that are still in flight may overwrite these entries.
                 lines.info(
                     "\(id) [term: \(term)] ignored entry appends from a \(message.kind) message "
                         + "with lower term [term: \(message.term)]")
             }
-            // A snapshot holds committed state, whatever the term.
+            // A snapshot holds committed state, so it is valid in any term.
             if let snapshot = message.snapshot { didInstall(snapshot) }
         case .propose, .heartbeat, .append, .appendResponse, .vote, .voteResponse,
             .preVoteResponse, .snapshot, .heartbeatResponse, .transferLeader, .readIndex,
@@ -129,8 +132,8 @@ extension RaftNode {
 }
 
 extension RaftMessage {
-    /// Whether the numbers are such as a log can have: far from the end of what 64 bits hold, and
-    /// entries in a row. Sums of them cannot overflow then.
+    /// Whether the message's numbers could come from a real log: they are far below the 64-bit
+    /// limit, so that sums cannot overflow, and the entries are consecutive.
     var isPlausible: Bool {
         let isRead = kind == .readIndex || kind == .readIndexResponse
         let numbers = term | index | logTerm | commit | (isRead ? 0 : hint)

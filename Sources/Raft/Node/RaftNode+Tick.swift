@@ -1,5 +1,5 @@
 extension RaftNode {
-    /// One tick of the clock has passed.
+    /// Advances the logical clock by one tick.
     package mutating func tick() {
         if isQuiescent { return }
         if role == .leader { tickLeader() } else { tickFollower() }
@@ -18,7 +18,7 @@ extension RaftNode {
         if electionElapsedTicks >= options.electionTicks {
             electionElapsedTicks = 0
             if options.checksQuorum { checkQuorum() }
-            // Whoever was to lead has not managed in time.
+            // Abandon a leadership transfer that did not finish in time.
             if role == .leader { transferee = .none }
         }
         if role != .leader || heartbeatElapsedTicks < options.heartbeatTicks { return }
@@ -30,7 +30,8 @@ extension RaftNode {
         }
     }
 
-    /// A leader that no quorum answers may have been replaced without knowing it.
+    /// Steps down if no quorum has responded, because the leader may have been replaced without
+    /// knowing it.
     private mutating func checkQuorum() {
         if table.hasActiveQuorum() {
             isLeaseProven = true
@@ -43,8 +44,8 @@ extension RaftNode {
         }
     }
 
-    /// Makes a follower forget its leader, so that it grants votes although the leader was heard
-    /// lately. For a shell that knows the leader to be dead.
+    /// Makes a follower forget its leader, so that it grants votes even if it heard from the leader
+    /// recently. For use by a shell that knows that the leader is dead.
     package mutating func forgetLeader() {
         if role != .follower { return }
         if options.readMode == .lease {
@@ -59,19 +60,20 @@ extension RaftNode {
 
 // MARK: - Quiescence
 
-/// A group in which nothing happens stops its clock, so that a process can hold many thousands.
+/// An idle group stops ticking (quiesces), so that a process can hold many thousands of groups.
 ///
 /// ```
-///   leader: every member was heard lately and has the whole log, all of it is committed and
-///           applied, nobody reads: the next heartbeat names the log's end, and it stands still
-///   follower, whose log ends there too: stands still without an answer
-///   follower that differs: answers, and that wakes the leader
+///    leader: every member is recently active and has the whole log, the log is committed and
+///            applied, no read is pending: it sends a heartbeat with the log's end and quiesces
+///    follower whose log ends there too: quiesces without responding
+///    follower whose log differs: responds, which wakes the leader
 /// ```
 ///
-/// A lost heartbeat leaves a follower ticking: it asks for votes in the end, which wakes those whom
-/// it asks; the leader's next heartbeat settles it. A learner must not ask: whoever runs the node
-/// sends a message for it as long as it knows of no leader. After standing still a leader does not
-/// trust its lease before a quorum has answered.
+/// If that heartbeat is lost, the follower keeps ticking and eventually requests votes. This wakes
+/// the recipients, and the leader's next heartbeat resolves the situation. A learner must not
+/// request votes, so the code that drives the node sends a message on its behalf for as long as it
+/// knows no leader. After quiescing, a leader does not trust its lease until a quorum has
+/// responded.
 extension RaftNode {
     var canStandStill: Bool {
         log.committed == log.last.index && log.applied == log.committed && transferee == .none
@@ -87,7 +89,8 @@ extension RaftNode {
         isLeaseProven = false
     }
 
-    /// A follower is asked to stand still. False if it has something to say.
+    /// Handles the leader's request to quiesce. Returns false if the follower cannot quiesce and
+    /// must respond.
     mutating func standStill(at message: RaftMessage) -> Bool {
         let end = EntryID(term: message.logTerm, index: message.index)
         guard options.isQuiescenceAllowed, end == log.last, message.commit == end.index else {
@@ -97,14 +100,15 @@ extension RaftNode {
         return true
     }
 
-    /// Starts the clock again. The shell calls this when the leader's node is held for dead; all
-    /// else that matters wakes a replica by itself. `silence`: ticks since that node was last
-    /// heard, which count as if the clock had gone on.
+    /// Resumes ticking. The shell calls this when it considers the leader's node dead. Every other
+    /// relevant event wakes a replica automatically. `silence` is the number of ticks since that
+    /// node was last heard from. They count towards the election timeout as if the replica had kept
+    /// ticking.
     package mutating func wake(afterSilence silence: Int = 0) {
         if !isQuiescent { return }
         isQuiescent = false
         electionElapsedTicks = silence
-        // The next tick says that the leader lives.
+        // Make a leader send a heartbeat on the next tick.
         heartbeatElapsedTicks = options.heartbeatTicks
         for position in table.members.indices where table.members[position].id != id {
             table.members[position].isRecentlyActive = false

@@ -1,69 +1,73 @@
 import Base
 
-/// One replica of one group: decides who leads and what is committed (Ongaro, "Consensus: Bridging
-/// Theory and Practice").
+/// The Raft state machine of one replica in one group. It decides which replica leads and which
+/// entries are committed (Ongaro, "Consensus: Bridging Theory and Practice").
 ///
-/// A value without threads, sockets, files and clock. Not copyable, because a copy would vote and
-/// count for itself, and cost a dozen references each time somebody asks it something. Ticks,
-/// messages and proposals go in; what is to be done comes out as one `Ready`. It reads the stable
-/// log through `RaftLogReader` and writes nothing itself. Owned by the loop that steps the group,
-/// as long as the replica lives. Bounded by its options; what is stable and applied it does not
-/// hold.
+/// It is a pure value with no threads, sockets, files or clock. Ticks, messages and proposals go
+/// in, and the resulting work comes out as one `Ready`. It reads the stable log through
+/// `RaftLogReader` and writes nothing itself.
+///
+/// It is noncopyable, because a copy would vote and count votes independently, and because copying
+/// would retain a dozen references on every access. It is owned by the loop that steps the group,
+/// for the replica's lifetime. Its options bound its memory. It does not hold entries that are
+/// stable and applied.
 ///
 /// ```
-///   receive, complete, tick, propose, read ...  ->  RaftNode  ->  ready()
-///        ^                                                           |
-///        +---- answers <---- others <---- send <---- persist <-------+---> apply -> advance()
+///    receive, complete, tick, propose, read ...  ->  RaftNode  ->  ready()
+///         ^                                                           |
+///         +--- responses <---- peers <---- send <---- persist <-------+---> apply -> advance()
 /// ```
 package struct RaftNode: ~Copyable {
     package let options: RaftOptions
     package internal(set) var term: UInt64 = 0
-    /// Whom this replica voted for in the term.
+    /// The replica that this one voted for in the current term.
     var vote = ReplicaID.none
     package internal(set) var role = RaftRole.follower
     package internal(set) var leader = ReplicaID.none
     var log: RaftLog
     package internal(set) var table: ProgressTable
 
-    /// Goes out with the next batch, before anything of it is on disk.
+    /// Messages that are sent with the next batch, without waiting for the batch to be persisted.
     var messages: [RaftMessage] = []
-    /// Goes out when everything up to here is on disk: votes and acknowledged entries, some of
-    /// them to this replica.
+    /// Messages that may be sent only once all earlier state is on disk: votes and append
+    /// acknowledgements. Some are addressed to this replica.
     var promises: [RaftMessage] = []
-    /// What `advance` tells this replica, if storage is synchronous.
+    /// With synchronous storage, the messages that `advance` delivers to this replica.
     var completions: [RaftMessage] = []
 
-    /// Who is to lead next; nobody unless leadership is being handed over.
+    /// The target of the leadership transfer in progress, or `.none`.
     package internal(set) var transferee = ReplicaID.none
-    /// No change of the configuration is proposed before this entry is applied.
+    /// No configuration change may be proposed until this index is applied.
     var pendingChangeIndex: UInt64 = 0
-    /// Payload of the leader's entries that are not known to be applied. An estimate from below.
+    /// The payload size of the leader's entries that are not known to be applied. This is a lower
+    /// bound.
     var uncommittedByteCount: UInt64 = 0
 
     var reads = ReadQueue()
-    /// Reads that came before the leader has committed an entry of its term.
+    /// Reads that arrived before the leader committed an entry in its term.
     var earlyReads: [RaftMessage] = []
     var readStates: [ReadState] = []
 
-    /// Ticks since the last election timeout, or since the leader was heard.
+    /// Ticks since the last election timeout or the last message from the leader.
     var electionElapsedTicks = 0
     var heartbeatElapsedTicks = 0
-    /// Drawn anew with every change of role: from `electionTicks` to just below twice that.
+    /// The randomized election timeout, from `electionTicks` to just below twice that. It is drawn
+    /// again on every role change.
     package var electionTimeoutTicks = 0
     var random: SeededRandom
 
-    /// The group stands still: nothing is to be done and nobody ticks. Only if the options allow
-    /// it. Any message, proposal or read wakes a replica; a dead leader is not noticed, so the
-    /// shell calls `wake` when it holds the leader's node for dead.
+    /// True while the group is idle and does not tick, which `isQuiescenceAllowed` must permit. Any
+    /// message, proposal or read wakes the replica. A quiescent replica does not notice a dead
+    /// leader, so the shell calls `wake` when it considers the leader's node dead.
     package internal(set) var isQuiescent = false
-    /// Whether a quorum was seen since the group last stood still; reads by lease need it.
+    /// Whether a quorum has responded since the group last quiesced. Lease reads require this.
     var isLeaseProven = true
 
     var lastSoftState: SoftState
     var lastHardState = HardState()
     let lines: LineSink
 
-    /// Starts from what `stable` has persisted.
+    /// Creates a replica from the state persisted in `stable`.
     package init(_ options: RaftOptions, reading stable: any RaftLogReader, lines: LineSink = .none)
     {
         invariant(options.fault == nil, "replica \(options.id): \(options.fault ?? "")")
@@ -85,7 +89,7 @@ package struct RaftNode: ~Copyable {
             vote = stable.hardState.vote
         }
         if options.applied > 0 {
-            // What was applied was committed, whether the commit index got to disk or not.
+            // Applied entries were committed, even if the commit index did not reach the disk.
             log.restoreCommit(options.applied)
             log.didApply(upTo: options.applied, weight: 0)
         }
@@ -104,19 +108,20 @@ package struct RaftNode: ~Copyable {
     package var lastEntry: EntryID { log.last }
 
     var softState: SoftState { SoftState(leader: leader, role: role) }
-    /// What it has promised, on disk or not yet.
+    /// The current hard state, which may not be persisted yet.
     package var hardState: HardState { HardState(term: term, vote: vote, commit: log.committed) }
 }
 
 // MARK: - Sending
 
 extension RaftNode {
-    /// Puts a message into the next batch, or behind the next write if it promises something.
+    /// Queues a message for the next batch. A message that asserts persisted state is held until
+    /// the next write has completed.
     mutating func send(_ message: consuming RaftMessage) {
         if message.from == .none { message.from = id }
         switch message.kind {
         case .vote, .preVote, .voteResponse, .preVoteResponse:
-            // The term that is voted on, which need not be ours.
+            // These messages carry the term being voted on, which may differ from the current term.
             invariant(message.term != 0, "\(message.kind) without a term")
         case .propose, .readIndex:
             break
@@ -137,7 +142,7 @@ extension RaftNode {
 // MARK: - Roles
 
 extension RaftNode {
-    /// Forgets what belonged to the last role.
+    /// Clears the state of the previous role.
     mutating func reset(term newTerm: UInt64) {
         if term != newTerm {
             term = newTerm
@@ -177,7 +182,7 @@ extension RaftNode {
         lines.info("\(id) became candidate at term \(term)")
     }
 
-    /// Changes neither term nor vote.
+    /// Becoming a pre-candidate changes neither the term nor the vote.
     mutating func becomePreCandidate() {
         invariant(role != .leader, "a leader cannot become a pre-candidate")
         table.resetVotes()
@@ -196,8 +201,8 @@ extension RaftNode {
         }
         table.members[own].becomeReplicate()
         table.members[own].isRecentlyActive = true
-        // There may be a change among the entries that wait for their commit. To wait for all of
-        // them is cheaper than to look.
+        // The uncommitted entries may include a configuration change. Waiting for all of them is
+        // cheaper than scanning them.
         pendingChangeIndex = log.last.index
         let isAppended = append([RaftEntry()])
         invariant(isAppended, "the first entry of a term was dropped")

@@ -1,59 +1,62 @@
-/// How the leader makes sure that it may answer a read.
+/// How the leader confirms that it may serve a read.
 package enum ReadMode: Sendable {
-    /// It asks a quorum whether it still leads.
+    /// The leader confirms its leadership with a quorum.
     case safe
-    /// It trusts its lease, which ends when no quorum answers during an election timeout: cheaper,
-    /// and right only while the clocks of the nodes run at about the same speed, and while a
-    /// replica that has restarted does not vote for an election timeout. Needs `checksQuorum`.
+    /// The leader relies on its lease, which ends if no quorum responds within an election timeout.
+    /// This is cheaper, but is correct only if the nodes' clocks run at about the same rate and a
+    /// restarted replica does not vote for one election timeout. Requires `checksQuorum`.
     case lease
 }
 
-/// How one replica of a group behaves. Fixed while it lives.
+/// The options of one replica. They are fixed for its lifetime.
 package struct RaftOptions: Sendable {
     package var id: ReplicaID
-    /// Ticks without a leader until a follower stands for election: this many, and up to twice as
-    /// many by chance. More than `heartbeatTicks`.
+    /// The minimum number of ticks without a leader before a follower starts an election. The
+    /// actual timeout is randomized up to twice this. Must be greater than `heartbeatTicks`.
     package var electionTicks = 10
     package var heartbeatTicks = 1
-    /// The chance in election timeouts.
+    /// The seed for randomizing election timeouts.
     package var seed: UInt64 = 1
-    /// The state machine has applied everything up to here; nothing of it is handed out again.
+    /// The index up to which the state machine has already applied the log. Those entries are not
+    /// handed out again.
     package var applied: UInt64 = 0
-    /// Whether storage answers later, by the responses attached to its messages.
+    /// Whether storage completes its work asynchronously and reports through the responses attached
+    /// to its messages.
     package var hasAsynchronousStorage = false
-    /// Weight of the entries in one append; a single entry may weigh more.
+    /// The maximum weight of the entries in one append. A single entry may exceed it.
     package var messageWeightMax: UInt64 = .max
-    /// Weight of the entries that are handed out and not yet applied; nil: as one append.
+    /// The maximum weight of the entries that are handed out but not yet applied. If nil,
+    /// `messageWeightMax` is used.
     package var applyingWeightMax: UInt64?
-    /// While so much payload waits for its commit, proposals are dropped. The last one that is
-    /// taken may go beyond it.
+    /// Proposals are dropped while this many payload bytes are uncommitted. The last accepted
+    /// proposal may exceed the limit.
     package var uncommittedByteCountMax: UInt64 = .max
-    /// Appends on their way to one follower.
+    /// The limits on appends in flight to one follower.
     package var inflightCountMax = 256
     package var inflightByteCountMax: UInt64 = .max
-    /// Whether a leader steps down that no quorum answers, and followers of a living leader refuse
-    /// to vote.
+    /// Enables CheckQuorum: a leader steps down if no quorum responds, and followers of a live
+    /// leader refuse to vote.
     package var checksQuorum = false
-    /// Whether a candidate first asks if it could win, so that a replica that was cut off does not
-    /// disturb the others when it is back.
+    /// Enables PreVote: a candidate first checks whether it could win, so that a partitioned
+    /// replica does not disrupt the group when it rejoins.
     package var hasPreVote = false
     package var readMode = ReadMode.safe
-    /// Whether a follower drops proposals instead of passing them to the leader.
+    /// Whether a follower drops proposals instead of forwarding them to the leader.
     package var dropsForeignProposals = false
-    /// Whether a change of the configuration enters the log although it does not fit the
-    /// configuration that is active now. For a shell that orders changes itself.
+    /// Whether a configuration change is appended even if it is invalid for the current
+    /// configuration. For a shell that serializes changes itself.
     package var acceptsAnyChange = false
-    /// Whether a leader that is removed, or becomes a learner, steps down at once.
+    /// Whether a leader steps down immediately when it is removed or demoted to a learner.
     package var stepsDownOnRemoval = false
-    /// Whether the group stops its clock while nothing happens. See `RaftNode.isQuiescent`. Needs
+    /// Whether the group stops ticking while it is idle. See `RaftNode.isQuiescent`. Requires
     /// `checksQuorum`.
     package var isQuiescenceAllowed = false
-    /// By how much at least the term of an imposed entry exceeds all before it: see `force`.
+    /// The minimum amount by which a forced entry's term exceeds all earlier terms. See `force`.
     package var forcedTermLeap = UInt64.max
 
     package init(id: ReplicaID) { self.id = id }
 
-    /// What is wrong with the options, if anything.
+    /// Why the options are invalid, or nil if they are valid.
     package var fault: String? {
         if id == .none || id.isLocalThread { return "\(id) is not a valid replica id" }
         if heartbeatTicks <= 0 || electionTicks <= heartbeatTicks {

@@ -1,7 +1,8 @@
-/// What must survive a crash besides the log. Without it a replica could vote twice in a term.
+/// The state that must be persisted in addition to the log. Without it, a replica could vote twice
+/// in one term after a crash.
 package struct HardState: Equatable, Sendable {
     package var term: UInt64
-    /// Whom this replica voted for in the term.
+    /// The replica that this one voted for in the current term.
     package var vote: ReplicaID
     package var commit: UInt64
 
@@ -12,16 +13,16 @@ package struct HardState: Equatable, Sendable {
     }
 }
 
-/// What a replica is to its group.
+/// A replica's role in its group.
 package enum RaftRole: Sendable {
     case follower
-    /// Asks whether it could win, without disturbing anybody.
+    /// Checks whether it could win an election, without disrupting the group.
     case preCandidate
     case candidate
     case leader
 }
 
-/// What is worth knowing and need not survive.
+/// Volatile state that is useful to the shell and need not be persisted.
 package struct SoftState: Equatable, Sendable {
     package var leader: ReplicaID
     package var role: RaftRole
@@ -32,10 +33,11 @@ package struct SoftState: Equatable, Sendable {
     }
 }
 
-/// The answer to a read: once this index is applied, the state machine answers linearizably.
+/// The result of a read request. Once `index` is applied, the state machine can serve the read
+/// linearizably.
 package struct ReadState: Equatable, Sendable {
     package var index: UInt64
-    /// The number that the reader gave.
+    /// The context number that the reader supplied.
     package var context: UInt64
 
     package init(index: UInt64, context: UInt64) {

@@ -1,27 +1,27 @@
-/// Reads that wait until a quorum has confirmed that their leader still leads.
+/// Reads that are waiting for a quorum to confirm that this replica is still the leader.
 ///
-/// Each read is a round with a number. Heartbeats carry the newest number; an answer confirms it
-/// and all before it, so that one heartbeat serves every read that waits.
+/// Each read is assigned a round number. Heartbeats carry the latest number, and a response
+/// confirms that round and all earlier ones. One heartbeat thus serves every pending read.
 struct ReadQueue {
     struct Read {
-        /// Who asked: this replica, or one that passed it on.
+        /// The replica that requested the read: either this one, or one that forwarded the request.
         var from: ReplicaID
         var context: UInt64
-        /// The commit index when it came.
+        /// The commit index when the read arrived.
         var index: UInt64
     }
 
     private var waiting: [Read] = []
-    /// Reads that were confirmed; the first that waits has the next number.
+    /// The number of reads confirmed so far. The first pending read has the next round number.
     private var confirmedCount: UInt64 = 0
 
     var isEmpty: Bool { waiting.isEmpty }
-    /// The number of the newest read; zero if none waits.
+    /// The round number of the latest read, or zero if none is pending.
     var newest: UInt64 { waiting.isEmpty ? 0 : confirmedCount + UInt64(waiting.count) }
 
     mutating func append(_ read: Read) { waiting.append(read) }
 
-    /// Takes the reads up to a number.
+    /// Removes and returns the reads up to round `number`.
     mutating func removeConfirmed(upTo number: UInt64) -> [Read] {
         guard number > confirmedCount, !waiting.isEmpty else { return [] }
         let count = min(Int(clamping: number - confirmedCount), waiting.count)

@@ -1,23 +1,23 @@
-/// Everything that a replica wants done at one point, in this order:
+/// One batch of a replica's pending work, which the shell must perform in this order:
 ///
-/// 1. Persist `snapshot`, then `entries` and `hardState`; with `mustSync`, fsync.
-/// 2. Send `messages`. They may promise what was persisted.
-/// 3. Apply `committedEntries`, changes of the configuration through `RaftNode.apply`.
+/// 1. Persist `snapshot`, then `entries` and `hardState`. If `mustSync` is set, fsync.
+/// 2. Send `messages`, which may assert the state that was just persisted.
+/// 3. Apply `committedEntries`. Pass configuration changes to `RaftNode.apply`.
 /// 4. Call `RaftNode.advance`.
 ///
-/// With asynchronous storage writes the messages are sent at once. Work for storage is among them,
-/// addressed to `ReplicaID.appendThread` and `applyThread`; each place does its work in order and
-/// then delivers the responses that are attached. `advance` is not called, and the other fields
-/// only repeat what the messages say.
+/// With asynchronous storage, the messages are sent immediately. They include the storage work,
+/// addressed to `ReplicaID.appendThread` and `applyThread`. Each of these destinations performs its
+/// work in order and then delivers the attached responses. `advance` is not called, and the other
+/// fields only duplicate the content of the messages.
 package struct Ready: Sendable {
     /// Set if it has changed.
     package internal(set) var softState: SoftState?
     /// Set if it has changed.
     package internal(set) var hardState: HardState?
     package internal(set) var readStates: [ReadState] = []
-    /// To be appended; what the store has at their indexes and behind goes.
+    /// The entries to append. They replace any stored entries from their first index onwards.
     package internal(set) var entries: [RaftEntry] = []
-    /// To be put in place of log and state machine.
+    /// A snapshot that replaces the log and the state machine.
     package internal(set) var snapshot: RaftSnapshot? {
         get { storedSnapshot.value }
         set { storedSnapshot = Box(newValue) }
@@ -26,10 +26,11 @@ package struct Ready: Sendable {
     package var hasSnapshot: Bool { !storedSnapshot.isEmpty }
     package internal(set) var messages: [RaftMessage] = []
     package internal(set) var committedEntries: [RaftEntry] = []
-    /// Whether entries and hard state must be on disk before the messages go. A new commit index
-    /// alone need not: it is learnt again. But what was written before must be on disk with it: a
-    /// replica that remembers a change of the configuration and forgets that the one before was
-    /// committed would vote by the wrong members. A snapshot must be in place in any case.
+    /// Whether the entries and hard state must be fsynced before the messages are sent. A change of
+    /// only the commit index needs no fsync, because the index can be learned again. However, an
+    /// fsync must also cover all earlier writes: a replica that remembered a configuration change
+    /// but forgot that the previous one was committed would hold elections with the wrong members.
+    /// A snapshot must always be installed before the messages are sent.
     package internal(set) var mustSync = false
 
     package init() {}

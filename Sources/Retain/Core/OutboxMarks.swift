@@ -1,14 +1,14 @@
 import Base
 import KV
 
-/// How far each outbox has come with what it retains in one range.
+/// The sequence number of the latest message that each outbox has retained in one range.
 ///
-/// An outbox retains one message after the other. But a node that no longer leads its range may
-/// still have an old one under way, which the next leader has retained anew, and newer ones behind
-/// it: that one must not take a newer one's place.
+/// An outbox retains its messages one at a time. However, a former leader of the outbox's range may
+/// still have an old message in flight after the new leader has retained that message again,
+/// followed by newer ones. The stale message must not overwrite a newer one.
 ///
-/// Replicated. Kept for `RetainLimits.marksMilliseconds` at least, unless more than
-/// `RetainLimits.marksMax` other outboxes have retained something since.
+/// This state is replicated. A mark is kept for at least `RetainLimits.marksMilliseconds`, unless
+/// more than `RetainLimits.marksMax` other outboxes have retained a message since.
 ///
 /// ```
 ///  recent since u64 | count u16, marks | count u16, older marks
@@ -21,7 +21,8 @@ struct OutboxMarks {
     private var older: Marks = [:]
     private var since: UInt64 = 0
 
-    /// Whether a later message of the same outbox has been here; else this one is noted.
+    /// Returns true if a later message of the same outbox has already been applied. Otherwise
+    /// records this message as the latest.
     mutating func isOvertaken(_ source: OutboxSource, at time: WallTime) -> Bool {
         if recent.count >= RetainLimits.marksMax
             || time.milliseconds >= since + RetainLimits.marksMilliseconds
@@ -39,7 +40,7 @@ struct OutboxMarks {
         return false
     }
 
-    /// In an order that every replica has.
+    /// The encoded marks, sorted so that all replicas produce the same bytes.
     var encoded: [UInt8] {
         if recent.isEmpty, older.isEmpty { return [] }
         var writer = ByteWriter()

@@ -1,23 +1,23 @@
 import Base
 
-/// Records that were written of late or read from the store, so that who subscribes next finds them
-/// in memory, beside their topics.
+/// Caches records that were recently written or read from the store, so that the next subscriber is
+/// served from memory.
 ///
 /// ```
-///  place in a topic's entry:  generation u32 | handle u32      (0: not here)
+///   location in a topic's entry:  generation u32 | handle u32      (0: not cached)
 /// ```
-/// When reads have filled it it begins anew, and all places of the generation before are void: a
-/// filter that matches more than fits gains nothing, and costs one copy of a record. What is
-/// written goes in only while there is room. Owned by one `TopicIndex`; at most
-/// `RetainLimits.cacheBytesMax`.
+/// When reads fill the cache, it is emptied and a new generation starts, which invalidates all
+/// earlier locations. A filter that matches more than the cache can hold gains nothing and costs
+/// one extra copy per record. A written record is cached only if there is room. The cache is owned
+/// by one `TopicIndex` and bounded by `RetainLimits.cacheBytesMax`.
 struct RecordCache: ~Copyable {
     private var arena = BlockArena()
     private var generation: UInt64 = 1
 
-    /// Bytes of records, rounded up.
+    /// The bytes of cached records, rounded up.
     var byteCount: Int { arena.liveBytes }
 
-    /// Valid until the cache changes.
+    /// Returns a cached record. The buffer is valid until the cache changes.
     func record(at position: UInt64, _ byteCount: UInt32) -> UnsafeRawBufferPointer? {
         guard position >> 32 == generation else { return nil }
         return UnsafeRawBufferPointer(
@@ -28,7 +28,7 @@ struct RecordCache: ~Copyable {
         arena.liveBytes + byteCount <= RetainLimits.cacheBytesMax
     }
 
-    /// Where the record is kept; 0 if it is too large.
+    /// Caches a record and returns its location, or 0 if the record is too large.
     mutating func keep(_ record: UnsafeRawBufferPointer) -> UInt64 {
         guard let bytes = record.baseAddress, record.count <= RetainLimits.cachedRecordMax else {
             return 0

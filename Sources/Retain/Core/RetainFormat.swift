@@ -1,63 +1,70 @@
 import Base
 import KV
 
-/// The limits of retained messages' tables and messages.
+/// The limits of the retain store's tables, commands and queries.
 package enum RetainLimits {
-    /// Items of one command: their results must fit into a range's result.
+    /// The maximum number of items in one command. Their results must fit in a range's result.
     package static let itemsPerCommand = 4_096
-    /// Bytes of one range's topics in memory: half of what handles can address.
+    /// The maximum memory for one range's topics, in bytes. This is half of what handles can
+    /// address.
     package static let rangeBytesMax = 1 << 32
-    /// Messages in one page, whatever the question asks for.
+    /// The maximum number of messages in one page, regardless of what the query requests.
     package static let pageMessages = 1_024
-    /// Bytes of records in one page, whatever the question asks for; one record always fits.
+    /// The maximum bytes of records in one page, regardless of what the query requests. A single
+    /// record always fits.
     package static let pageBytes = 1 << 20
-    /// Topics compared for one page. A page that ends by it goes on in the next question.
+    /// The maximum number of topics examined for one page. If a page ends at this limit, the next
+    /// query continues from there.
     package static let pageVisits = 4_096
-    /// Bytes of records that one range keeps in memory beside its topics.
+    /// The maximum bytes of records that one range caches in memory.
     static let cacheBytesMax = 32 << 20
-    /// The largest record kept so, in bytes.
+    /// The size of the largest record that is cached, in bytes.
     static let cachedRecordMax = 64 << 10
-    /// Pages whose bodies are being read at once; further questions are answered `busy`.
+    /// The maximum number of pages whose records are read concurrently. Further queries get a
+    /// `busy` response.
     package static let openReadsMax = 1_024
-    /// Expired messages removed in one slice.
+    /// The maximum number of expired messages removed in one step.
     package static let expirySlice = 512
-    /// Topics of a tenant removed by one command; the proposer repeats it until none is left.
+    /// The maximum number of a tenant's topics that one command removes. The proposer repeats the
+    /// command until none is left.
     package static let expireTenantSlice = 1_024
-    /// Topics sampled for the middle of a range.
+    /// The number of topics sampled to find a range's split point.
     package static let middleSamples = 1_024
-    /// Outboxes whose last retained message one range remembers, and twice that at most.
+    /// The number of outboxes for which a range remembers the last retained message. A range keeps
+    /// at most twice this many.
     static let marksMax = 1_024
-    /// For how long it does so at least.
+    /// The minimum time for which a range remembers an outbox's last retained message.
     static let marksMilliseconds: UInt64 = 60_000
 }
 
-/// What became of one item of a retain command: a byte in the command's result.
+/// The outcome of one item of a retain command, encoded as one byte in the command's result.
 package enum RetainCode: UInt8, Sendable, CaseIterable {
     case stored = 0
     case replaced = 1
     case cleared = 2
     /// Nothing was retained for the topic.
     case absent = 3
-    /// Some of the tenant's topics were removed; the version counts those that are left.
+    /// Some of the tenant's topics were removed. The result's version field holds the number of
+    /// remaining topics.
     case tenantExpired = 4
-    /// A later message of the same outbox has been here: nothing has changed. The version is 1,
-    /// older than any.
+    /// A later message of the same outbox was already applied, so nothing changed. The result's
+    /// version is 1, which is older than any real version.
     case overtaken = 5
 
-    /// The tenant has as many retained topics in this range as the command allows.
+    /// The tenant has reached the command's limit on retained topics in this range.
     case topicsFull = 16
-    /// The tenant's records would have more bytes in this range than the command allows.
+    /// The tenant's records in this range would exceed the command's byte limit.
     case bytesFull = 17
-    /// The bytes are no item.
+    /// The item could not be parsed.
     case malformed = 18
-    /// The range holds as much as it may (`RetainLimits`).
+    /// The range has reached its capacity (see `RetainLimits`).
     case rangeFull = 19
 
     package var isDone: Bool { rawValue < 16 }
 }
 
-/// Code and version of one item. A version is the topic's own number for what is retained: it
-/// rises with every change of any topic of the range, so a copy with a version at or below the
+/// The code and version of one item. A version identifies a topic's retained message. Versions
+/// increase with every change of any topic in the range, so a copy whose version is at or below the
 /// replayed one is the same message or an older one.
 package struct RetainResult: Equatable, Sendable {
     package var code: RetainCode
@@ -75,25 +82,25 @@ enum RetainAction: UInt8 {
     case clear = 2
     case expireTenant = 3
 
-    /// Beside the action: the message came out of an outbox, which follows.
+    /// A flag in the action byte: the message comes from an outbox, and its `OutboxSource` follows.
     static let hasSource: UInt8 = 0x80
 }
 
-/// A batch of retained messages for one range, being encoded.
+/// Encodes a batch of retained messages for one range.
 ///
 /// ```
-///  command:  version u8 (1), count u32, items
-///  set:      1 u8, tenant s16, topic s16, seconds u32 until expiry (FFFFFFFF: never),
-///            topics max u32, bytes max u64, record s32
-///  clear:    2 u8, tenant s16, topic s16
-///  expire:   3 u8, tenant s16
-///            81 and 82 as 1 and 2, with the message's source (`OutboxSource`) behind it
-///  result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64
+///   command:  version u8 (1), count u32, items
+///   set:      1 u8, tenant s16, topic s16, seconds u32 until expiry (FFFFFFFF: never),
+///             topics max u32, bytes max u64, record s32
+///   clear:    2 u8, tenant s16, topic s16
+///   expire:   3 u8, tenant s16
+///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
+///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64
 /// ```
-/// All topics of a command must lie in one range; `RetainKeys.routingKey` tells.
+/// All topics of a command must be in the same range, as determined by `RetainKeys.routingKey`.
 package struct RetainCommandEncoder: ~Copyable {
     package static let formatVersion: UInt8 = 1
-    /// Seconds that mean: does not expire.
+    /// The expiry value for a message that never expires.
     package static let never: UInt32 = .max
     package private(set) var writer: ByteWriter
     /// Items so far; at most `RetainLimits.itemsPerCommand`.
@@ -118,7 +125,8 @@ package struct RetainCommandEncoder: ~Copyable {
         writer.append(lengthPrefixed32: record)
     }
 
-    /// Forgets what is retained for a topic: a PUBLISH with retain and no payload.
+    /// Deletes the retained message of a topic, for a PUBLISH with the retain flag and an empty
+    /// payload.
     package mutating func clear(
         tenant: [UInt8], topic: [UInt8], source: OutboxSource? = nil
     ) {
@@ -126,8 +134,8 @@ package struct RetainCommandEncoder: ~Copyable {
         writer.append(lengthPrefixed16: topic)
     }
 
-    /// Removes a slice of everything a tenant has retained in the range. To be repeated in every
-    /// range until the result's version, which counts what is left, is 0.
+    /// Removes one batch of a tenant's retained messages in the range. Repeat this in every range
+    /// until the result's version, which holds the number of remaining topics, is 0.
     package mutating func expireTenant(_ tenant: [UInt8]) {
         begin(.expireTenant, tenant)
     }
@@ -149,9 +157,9 @@ package struct RetainCommandEncoder: ~Copyable {
     }
 }
 
-/// The result of a retain command.
+/// Decodes the result of a retain command.
 package enum RetainResultDecoder {
-    /// One result for each item; nil if the bytes are no result.
+    /// Returns one result per item, or nil if the bytes are malformed.
     package static func results(_ result: RawSpan) -> [RetainResult]? {
         var reader = ByteReader(result)
         do throws(ByteShortage) {
@@ -184,7 +192,8 @@ package enum RetainKeys {
     static let valueVersion: UInt8 = 1
     static let valueHead = 17
 
-    /// The whole key of a topic: also where a command or an exact question finds its range.
+    /// Returns the full key of a topic. It also routes a command, or a query without wildcards, to
+    /// its range.
     package static func routingKey(tenant: [UInt8], topic: [UInt8]) -> [UInt8] {
         tenant.withUnsafeBytes { tenant in
             topic.withUnsafeBytes { key(tenant: tenant, topic: $0) }
@@ -221,20 +230,20 @@ package enum RetainKeys {
     }
 }
 
-/// Questions to a retain range.
+/// Encodes queries to a retain range.
 ///
 /// ```
-///  match:    version u8 (1), 1 u8, tenant s16, filter s16, cursor s16 (empty: from the beginning),
-///            messages max u32, bytes max u32
-///  list:     as match, with 2 u8
-///  answer:   version u8 (1), op u8, flags u8 (1 more, 2 busy: ask again), count u32, then
-///            match: topic version u64, expiry u64, record s32
-///            list:  topic version u64, expiry u64, record bytes u32, topic s16
-///            and then cursor s16, and of the range when the page was chosen: its last
-///            version u64, its end s32 (empty: none)
+///   match:     version u8 (1), 1 u8, tenant s16, filter s16, cursor s16 (empty: start),
+///              messages max u32, bytes max u32
+///   list:      like match, with 2 u8
+///   response:  version u8 (1), op u8, flags u8 (1 more, 2 busy: retry), count u32, then
+///              match: topic version u64, expiry u64, record s32
+///              list:  topic version u64, expiry u64, record bytes u32, topic s16
+///              then cursor s16, and the range's state when the page was selected:
+///              last version u64, end key s32 (empty: none)
 /// ```
-/// A filter with wildcards is asked of every retain range (`RetainPosition`), one without of the
-/// range at `RetainKeys.routingKey`.
+/// A filter with wildcards is sent to every retain range (see `RetainPosition`). A filter without
+/// wildcards is sent only to the range that holds `RetainKeys.routingKey`.
 package enum RetainQuery {
     package static let formatVersion: UInt8 = 1
     static let match: UInt8 = 1
@@ -242,7 +251,7 @@ package enum RetainQuery {
     static let more: UInt8 = 1
     static let busy: UInt8 = 2
 
-    /// Asks for the records of the topics that match, from a cursor on.
+    /// Writes a query for the records of the matching topics, starting at `cursor`.
     package static func writeMatch(
         tenant: [UInt8], filter: [UInt8], cursor: [UInt8] = [],
         messagesMax: UInt32 = UInt32(RetainLimits.pageMessages),
@@ -251,7 +260,7 @@ package enum RetainQuery {
         write(match, tenant, filter, cursor, messagesMax, bytesMax, into: &writer)
     }
 
-    /// Asks for topics and sizes only.
+    /// Writes a query for topics and sizes only.
     package static func writeList(
         tenant: [UInt8], filter: [UInt8], cursor: [UInt8] = [],
         messagesMax: UInt32 = UInt32(RetainLimits.pageMessages), into writer: inout ByteWriter
@@ -273,12 +282,14 @@ package enum RetainQuery {
     }
 }
 
-/// One page of retained messages or of their topics, in place.
+/// One page of retained messages or of their topics. Items refer to the response's bytes without
+/// copying them.
 package struct RetainResponse {
-    /// One retained message of the page. `record` is empty in a list, `topic` in a match.
+    /// One retained message of the page. `record` is empty for a list query, and `topic` is empty
+    /// for a match query.
     package struct Item: Equatable, Sendable {
         package var version: UInt64
-        /// When it expires; `WallTime.distantFuture` for never.
+        /// When the message expires, or `WallTime.distantFuture` if it never does.
         package var expiry: WallTime
         package var record: ByteRange
         package var recordBytes: UInt32
@@ -286,18 +297,18 @@ package struct RetainResponse {
     }
 
     package private(set) var items: [Item] = []
-    /// The range's last version when the page was chosen. What is newer comes live to whoever had
-    /// the route before it asked.
+    /// The range's last version when the page was selected. A subscriber whose route existed before
+    /// the query receives newer messages through live delivery.
     package private(set) var lastVersion: UInt64 = 0
-    /// Where the next range began when the page was chosen; nil for the last range.
+    /// The start key of the next range when the page was selected, or nil for the last range.
     package private(set) var rangeEnd: [UInt8]?
-    /// Where to go on: a following question's cursor. Empty if there is no more.
+    /// The cursor for the next query, or empty if there are no more results.
     package private(set) var cursor: [UInt8] = []
     package private(set) var hasMore = false
-    /// The range has too many pages open: ask the same again.
+    /// The range has too many page reads in flight. Retry the same query.
     package private(set) var isBusy = false
 
-    /// Nil if the bytes are no answer.
+    /// Returns nil if the bytes are malformed.
     package init?(_ response: RawSpan) {
         var reader = ByteReader(response)
         do throws(ByteShortage) {

@@ -2,24 +2,27 @@ import Base
 import KV
 import MQTT
 
-/// Retained messages of one range: the last one of each topic, found by filter.
+/// The state machine of one retain range. It stores the last retained message of each topic and
+/// finds messages by topic filter.
 ///
-/// Owned by the worker on which the range's replica is homed. Replicated: topics with versions,
-/// expiry and sizes, held in memory (`TopicIndex`), and the records, which stay in the engine and
-/// are read page by page. Volatile: the pages whose records are being read. A version is one more
-/// than the last, or the range's time times 65,536 if that is more: so it rises in every range that
-/// a topic comes to.
+/// The machine is owned by the replica's home worker. Its replicated state is the topics with their
+/// versions, expiry times and sizes, which are held in memory (`TopicIndex`), and the records,
+/// which stay in the storage engine and are read page by page. Its only volatile state is the pages
+/// whose records are being read.
 ///
-/// Quotas travel with the command, as the tenant's share of one range. Nothing is cut off: an
-/// answer that is not complete says so and says where to go on.
+/// A new version is the last version plus one, or the range time multiplied by 65,536 if that is
+/// greater. Versions therefore keep increasing when a topic moves to another range.
+///
+/// Quotas are carried in the command, as the tenant's share of one range. Results are never
+/// silently truncated: an incomplete response is marked as such and includes a cursor.
 package final class RetainMachine: RangeMachine {
     var index = TopicIndex()
     private var marks = OutboxMarks()
-    /// Of the last change in the range.
+    /// The version of the last change in the range.
     package private(set) var lastVersion: UInt64 = 0
     /// Range time of the last command.
     package private(set) var time: WallTime = .zero
-    /// Where the next range begins; nil for the last.
+    /// The start key of the next range, or nil for the last range.
     package private(set) var rangeEnd: [UInt8]?
     private var openPages: [UInt64: OpenPage] = [:]
     private var lastToken: UInt64 = 0
@@ -27,17 +30,17 @@ package final class RetainMachine: RangeMachine {
     /// The key being looked up by `walk`.
     var keyWriter = ByteWriter(capacity: 128)
 
-    /// Where what tenants hold is counted.
+    /// The ledger that counts each tenant's resource usage.
     private let usage: UsageLedger
 
     package init(usage: UsageLedger = UsageLedger()) { self.usage = usage }
 
-    /// Topics in the range, over all tenants, without the broker's own `$SYS` topics.
+    /// The number of topics of all tenants in the range, excluding the broker's own `$SYS` topics.
     package var topicCount: Int { index.tenants.reduce(0) { $0 + ($1?.chargedTopics ?? 0) } }
     package var byteCount: Int { index.byteCount + index.records.byteCount }
-    /// Topics that will expire.
+    /// The number of topics that have an expiry time.
     package var expiringCount: Int { index.heap.count }
-    /// Bytes of topics in use, without what is held for new ones.
+    /// The bytes used by topics, excluding capacity reserved for new ones.
     package var liveBytes: Int { index.arena.liveBytes }
 
     // MARK: Commands
@@ -93,7 +96,7 @@ package final class RetainMachine: RangeMachine {
             case .expireTenant: return expire(tenant, output)
             }
         } catch {
-            // Nothing behind it can be found either.
+            // The items after a malformed one cannot be located either.
             reader.offset = reader.end
             return RetainResult(code: .malformed, version: 0)
         }
@@ -150,7 +153,7 @@ package final class RetainMachine: RangeMachine {
         if known == nil, (held?.topics ?? 0) >= Int(topicsMax) { return .topicsFull }
         let before = UInt64(known.map { index.recordBytes($0) } ?? 0)
         let after = (held?.bytes ?? 0) - before + UInt64(recordBytes)
-        // A record that takes no more room than the one before it is always welcome.
+        // A record that is no larger than the one it replaces is always accepted.
         if after > bytesMax, UInt64(recordBytes) > before { return .bytesFull }
         return nil
     }
@@ -222,7 +225,7 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    /// When a version was made, about, by its range's time.
+    /// Returns the approximate range time at which a version was created.
     package static func moment(of version: UInt64) -> WallTime {
         WallTime(milliseconds: version >> 16)
     }
@@ -247,17 +250,18 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    // MARK: Questions
+    // MARK: Queries
 
     /// A page whose records are being read.
     private struct OpenPage {
         var ticket: QueryTicket
-        /// Empty if the page is the last.
+        /// Nil if this is the last page.
         var cursor: [UInt8]?
-        /// The range's last version, and its end, when the page was chosen.
+        /// The range's last version and end key when the page was selected.
         var lastVersion: UInt64
         var rangeEnd: [UInt8]?
-        /// The topics, as long as no topic has been removed since.
+        /// The handles of the page's topics. They are valid only if no topic has been removed
+        /// since, which `removals` detects.
         var entries: [UInt32]
         var removals: Int
     }
@@ -314,13 +318,14 @@ package final class RetainMachine: RangeMachine {
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
         guard let page = openPages.removeValue(forKey: token) else { return }
         if page.removals == index.removals { keep(values, of: page.entries) }
-        // A topic that was cleared meanwhile is left out; one that was set is as it is now.
+        // A topic that was cleared in the meantime is omitted. A topic that was updated is returned
+        // with its new message.
         let present = values.compactMap { $0 }.filter { $0.count >= RetainKeys.valueHead }
         output.respond(page.ticket) { writer in
             writePageHead(
                 RetainQuery.match, page.cursor, isBusy: false, count: present.count, &writer)
             for value in present {
-                // Version and expiry stand in the answer as in the value.
+                // Version and expiry have the same encoding in the response as in the stored value.
                 writer.append(value.span.bytes.extracting(1..<RetainKeys.valueHead))
                 writer.append(
                     lengthPrefixed32: value.span.bytes.extracting(
@@ -347,7 +352,7 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    /// Keeps what was read, unless the topic has another message by now.
+    /// Caches the records that were read, except for topics that have been updated since.
     private func keep(_ values: [[UInt8]?], of entries: [UInt32]) {
         for (entry, value) in zip(entries, values) {
             guard let value, value.count >= RetainKeys.valueHead else { continue }
@@ -373,19 +378,20 @@ package final class RetainMachine: RangeMachine {
     private func writeEnd(
         _ cursor: [UInt8]?, _ lastVersion: UInt64, _ rangeEnd: [UInt8]?, _ writer: inout ByteWriter
     ) {
-        // A place behind the longest topic is cut: what lies between is looked at again.
+        // Truncate a cursor that is longer than the longest topic. The topics in between are
+        // scanned again.
         writer.append(lengthPrefixed16: Array((cursor ?? []).prefix(0xFFFF)))
         writer.append(bigEndian: lastVersion)
         let end = rangeEnd ?? []
         writer.append(lengthPrefixed32: end.span.bytes)
     }
 
-    // MARK: The rest of the contract
+    // MARK: Remaining `RangeMachine` requirements
 
     package func receive(
         _ kind: MessageKind, _ body: RawSpan, from position: WorkerAddress, output: MachineOutput
     ) {
-        // Nobody sends messages to retained messages.
+        // A retain range receives no messages.
     }
 
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
@@ -394,7 +400,8 @@ package final class RetainMachine: RangeMachine {
 
     package func rangeChanged(_ descriptor: RangeDescriptor) { rangeEnd = descriptor.bounds.end }
 
-    /// The last version, which no row shows once its topic is cleared, and how far outboxes are.
+    /// The state that no row holds: the last version, whose topic may have been cleared, and the
+    /// outbox marks.
     package var summary: [UInt8] {
         var writer = ByteWriter(capacity: 8)
         writer.append(bigEndian: lastVersion)
@@ -429,7 +436,7 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    /// Every topic has one key, so any key lies between two topics.
+    /// Every topic has exactly one key, so any key is a valid split point.
     package func splitKey(near key: [UInt8]) -> [UInt8]? { key }
 
     package var middleKey: [UInt8]? {
@@ -464,12 +471,12 @@ package final class RetainMachine: RangeMachine {
     }
 }
 
-/// Counts what a retain machine has done; read by the metrics page.
+/// The counters of a retain state machine, exported on the metrics page.
 package struct RetainMetrics: Equatable, Sendable {
     package var refusals: UInt64 = 0
     package var expired: UInt64 = 0
     package var queries: UInt64 = 0
-    /// Pages read without a question.
+    /// The number of pages that were read directly, without a query.
     package var walks: UInt64 = 0
     package var unreadablePairs: UInt64 = 0
     package var unreadableMessages: UInt64 = 0

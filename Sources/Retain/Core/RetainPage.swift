@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// What a question asks of one page.
+/// The parameters of a query for one page.
 struct RetainPage {
     var isList: Bool
     var filter: [UInt8]
@@ -22,16 +22,16 @@ struct RetainPage {
     }
 }
 
-/// The entries of one page, and where the next one begins.
+/// The entries of one page, and the cursor for the next page.
 struct RetainFound {
     var entries: [UInt32] = []
-    /// Nil if nothing is left.
+    /// Nil if there are no more topics to scan.
     var cursor: [UInt8]?
 }
 
 extension RetainMachine {
-    /// Leaps through the tenant's topics from the cursor on, until the page is full, the filter is
-    /// exhausted or the page's work is done.
+    /// Scans the tenant's topics from the cursor, skipping spans that cannot match. Stops when the
+    /// page is full, no further topic can match, or `RetainLimits.pageVisits` is reached.
     func find(_ page: RetainPage, _ tenant: [UInt8]) -> RetainFound {
         guard let number = index.tenant(tenant), !page.filter.isEmpty else {
             return RetainFound()

@@ -1,36 +1,41 @@
 import Base
 
-/// Where a walk over the topics of all retain ranges stands, however ranges are cut meanwhile.
+/// The position of a scan over the topics of all retain ranges. It remains valid when ranges split
+/// during the scan.
 ///
-/// Ranges take turns in the order of their keys, and each gives its topics in their own order. So
-/// the upper half of a range that is cut goes on from the topic that the whole had come to:
+/// Ranges are scanned in key order, and each range returns its topics in topic order. When a range
+/// splits, its upper half therefore resumes at the topic that the scan of the whole range had
+/// reached:
 /// ```
-///  before the cut   [ key, from "m"                      ][ from the beginning ...
-///  after it         [ key, from "m" ][ follows, from "m" ][ from the beginning ...
+///   before the split  [ key, from "m"                      ][ from the beginning ...
+///   after the split   [ key, from "m" ][ follows, from "m" ][ from the beginning ...
 /// ```
-/// Holds one part for each cut that it has met and not yet passed, and one for the rest.
+/// The position holds one part for each split that the scan has encountered but not yet passed, and
+/// one for the remaining key space.
 package struct RetainPosition: Equatable, Sendable {
     private struct Part: Equatable {
         var key: [UInt8]
         var cursor: [UInt8]
     }
 
-    /// The one whose turn it is, and those that follow with the nearest last.
+    /// The part that is being scanned, and the parts after it, with the nearest one last.
     private var current: Part
     private var following: [Part] = []
 
-    /// The beginning of the range that holds `key`.
+    /// Creates a position at the start of the range that holds `key`.
     package init(key: [UInt8] = []) { current = Part(key: key, cursor: []) }
 
-    /// Finds the range that is to be asked.
+    /// The routing key of the range to query next.
     package var key: [UInt8] { current.key }
-    /// Where that range goes on; empty at its beginning.
+    /// The cursor within that range, or empty at its start.
     package var cursor: [UInt8] { current.cursor }
-    /// Finds the range behind it, once it has given a page; nil behind the last.
+    /// The routing key of the following range. It is known once the current range has returned a
+    /// page, and is nil for the last range.
     package var nextKey: [UInt8]? { following.last?.key }
 
-    /// Passes a page of a range that ended before `rangeEnd` when it gave it (nil: no further range
-    /// is to be asked), and goes on at `cursor` (nil: it has no more). False at the walk's end.
+    /// Advances past one page. `rangeEnd` is the end key that the range had when it returned the
+    /// page, or nil if no further range needs to be queried. `cursor` is where to continue in the
+    /// range, or nil if the range has no more topics. Returns false when the scan is complete.
     package mutating func advance(to cursor: [UInt8]?, rangeEnd: [UInt8]?) -> Bool {
         if let rangeEnd, nextKey.map(rangeEnd.lexicographicallyPrecedes) ?? true {
             following.append(Part(key: rangeEnd, cursor: current.cursor))
@@ -54,7 +59,8 @@ package struct RetainPosition: Equatable, Sendable {
         return writer.array
     }
 
-    /// No bytes are the beginning. Nil for bytes that are no position.
+    /// Decodes a position. Empty input means the start of the scan. Returns nil if the bytes are
+    /// malformed.
     package init?(_ bytes: RawSpan) {
         self.init()
         var reader = ByteReader(bytes)

@@ -1,11 +1,11 @@
 import Base
 import KV
 
-/// What a worker asks of a range of retained messages that is homed on it.
+/// A request to scan a retain range directly, made by the range's home worker.
 package struct RetainWalk {
     package var tenant: [UInt8]
     package var filter: [UInt8]
-    /// Where to begin; empty at the range's beginning.
+    /// Where to start, or empty for the start of the range.
     package var cursor: [UInt8]
     package var messagesMax: Int
 
@@ -17,20 +17,21 @@ package struct RetainWalk {
     }
 }
 
-/// Where a walk ended.
+/// How a scan ended.
 package enum RetainWalkEnd: Equatable {
-    /// Nothing is left in the range.
+    /// The range has no more matching topics.
     case done
-    /// It goes on from this cursor.
+    /// The scan can continue from this cursor.
     case more([UInt8])
-    /// The record at this cursor is not in memory: the range must be asked for it.
+    /// The record at this cursor is not in memory and must be fetched with a query.
     case unread([UInt8])
 }
 
-/// Reading messages where they lie, without a question: no copy, no allocation for a message.
+/// Reads messages in place, without a query. Messages are neither copied nor allocated.
 extension RetainMachine {
-    /// Calls `body` with the topics that match, in their order, until it returns false or one page
-    /// is full. `engine` is that of the machine's range. Neither may change meanwhile.
+    /// Calls `body` for the matching topics in topic order, until it returns false or one page is
+    /// full. `engine` must be the storage engine of this machine's range. Neither the machine nor
+    /// the engine may change during the call.
     package func walk(
         _ walk: RetainWalk, engine: any Engine,
         _ body: (_ version: UInt64, _ record: UnsafeRawBufferPointer) -> Bool
@@ -81,7 +82,7 @@ extension RetainMachine {
     }
 }
 
-/// A position that moves through a tenant's topics, with the block that it stands in.
+/// An iterator over a tenant's topics that caches its current block.
 private struct TopicSteps {
     var position: TopicIndex.Position
     private var block: [UInt32] = []
@@ -89,7 +90,8 @@ private struct TopicSteps {
 
     init(_ position: TopicIndex.Position) { self.position = position }
 
-    /// The entry at the position, or the next one behind the end of its block.
+    /// Returns the entry at the position, moving on to the next block if the position is past the
+    /// end of the current one.
     mutating func entry(_ index: borrowing TopicIndex, _ tenant: Int) -> UInt32? {
         while true {
             if number != position.block {

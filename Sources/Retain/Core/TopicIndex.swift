@@ -1,17 +1,20 @@
 import Base
 import MQTT
 
-/// The retained topics of one range in memory: by tenant in `TopicOrder`, and by expiry.
+/// The in-memory index of one range's retained topics. Topics are indexed per tenant in
+/// `TopicOrder`, and by expiry.
 ///
 /// ```
-///  entry:   version u64 | expiry u64 | record's place u64 | record bytes u32 | heap place u32 |
-///           tenant u32 | topic count u16 | topic                   (in an arena; handles below)
-///  tenant:  blocks of at most 512 handles each, sorted; a page of a wildcard filter leaps through
-///           them with `FilterLeap`
-///  heap:    handles by (expiry, version), those that expire only
+///   entry:   version u64 | expiry u64 | cache location u64 | record bytes u32 |
+///            heap position u32 | tenant u32 | topic length u16 | topic
+///            (stored in an arena and referred to by handle)
+///   tenant:  sorted blocks of at most 512 handles each; a wildcard query skips through
+///            them with `FilterLeap`
+///   heap:    handles of the topics that expire, ordered by (expiry, version)
 /// ```
-/// Records stay in the engine; some of those that were written or read lie in `records`, too. Owned
-/// by one `RetainMachine`; bounded by `RetainLimits.rangeBytesMax`.
+/// Records stay in the storage engine. Some of those that were written or read are also cached in
+/// `records`. The index is owned by one `RetainMachine` and bounded by
+/// `RetainLimits.rangeBytesMax`.
 struct TopicIndex: ~Copyable {
     static var blockMax: Int { 512 }
 
@@ -20,13 +23,13 @@ struct TopicIndex: ~Copyable {
         var name: [UInt8]
         var blocks: [[UInt32]] = []
         var topics = 0
-        /// Bytes of its records.
+        /// The total size of the tenant's records, in bytes.
         var bytes: UInt64 = 0
         /// The part of `topics` and `bytes` that the broker's own `$SYS` topics take.
         var systemTopics = 0
         var systemBytes = 0
 
-        /// What counts against the tenant's quotas.
+        /// The usage that counts against the tenant's quotas.
         var chargedTopics: Int { topics - systemTopics }
         var chargedBytes: Int { Int(bytes) - systemBytes }
     }
@@ -54,7 +57,8 @@ struct TopicIndex: ~Copyable {
     private var numbers: [[UInt8]: Int] = [:]
     private(set) var heap: [UInt32] = []
     private(set) var count = 0
-    /// Topics removed so far: while it stands still, handles mean what they did.
+    /// The number of topics removed so far. Handles remain valid as long as this count does not
+    /// change.
     private(set) var removals = 0
     private(set) var records = RecordCache()
 
@@ -81,7 +85,7 @@ struct TopicIndex: ~Copyable {
         arena[entry].load(fromByteOffset: Entry.recordBytes, as: UInt32.self)
     }
 
-    /// The topic's record, if it is in memory here; valid until the index changes.
+    /// Returns the topic's record if it is cached. The buffer is valid until the index changes.
     func record(_ entry: UInt32) -> UnsafeRawBufferPointer? {
         let position = arena[entry].load(fromByteOffset: Entry.record, as: UInt64.self)
         return records.record(at: position, recordBytes(entry))
@@ -93,7 +97,7 @@ struct TopicIndex: ~Copyable {
 
     func tenantName(_ entry: UInt32) -> [UInt8] { tenants[tenantNumber(entry)]?.name ?? [] }
 
-    // MARK: Finding
+    // MARK: Lookup
 
     func tenant(_ name: [UInt8]) -> Int? { numbers[name] }
 
@@ -102,7 +106,7 @@ struct TopicIndex: ~Copyable {
         guard let blocks = tenants[tenant]?.blocks else { return Position(block: 0, offset: 0) }
         var low = 0
         var high = blocks.count
-        // The last block that begins at or before the topic.
+        // Find the last block that starts at or before the topic.
         while low < high {
             let middle = (low + high) / 2
             if TopicOrder.compare(self.topic(blocks[middle][0]), topic) <= 0 {
@@ -134,7 +138,7 @@ struct TopicIndex: ~Copyable {
         return blocks[position.block][position.offset]
     }
 
-    /// One of a tenant's blocks, in their order.
+    /// Returns a tenant's block by index, or nil if the index is past the last block.
     func block(_ tenant: Int, _ number: Int) -> [UInt32]? {
         guard let blocks = tenants[tenant]?.blocks, number < blocks.count else { return nil }
         return blocks[number]
@@ -156,7 +160,7 @@ struct TopicIndex: ~Copyable {
         return entry
     }
 
-    // MARK: Changing
+    // MARK: Updates
 
     /// Adds or changes a topic; returns its entry.
     @discardableResult
@@ -219,7 +223,7 @@ struct TopicIndex: ~Copyable {
             return
         }
         if position.block == blockCount {
-            // Behind the last topic of the block before.
+            // Insert after the last topic of the previous block.
             position.block -= 1
             position.offset = tenants[tenant]?.blocks[position.block].count ?? 0
         }
@@ -231,7 +235,7 @@ struct TopicIndex: ~Copyable {
         tenants[tenant]?.blocks.insert(Array(block[half...]), at: position.block + 1)
     }
 
-    /// Removes a topic; the tenant goes with its last.
+    /// Removes a topic. Removing a tenant's last topic also removes the tenant.
     mutating func remove(_ entry: UInt32) {
         let number = tenantNumber(entry)
         let topic = topic(entry)
@@ -261,12 +265,12 @@ struct TopicIndex: ~Copyable {
 
     // MARK: Records
 
-    /// The topic's record has just been written.
+    /// Caches a record that has just been written, if the cache has room.
     mutating func keepWritten(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
         if records.hasRoom(for: record.count) { keepRecord(record, of: entry) }
     }
 
-    /// The topic's record has been read: the next time it is here.
+    /// Caches a record that has been read, so that the next query finds it in memory.
     mutating func keepRecord(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
         guard record.count == Int(recordBytes(entry)), self.record(entry) == nil else { return }
         let position = records.keep(record)

@@ -1,9 +1,10 @@
 import Base
 
-/// The order of topics in an index: level by level, so that everything below a topic follows it.
+/// The sort order of topics in an index. Topics are compared level by level, so all descendants of
+/// a topic directly follow it.
 ///
-/// "/" sorts before every other byte: `a`, `a/b`, `a/c`, `a!`. Topics hold no byte 0, so the order
-/// is that of the bytes with "/" read as 0.
+/// "/" sorts before every other byte: `a`, `a/b`, `a/c`, `a!`. Topics contain no zero byte, so this
+/// is byte order with "/" treated as 0.
 enum TopicOrder {
     static let slash = UInt8(ascii: "/")
 
@@ -33,26 +34,27 @@ enum TopicOrder {
     }
 }
 
-/// A filter laid beside a topic: whether it matches, and if not, before which topic no other can.
+/// Compares topics with a filter. For a topic that does not match, it computes the next topic in
+/// `TopicOrder` that could match.
 ///
 /// ```
-///  filter a/+/c    topic a/b/a    next  a/b/c          a smaller level: go to the filter's
-///                  topic a/b/d    next  behind a/b     a larger one: leave what lies below
-///                  topic a/b      next  a/b/c          too short
-///                  topic a/b/c/d  next  behind a/b/c   too long
+///   filter a/+/c   topic a/b/a    next a/b/c         smaller level: skip to the filter's
+///                  topic a/b/d    next after a/b     larger level: skip the subtree
+///                  topic a/b      next a/b/c         too short
+///                  topic a/b/c/d  next after a/b/c   too long
 /// ```
-/// So an index in `TopicOrder` is searched by leaps; a topic that cannot match costs nothing
-/// unless it lies where a match might.
+/// A scan of an index in `TopicOrder` can therefore skip ahead. A topic that does not match costs
+/// nothing unless it is at a position where a match could be.
 struct FilterLeap {
     private let levels: [UnsafeRawBufferPointer]
     /// The filter has no wildcard.
     let isExact: Bool
     private let startsWild: Bool
 
-    /// What a topic is to the filter.
+    /// The result of comparing a topic with the filter.
     enum Verdict: Equatable {
         case matches
-        /// No topic before this one matches.
+        /// The topic does not match. No later topic matches until this one.
         case next([UInt8])
     }
 
@@ -102,11 +104,11 @@ struct FilterLeap {
             start = end + 1
         }
         if start > topic.count { return .matches }
-        // The topic goes on behind the filter's end.
+        // The topic has more levels than the filter.
         return .next([UInt8](topic[..<(start - 1)]) + [1])
     }
 
-    /// `head` with the filter's levels from `index` on, up to its next wildcard.
+    /// Returns `head` followed by the filter's levels from `index` up to the next wildcard.
     private func path(_ head: [UInt8], from index: Int) -> [UInt8] {
         var path = head
         for (offset, level) in levels[index...].enumerated() {
@@ -120,7 +122,7 @@ struct FilterLeap {
         return path
     }
 
-    /// Behind everything below the level that ends before `start`.
+    /// Returns a key that sorts after the whole subtree of the level that ends before `start`.
     private func behind(_ topic: UnsafeRawBufferPointer, _ start: Int) -> [UInt8] {
         if start == 0 { return [0xFF] }
         return [UInt8](topic[..<(start - 1)]) + [1]

@@ -1,6 +1,6 @@
 import Base
 
-/// What a WebSocket client sends: for tests and the load harness.
+/// Encodes the client side of WebSocket. Used by tests and the load harness.
 package enum ClientFrameEncoder {
     /// Appends a masked frame.
     package static func append(

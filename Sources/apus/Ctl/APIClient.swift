@@ -4,16 +4,18 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 
-/// A client of the HTTP API: one connection for each request, and the caller waits.
+/// A blocking client of the HTTP API that uses one connection per request.
 ///
-/// Bounded by `timeoutSeconds` from connect to the last byte, and by `ResponseReader.bodyBytesMax`.
-/// It repeats nothing: not every request may be sent twice.
+/// A request is bounded by `timeoutSeconds`, from connect to the last byte, and by
+/// `ResponseReader.bodyBytesMax`. The client never retries, because not every request is
+/// idempotent.
 struct APIClient {
     let address: APIAddress
     let key: String?
     let timeoutSeconds: Int64
 
-    /// The answer's document, `null` if it has none. `path` is what follows `/api/v1/`.
+    /// Sends a request and returns the JSON response, or `null` if it has no body. `path` is
+    /// relative to `/api/v1/`.
     @discardableResult
     func send(_ method: HTTPMethod, _ path: String, body: JSONValue? = nil) throws(CtlError)
         -> JSONValue
@@ -96,12 +98,12 @@ struct APIClient {
     }
 }
 
-/// Where a node's HTTP listener is.
+/// The address of a node's HTTP listener.
 enum APIAddress: CustomStringConvertible {
     case host(String, port: Int)
     case unix(path: String)
 
-    /// Reads `http://HOST:PORT`, `HOST:PORT` and `unix:PATH`.
+    /// Parses `http://HOST:PORT`, `HOST:PORT` and `unix:PATH`.
     init?(_ text: String) {
         if text.hasPrefix("unix:") {
             self = .unix(path: String(text.dropFirst("unix:".count)))
@@ -114,7 +116,7 @@ enum APIAddress: CustomStringConvertible {
         self = .host(host, port: Int(port))
     }
 
-    /// The value of the header `Host`.
+    /// The value of the `Host` header.
     var authority: String {
         switch self {
         case .host(let host, let port): host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
@@ -130,11 +132,12 @@ enum APIAddress: CustomStringConvertible {
     }
 }
 
-/// Collects one answer. Confined to its channel's loop; the first outcome counts.
+/// Collects one HTTP response. Confined to its channel's event loop. The first outcome completes
+/// the promise, and later ones are ignored.
 private final class ResponseReader: ChannelInboundHandler {
     typealias InboundIn = HTTPClientResponsePart
 
-    /// Status and whole body.
+    /// The status code and the complete body.
     struct Response: Sendable {
         var status: UInt = 0
         var body: [UInt8] = []

@@ -1,7 +1,7 @@
 import Admin
 import ArgumentParser
 
-/// `apus ctl cluster`: the cluster as a whole.
+/// `apus ctl cluster`: commands for the cluster as a whole.
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster", abstract: "Show, bootstrap or recover the cluster.",

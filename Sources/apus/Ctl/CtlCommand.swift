@@ -3,9 +3,9 @@ import ArgumentParser
 import Base
 import Foundation
 
-/// `apus ctl`: an operator's requests to a running node, over its HTTP API.
+/// `apus ctl`: sends an operator's requests to a running node over its HTTP API.
 ///
-/// One file for each group of subcommands; each subcommand is a `CtlSubcommand`.
+/// Each group of subcommands has its own file. Each subcommand is a `CtlSubcommand`.
 struct CtlCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ctl", abstract: "Inspect and change a running cluster.",
@@ -17,7 +17,7 @@ struct CtlCommand: ParsableCommand {
         subcommands: [ClusterCommand.self, NodeCommand.self])
 }
 
-/// A subcommand of `apus ctl`: it makes its requests, and says what is to be printed.
+/// A subcommand of `apus ctl`. It sends its requests and returns the output to print.
 protocol CtlSubcommand: ParsableCommand {
     var options: CtlOptions { get }
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport
@@ -35,7 +35,7 @@ extension CtlSubcommand {
     }
 }
 
-/// Why a subcommand has failed.
+/// The failure of a subcommand.
 struct CtlError: Error {
     /// The raw value is the exit code.
     enum Kind: Int32 {
@@ -55,8 +55,8 @@ struct CtlError: Error {
     }
 }
 
-/// The options of every subcommand. Their variables do not begin with `APUS_`: those configure a
-/// node.
+/// The options common to all subcommands. Their environment variables do not begin with `APUS_`,
+/// because that prefix configures a node.
 struct CtlOptions: ParsableArguments {
     private static let standardURL = "http://127.0.0.1:8091"
     private static let keyBytesMax = 4_096
@@ -67,7 +67,8 @@ struct CtlOptions: ParsableArguments {
     @Option(help: "A file that holds the API key. (default: the key is $APUSCTL_API_KEY)")
     var keyFile: String?
 
-    /// Longer than `AdminLimits.requestTime`, so that the node's own answer comes first.
+    /// The default is longer than `AdminLimits.requestTime`, so that the node's own timeout
+    /// response arrives first.
     @Option(help: "Timeout of each request, in seconds.")
     var timeout: UInt16 = 20
 
@@ -83,7 +84,8 @@ struct CtlOptions: ParsableArguments {
         return APIClient(address: address, key: try key(), timeoutSeconds: Int64(timeout))
     }
 
-    /// Never an argument: other users can read those.
+    /// Reads the API key. It is never passed as an argument, because other users can read a
+    /// process's arguments.
     private func key() throws(CtlError) -> String? {
         var text = ProcessInfo.processInfo.environment["APUSCTL_API_KEY"] ?? ""
         if let keyFile {

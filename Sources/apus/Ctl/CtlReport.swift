@@ -1,11 +1,11 @@
 import Admin
 
-/// What a subcommand prints: one form for programs, one for people.
+/// The output of a subcommand, as JSON and as human-readable text.
 struct CtlReport {
     let json: JSONValue
     let text: String
 
-    /// Rows of equal length, in aligned columns.
+    /// Formats rows of equal length as aligned columns.
     static func table(_ rows: [[String]]) -> String {
         let widths = (rows.first ?? []).indices.map { column in
             rows.map { $0[column].count }.max() ?? 0
@@ -20,13 +20,13 @@ struct CtlReport {
 }
 
 extension JSONValue {
-    /// A member of an object, as it stands in a table.
+    /// Formats a member of an object as a table cell.
     func cell(_ name: String) -> String {
         let text = self[name]?.plainText ?? ""
         return text.isEmpty ? "-" : text
     }
 
-    /// A list that an answer must have.
+    /// Returns a list member that the response must contain.
     func items(_ name: String) throws(CtlError) -> [JSONValue] {
         guard let list = self[name]?.list else {
             throw CtlError(

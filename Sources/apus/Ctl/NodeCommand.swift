@@ -4,7 +4,7 @@ import Base
 import NIOCore
 import NIOPosix
 
-/// `apus ctl node`: one node of the cluster, through any node's API.
+/// `apus ctl node`: commands for one node of the cluster, sent through the API of any node.
 struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node", abstract: "Take a node out of service, or out of the cluster.",
@@ -73,7 +73,8 @@ struct NodeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
-            // That it answers no more would not tell whether it has left or crashed.
+            // If the target itself stopped responding, a completed leave could not be told from a
+            // crash.
             if waiting.wait, node.isAnswering {
                 throw CtlError(
                     .usage, "--wait requires the --url of a node other than the one that leaves")
@@ -108,7 +109,7 @@ struct NodeCommand: ParsableCommand {
     }
 }
 
-/// Which node a subcommand is about.
+/// The argument that selects the target node of a subcommand.
 struct NodeArgument: ParsableArguments {
     @Argument(help: "Node ID or address from 'cluster status', or 'self' for the node at --url.")
     var node: String
@@ -129,7 +130,7 @@ struct NodeArgument: ParsableArguments {
     }
 }
 
-/// An item of the API's list of nodes.
+/// One entry of the API's node list.
 struct ListedNode {
     let json: JSONValue
 
@@ -149,7 +150,7 @@ struct ListedNode {
     }
 }
 
-/// Whether, and how long, a subcommand waits for the end of what it has begun.
+/// Whether, and for how long, a subcommand waits for its operation to complete.
 struct WaitOptions: ParsableArguments {
     private static let pause = TimeAmount.milliseconds(250)
 
@@ -159,7 +160,8 @@ struct WaitOptions: ParsableArguments {
     @Option(help: "Seconds after which --wait gives up.")
     var waitTimeout: UInt16 = 300
 
-    /// Asks until there is no obstacle. A node that does not answer for a while is asked again.
+    /// Polls until `obstacle` returns nil. Keeps retrying while the node is unavailable or times
+    /// out.
     func poll(_ obstacle: () throws(CtlError) -> String?) throws(CtlError) {
         let end = Clocks.boot + .seconds(waitTimeout)
         var last = ""

@@ -1,10 +1,11 @@
 import Policy
 
-/// What a connection may do, where that is not simply everything.
+/// The access permissions of a connection, if it is not simply allowed everything.
 final class AccessState {
-    /// Nil where no rule is evaluated here: everything is allowed, or asked.
+    /// Nil if no rules are evaluated locally, because everything is allowed or the authorizer is
+    /// queried for each action.
     let permissions: CompiledPermissions?
-    /// Every single action is a question to the authoriser.
+    /// Whether the authorizer is queried for every action.
     let isAsked: Bool
     let identity: ClientIdentity
     /// The name that `%u` stands for.

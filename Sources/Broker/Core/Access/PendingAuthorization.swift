@@ -7,7 +7,7 @@ final class PendingAuthorization {
     enum Purpose {
         /// The CONNECT is accepted or refused.
         case connect
-        /// The packet at the head of the connection's input is handled again.
+        /// The packet at the head of the connection's input is handled again with the verdicts.
         case packet
         /// The rules have changed under a live session. Its input is not paused.
         case standing

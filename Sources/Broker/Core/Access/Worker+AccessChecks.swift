@@ -2,12 +2,12 @@ import Base
 import MQTT
 import Policy
 
-/// Asking the authoriser action by action.
+/// Per-action authorization, for authorizers that decide each action individually.
 ///
-/// The packet that needs an answer stays unread at the head of its connection's input, which is
-/// held back until the verdicts are there; then it is handled again and finds them. So order is
-/// kept, and no copy is made. What is not answered within the limit counts as failed, and so does
-/// what cannot be asked: closed, unless the tenant says that errors are consent.
+/// A packet that needs a verdict stays unconsumed at the head of its connection's input, and the
+/// input is paused until the verdicts arrive. The packet is then handled again and picks them up.
+/// This preserves order and avoids a copy. A query that times out or cannot be sent counts as
+/// failed. A failure denies the action, unless the tenant sets `bypassPermissionCheckError`.
 extension Worker {
     // MARK: Packets
 
@@ -29,8 +29,8 @@ extension Worker {
         }
     }
 
-    /// Gives the entries of a SUBSCRIBE or UNSUBSCRIBE their verdicts. False if the packet waits
-    /// for them.
+    /// Authorizes the entries of a SUBSCRIBE or UNSUBSCRIBE. Returns false if the packet must wait
+    /// for the verdicts.
     func askFilters(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -57,15 +57,17 @@ extension Worker {
         return true
     }
 
-    /// The verdicts on the actions of the packet at the head of the input, one for each: those that
-    /// came while it waited, or those given at once. Nil if it has to wait.
+    /// Returns one verdict for each action of the packet at the head of the input. The verdicts
+    /// either arrived while the packet waited or were returned immediately. Returns nil if the
+    /// packet must wait.
     private func authorize(
         _ actions: [AccessAction], _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> [AccessVerdict]? {
         if let authorization = session.pointee.cold?.authorization, authorization.waiting == 0 {
             session.pointee.cold?.authorization = nil
             sessions.dropColdStateIfUnused(session)
-            // Those on a packet that was dropped before it fetched them are nobody's.
+            // Verdicts for other actions belong to a packet that was dropped before it used them.
+            // Discard those.
             if authorization.actions == actions {
                 return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
             }
@@ -81,7 +83,7 @@ extension Worker {
 
     // MARK: Connections
 
-    /// Asks whether the client may connect; `admitted` follows if it may.
+    /// Asks the authorizer whether the client may connect. Calls `admitted` if it may.
     func askConnect(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let authorization = ask([.connect], .connect, session, index)
         if authorization.waiting == 0 { connectAuthorized(authorization, session, index) }
@@ -103,14 +105,14 @@ extension Worker {
         }
     }
 
-    /// The rules have changed: may the client stay connected?
+    /// Asks the authorizer whether the client may stay connected after the rules have changed.
     func askAgain(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard session.pointee.phase == .live else { return }
         let authorization = ask([.connect], .standing, session, index)
         if authorization.waiting == 0 { standingAuthorized(authorization, session, index) }
     }
 
-    /// An answer that fails changes nothing: what the client does next is asked anyway.
+    /// A failed query changes nothing, because the client's next action is authorized anyway.
     private func standingAuthorized(
         _ authorization: PendingAuthorization, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
@@ -119,9 +121,10 @@ extension Worker {
         withdraw(session, index)
     }
 
-    // MARK: Without waiting
+    // MARK: Checks that cannot wait
 
-    /// A delivery cannot wait for an answer that takes its time: it is not made then.
+    /// A delivery cannot wait for an asynchronous response. Without an immediate verdict, the check
+    /// counts as failed.
     func asksDelivery(
         _ topic: String, _ qos: QoS, _ access: AccessState,
         _ session: UnsafeMutablePointer<Session>
@@ -140,7 +143,7 @@ extension Worker {
     private func isAllowedNow(
         _ action: AccessAction, _ access: AccessState, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
-        // No judgement has the number 0: an answer that comes later is not waited for.
+        // No authorization has the number 0, so a late response to this token is ignored.
         let verdict =
             port.authorize(action, of: access.identity, token: 0)
             ?? .failed(reason: "no immediate response")
@@ -148,7 +151,7 @@ extension Worker {
         return false
     }
 
-    // MARK: Questions and answers
+    // MARK: Queries and responses
 
     private func ask(
         _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose,
@@ -162,14 +165,15 @@ extension Worker {
         return authorization
     }
 
-    /// An answer that took its time. One that nobody waits for any more is ignored.
+    /// Handles an asynchronous response from the authorizer. A response that is no longer awaited
+    /// is ignored.
     package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
         if let finished = authorizations.complete(token: token, verdict, &timers) {
             authorizationFinished(finished)
         }
     }
 
-    /// What has not been answered by now has failed.
+    /// Fails every action of the authorization that has no response yet.
     func authorizationTimedOut(_ number: UInt64) {
         if let finished = authorizations.timeOut(number) { authorizationFinished(finished) }
     }
@@ -180,7 +184,8 @@ extension Worker {
             case .connect: connectAuthorized(authorization, session, index)
             case .standing: standingAuthorized(authorization, session, index)
             case .packet:
-                // Rules may have taken the authoriser's place: nobody fetches the verdicts then.
+                // If compiled rules have replaced per-action authorization, the packet will not use
+                // these verdicts.
                 if session.pointee.access?.isAsked != true {
                     session.pointee.cold?.authorization = nil
                 }
@@ -189,7 +194,8 @@ extension Worker {
         }
     }
 
-    /// A verdict as the tenant takes it: an error may be consent.
+    /// Applies the tenant's error policy to a verdict: `bypassPermissionCheckError` turns a failure
+    /// into permission.
     private func settled(
         _ verdict: AccessVerdict, _ session: UnsafeMutablePointer<Session>
     ) -> AccessVerdict {

@@ -2,21 +2,24 @@ import Base
 import MQTT
 import Policy
 
-/// Permission checks: none where everything is allowed, by bytes where rules are compiled, by
-/// questions (`Worker+AccessChecks`) where the authoriser wants to be asked.
+/// Permission checks. No check is needed if everything is allowed. Compiled rules are matched
+/// directly on bytes. An authorizer that decides each action individually is queried; see
+/// `Worker+AccessChecks`.
 ///
-/// Rules may change under live sessions. The worker then walks through its sessions, some in each
-/// turn; one that acts or receives before its turn comes is judged at that moment.
+/// Rules can change while sessions are connected. The worker then re-authorizes its sessions in a
+/// sweep, some in each turn. A session that sends or receives before the sweep reaches it is
+/// re-authorized at that moment.
 extension Worker {
-    // MARK: What a client may do
+    // MARK: Loading permissions
 
-    /// Fetches what a client may do. False if it may not connect; where that is asked, true.
+    /// Fetches a client's permissions. Returns false if the client may not connect. Returns true if
+    /// the authorizer is queried for each action.
     func loadPermissions(
         _ identity: ClientIdentity, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         switch port.permissions(for: identity) {
         case .everything:
-            // Kept only if it could not be told again from the session alone.
+            // Keep the identity only if it cannot be reconstructed from the session alone.
             session.pointee.access = identity.isPlain ? nil : state(nil, false, identity, session)
             return true
         case .compiled(let permissions):
@@ -33,7 +36,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>
     ) -> AccessState {
         let format = permissions?.format ?? .apus
-        // Without rules the name is never put into a filter.
+        // Without rules, the user name is never substituted into a filter.
         let user = permissions == nil ? [] : Array(format.userName(of: identity).utf8)
         let safe = user.withUnsafeBytes { user in
             tenants.name(of: session.pointee.tenant).withUnsafeBytes { tenant in
@@ -46,7 +49,7 @@ extension Worker {
             permissions, isAsked: isAsked, identity: identity, user: user, safe: safe)
     }
 
-    /// Who asks, for an authoriser; made anew where nothing of it was kept.
+    /// The client's identity for an authorizer. Reconstructed from the session if it was not kept.
     func identity(_ session: UnsafeMutablePointer<Session>) -> ClientIdentity {
         if let access = session.pointee.access { return access.identity }
         let principal = Principal(
@@ -79,7 +82,7 @@ extension Worker {
 
     // MARK: Checks
 
-    /// Nil if the client may publish this.
+    /// Returns nil if the client may publish this packet.
     @inline(__always)
     func accessRefusal(
         _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
@@ -107,12 +110,13 @@ extension Worker {
         return isAllowed ? nil : .notAuthorized
     }
 
-    /// Whether a denied PUBLISH is dropped without ending the connection, as mosquitto does.
+    /// Whether a denied PUBLISH is dropped without closing the connection, as mosquitto does.
     func dropsDeniedPublish(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.access?.permissions?.format == .mosquitto
     }
 
-    /// Whether the rules let the client subscribe; where that is asked, true.
+    /// Whether the rules allow the client to subscribe. Returns true if the authorizer is queried
+    /// for each action.
     func permitsSubscribe(
         _ filter: RawSpan, _ qos: QoS, isShared: Bool = false,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -132,8 +136,8 @@ extension Worker {
         }
     }
 
-    /// Whether a message may still go to this client: asked where a rule denies part of what it
-    /// subscribed to, and where rules have changed.
+    /// Whether a message may be delivered to this client. Checked only if a rule denies some of its
+    /// subscribed topics, or while sessions are being re-authorized.
     @inline(__always)
     func permitsDelivery(
         _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>,
@@ -163,7 +167,7 @@ extension Worker {
         }
     }
 
-    /// Whether the client's will may be published, asked when it is due.
+    /// Whether the client's will may be published. Checked when the will is due.
     func permitsWill(
         _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -177,14 +181,14 @@ extension Worker {
         }
     }
 
-    // MARK: Rules that change
+    // MARK: Rule changes
 
     func noticeChangedRules() {
         authorizations.observe(rulesEpoch: withPort { $0.authoriserEpoch })
     }
 
-    /// Judges sessions again after the rules have changed, some in each turn. True if there is more
-    /// to do at once.
+    /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more
+    /// work is ready.
     func refreshPermissions() -> Bool {
         noticeChangedRules()
         guard authorizations.isReauthorizing else { return false }
@@ -208,20 +212,21 @@ extension Worker {
             return
         }
         if session.pointee.access?.isAsked == true { askAgain(session, index) }
-        // What waited while rules held that did not let it be connected.
+        // Send messages that were held back while earlier rules did not allow the client to be
+        // connected.
         if session.pointee.phase == .live { sendQueued(session, index) }
     }
 
-    /// D07: the client may not be connected any more.
+    /// D07: disconnects a client that is no longer authorized to be connected.
     func withdraw(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         disconnect(
             session, index, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
             because: session.pointee.access?.permissions?.disconnectCause)
     }
 
-    /// True if by the rules that hold now the client may not be connected any more, and its turn in
-    /// the walk has not come. It gets nothing more: what others, or its next connection, may have
-    /// instead must not count as delivered.
+    /// Whether the current rules no longer allow the client to be connected, but the sweep has not
+    /// reached it yet. Such a client is sent nothing more. A message that another client or its
+    /// next connection could receive instead must not count as delivered.
     @inline(__always)
     func awaitsWithdrawal(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -229,8 +234,8 @@ extension Worker {
         authorizations.isReauthorizing && !isUpToDate(session, index)
     }
 
-    /// True if the session is judged by the rules that hold now; false if by them it may not even
-    /// be connected, which its turn in the walk will end.
+    /// Applies the current rules to the session if the sweep has not reached it yet. Returns false
+    /// if they do not allow it to be connected; the sweep will then disconnect it.
     private func isUpToDate(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -238,7 +243,8 @@ extension Worker {
         return refetch(session, index)
     }
 
-    /// Takes over the rules that hold now; false if by them the client may not connect.
+    /// Loads the current rules for the session. Returns false if they do not allow the client to
+    /// connect.
     private func refetch(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         let before = session.pointee.access
         guard loadPermissions(identity(session), session) else { return false }
@@ -246,7 +252,8 @@ extension Worker {
         if let permissions = access?.permissions, permissions === before?.permissions {
             return true
         }
-        // Retained messages of a wide subscription may still arrive after it has been removed.
+        // Retained messages for a broad subscription may still arrive after the subscription has
+        // been removed.
         if access?.permissions?.format != .mosquitto {
             session.pointee.flags.remove(.checksDelivery)
         }
@@ -258,8 +265,8 @@ extension Worker {
         return true
     }
 
-    /// A stored session that comes back has subscriptions of earlier connections, which were
-    /// judged by the rules of their time.
+    /// Enables delivery checks for a resumed persistent session. Its subscriptions were made by
+    /// earlier connections and authorized under the rules of that time.
     func checkResumedDeliveries(_ session: UnsafeMutablePointer<Session>) {
         guard let permissions = session.pointee.access?.permissions,
             !permissions.allowsEveryReceive
@@ -267,13 +274,14 @@ extension Worker {
         session.pointee.flags.insert(.checksDelivery)
     }
 
-    /// False only if every subscription lies wholly within what the rules allow.
+    /// Returns false only if the rules allow every topic that the session's subscriptions can
+    /// match.
     private func mustCheckDeliveries(
         _ permissions: CompiledPermissions, _ access: AccessState,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         if permissions.allowsEveryReceive { return false }
-        // What a stored session subscribes to is known to its inbox alone.
+        // Only its inbox knows the subscriptions of a persistent session.
         let count = session.pointee.filters.count
         if session.pointee.windows.isStored || count > WorkerLimits.reauthorizedFiltersMax {
             return true

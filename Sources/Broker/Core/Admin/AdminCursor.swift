@@ -1,6 +1,7 @@
 import Base
 
-/// Where a list of stored sessions goes on: at a position that is also the key of its range.
+/// A pagination cursor for listing persistent sessions. The position is also the routing key of the
+/// range to query next.
 ///
 /// ```
 ///  position s16
@@ -10,7 +11,7 @@ struct AdminCursor: Equatable {
 
     init(position: [UInt8]) { self.position = position }
 
-    /// Empty bytes are the beginning. Nil for bytes that are no cursor.
+    /// Decodes a cursor. Empty bytes mean the start of the list. Returns nil for an invalid cursor.
     init?(_ bytes: [UInt8]) {
         if bytes.isEmpty { return }
         position = Array(bytes.dropFirst(2))
@@ -24,8 +25,8 @@ struct AdminCursor: Equatable {
     }
 }
 
-/// Where a list of a node's connected sessions goes on: with which worker, and at which of its
-/// cells.
+/// A pagination cursor for listing a node's connected sessions: the worker and session index at
+/// which to continue.
 ///
 /// ```
 ///  worker u16 | cell u32
@@ -39,7 +40,7 @@ package struct AdminWorkerCursor: Equatable {
         self.cell = cell
     }
 
-    /// Empty bytes are the beginning. Nil for bytes that are no cursor.
+    /// Decodes a cursor. Empty bytes mean the start of the list. Returns nil for an invalid cursor.
     package init?(_ bytes: [UInt8]) {
         guard bytes.isEmpty || bytes.count == 6 else { return nil }
         let value = bytes.reduce(UInt64(0)) { $0 << 8 | UInt64($1) }

@@ -1,13 +1,13 @@
 import Base
 import KV
 
-/// What is asked of another node: a worker of this one passes the letter on, and the answer back.
+/// Forwards admin requests that are addressed to another node, and relays the responses.
 ///
 /// ```
-///  adminRequest:  the letter
-///  adminResponse: ticket u64 | response
+///   request:   the envelope
+///   response:  ticket u64 | response
 /// ```
-/// If the other node's process ends, its answer is that what was asked for has gone.
+/// If the other node's process stops, its pending requests fail with `moved`.
 extension AdminHandler {
     func passOn(_ bytes: UnsafeRawBufferPointer, _ letter: NodeRequest.Letter) {
         let node = letter.address.node
@@ -22,7 +22,7 @@ extension AdminHandler {
         worker.sendBuffer.send(.adminRequest, to: letter.address) { $0.append(bytes) }
     }
 
-    /// A node's process has ended, with what it was asked.
+    /// Fails the requests that were forwarded to a node whose process has stopped.
     func peerLost(_ node: NodeID) {
         for ticket in forwarded.removeAll(to: node) {
             respond(ticket, .refused(.moved))

@@ -3,9 +3,9 @@ import KV
 
 /// Lists the nodes of the cluster, and proposes changes of membership.
 extension AdminHandler {
-    /// The nodes of the cluster as this one knows them; a node alone knows itself.
+    /// The nodes of the cluster as known to this node. A standalone node lists only itself.
     var nodeList: [AdminNode] {
-        // The disk of a node alone may know of a time when it was not.
+        // A standalone node may have a registry on disk from a time when it was clustered.
         var nodeRegistry =
             worker.host.isClustered
             ? worker.host.nodeRegistry.nodes.filter { $0.value.standing != .gone } : [:]
@@ -37,19 +37,21 @@ extension AdminHandler {
         if !worker.change(command, .admin(ticket)) { respond(ticket, .refused(.busy)) }
     }
 
-    /// What only a dead node has is given up by force alone: it may come back.
+    /// Evicts a dead node. If a range has no quorum without the node, eviction requires `isForced`,
+    /// because the node may come back.
     func removeNode(_ node: NodeID, isForced: Bool, _ ticket: UInt64) {
         if worker.host.isClustered, let known = worker.host.nodeRegistry[node],
             known.standing != .gone
         {
-            // Not left to the log: it might die on the way there, and be needed.
+            // Reject a live node here instead of when the command is applied: the node could die in
+            // between, and a range might need it.
             guard known.isOver else { return respond(ticket, .refused(.nodeAlive)) }
             if !isForced, isNeeded(node) { return respond(ticket, .refused(.nodeNeeded)) }
         }
         changeNode(.remove(node), ticket)
     }
 
-    /// Whether a range has no majority without a dead node, as far as this one knows.
+    /// Whether some range has no quorum without this dead node, as far as the local node knows.
     private func isNeeded(_ node: NodeID) -> Bool {
         worker.client.map.all.contains { range in
             let alive = range.voters.count { worker.host.nodeRegistry[$0]?.isOver == false }

@@ -1,10 +1,11 @@
 import Base
 import KV
 
-/// How safe the ranges are, for operators. Read from what this worker knows, so that there is an
-/// answer without a majority, too. No decision rests on it.
+/// Reports the fault tolerance of the ranges to operators. It uses only this worker's local
+/// knowledge, so it also works without a quorum. The broker bases no decision on it.
 extension AdminHandler {
-    /// The roster alone does not tell: without a majority of `system` it records no death.
+    /// Whether a node is reachable. The node registry alone is not enough, because it cannot record
+    /// a node's death while the `system` range has no quorum.
     func isReachable(_ node: NodeID) -> Bool {
         if node == worker.address.node { return true }
         return worker.host.nodeRegistry[node]?.isOver == false
@@ -23,7 +24,7 @@ extension AdminHandler {
                 name: "\(known.id.store) range \(known.id.number)", leader: nil,
                 voters: known.voters.sorted(), learners: known.learners.sorted(),
                 liveVoters: known.voters.count(where: reachable.contains))
-            // The map names the last leader until there is another.
+            // The range map keeps naming the last leader until a new one is elected.
             if let leader = known.leader?.node, reachable.contains(leader), range.hasMajority,
                 !worker.host.isWithoutLeader(known.id)
             {
@@ -33,10 +34,11 @@ extension AdminHandler {
         }
     }
 
-    /// How many more nodes may fail, whichever they are, with a majority left in every range; 0
-    /// while not all ranges are known.
+    /// How many more nodes, whichever they are, can fail without any range losing its quorum. It is
+    /// 0 until all ranges are known.
     var toleratedFailures: Int {
-        // Deaths are not recorded then, and gossip may not come through.
+        // Without a `system` leader, node deaths are not recorded, and gossip may not be getting
+        // through.
         guard !worker.host.isWithoutLeader(.system) else { return 0 }
         guard StoreKind.allCases.allSatisfy({ worker.client.map.tiling($0, .all) != nil }) else {
             return 0

@@ -4,7 +4,7 @@ import MQTT
 import Policy
 import Retain
 
-/// Retained messages through the door.
+/// Admin requests for retained messages.
 extension AdminHandler {
     func listRetained(_ list: AdminList, _ ticket: UInt64) {
         guard let isWildcard = Self.hasWildcard(list.pattern) else {
@@ -27,7 +27,7 @@ extension AdminHandler {
         }
     }
 
-    /// Nil if it is no filter of retained messages.
+    /// Whether the filter has a wildcard, or nil if it is not a valid filter for retained messages.
     private static func hasWildcard(_ filter: [UInt8]) -> Bool? {
         let parsed = filter.withRawSpan {
             try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)
@@ -57,7 +57,7 @@ extension AdminHandler {
         respond(ticket, .retainedPage(page))
     }
 
-    /// 0 for never.
+    /// Converts an expiry time to milliseconds since 1970; 0 means never.
     private static func milliseconds(_ time: WallTime) -> UInt64 {
         time == .distantFuture ? 0 : time.milliseconds
     }
@@ -90,7 +90,7 @@ extension AdminHandler {
         respond(ticket, .message(message, expiresAt: Self.milliseconds(item.expiry)))
     }
 
-    /// Forgets a retained message; subscribers hear nothing of it.
+    /// Deletes a retained message without notifying subscribers.
     func clearRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
         guard Self.hasWildcard(topic) == false else {
             return respond(ticket, .refused(.topicInvalid))

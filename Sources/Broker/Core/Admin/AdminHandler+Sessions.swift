@@ -5,10 +5,10 @@ import KV
 import MQTT
 import Policy
 
-/// Sessions through the door: lists, details, and their end.
+/// Admin requests that list, show and delete sessions.
 ///
-/// Stored sessions are listed by their ranges, connected transient ones by the workers that serve
-/// them. The leader of a client id's range knows who owns it.
+/// Persistent sessions are listed by their ranges, and connected transient sessions by the workers
+/// that serve them. The leader of a client ID's range knows which connection owns that ID.
 extension AdminHandler {
     // MARK: Lists
 
@@ -43,7 +43,7 @@ extension AdminHandler {
         respond(ticket, .sessionPage(page))
     }
 
-    /// Transient sessions of this worker, in the order of their cells.
+    /// Lists the transient sessions of this worker in index order.
     func listConnected(_ list: AdminList, _ ticket: UInt64) {
         var page = AdminSessionPage()
         guard let cursor = AdminWorkerCursor(list.cursor),
@@ -132,7 +132,8 @@ extension AdminHandler {
 
     // MARK: Connections
 
-    /// Calls `body` with the session if it is the connection that was named.
+    /// Calls `body` with the session if the named connection still exists. Otherwise fails the
+    /// request with `moved`.
     func withConnection(
         _ name: AdminConnectionName, _ ticket: UInt64,
         _ body: (UnsafeMutablePointer<Session>, Int32) -> Void
@@ -179,9 +180,10 @@ extension AdminHandler {
         return .subscriptionPage(items, hasMore: total - skip > NodeRequestLimits.pageMax)
     }
 
-    // MARK: The end of a session
+    // MARK: Deleting a session
 
-    /// Whether there is a connection decides what is said if nothing is stored.
+    /// Proposes the deletion once the owner is known. If there is no persistent session, the
+    /// response depends on whether there was an owner.
     func ownerToEnd(
         _ name: AdminSessionName, _ publishesWill: Bool, _ ticket: UInt64, _ result: RawSpan
     ) {
@@ -196,8 +198,9 @@ extension AdminHandler {
         }
     }
 
-    /// The leader tells the owner to close as it carries the command out. If nobody led the range
-    /// just then nobody did, so we do, too.
+    /// Completes the deletion. The leader tells the owner to disconnect when it applies the
+    /// command. If the range had no leader at that moment, no such message was sent, so this worker
+    /// sends one too.
     func terminated(
         _ name: AdminSessionName, _ owner: OwnerResponse?, _ ticket: UInt64, _ result: RawSpan
     ) {

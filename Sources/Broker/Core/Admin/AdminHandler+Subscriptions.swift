@@ -5,11 +5,11 @@ import KV
 import MQTT
 import Policy
 
-/// A change of a stored session's subscriptions, made by an administrator.
+/// An administrator's change to the subscriptions of a persistent session.
 struct AdminStoredChange {
-    /// What is changed.
+    /// The kind of change.
     enum Kind {
-        /// Once the inbox is asked, with the options that it is granted.
+        /// Once the command is proposed to the inbox, this holds the granted options.
         case add(AdminSubscription)
         case remove([UInt8])
     }
@@ -18,9 +18,10 @@ struct AdminStoredChange {
     let name: AdminSessionName
     let kind: Kind
     let membersMax: UInt32
-    /// Until then it is tried again while the filter is busy.
+    /// The change is retried until this instant while another change of the same filter is in
+    /// progress.
     let deadline: Instant
-    // What the inbox has said.
+    // Set from the inbox's response.
     var incarnation: UInt64 = 0
     var intent: UInt64 = 0
     var isNew = true
@@ -32,7 +33,7 @@ struct AdminStoredChange {
         }
     }
 
-    /// What the inbox has recorded.
+    /// The intent that the inbox has recorded for this change.
     var intents: IntentReadyMessage {
         var subscription = StoredSubscription(filter: filter, options: 0)
         if case .add(let wanted) = kind {
@@ -51,19 +52,20 @@ struct AdminStoredChange {
     private var isAddition: Bool { if case .add = kind { true } else { false } }
 }
 
-/// Subscribing and unsubscribing on behalf of a session. The tenant's limits hold. The client's
-/// access rules are not asked about the filter, but may hold back messages that they deny it.
-/// Retained messages are not sent.
+/// Subscribes and unsubscribes on behalf of a session. The tenant's limits apply. The filter is not
+/// authorized against the client's access rules, but those rules may still withhold messages that
+/// the client is denied. Retained messages are not sent.
 extension AdminHandler {
-    // MARK: Stored sessions
+    // MARK: Persistent sessions
 
-    /// The inbox records the change and the intent, dist gets the route, the intent is completed:
-    /// the same steps as for a SUBSCRIBE, whether the session is connected or not.
+    /// Runs the same steps as a SUBSCRIBE, whether the session is connected or not: the inbox
+    /// records the change and an intent, dist updates the route, and the intent is completed.
     func changeStored(
         _ name: AdminSessionName, _ kind: AdminStoredChange.Kind, _ ticket: UInt64,
         deadline: Instant? = nil
     ) {
-        // A stored session joins a group's inbox too, which is its worker's to do.
+        // Reject shared subscriptions: the session must also join the group's inbox, and only its
+        // own worker can do that.
         let filter =
             switch kind {
             case .add(let subscription): subscription.filter
@@ -85,7 +87,7 @@ extension AdminHandler {
             command = .subscribe(
                 SubscribeCommand(
                     session: name.inboxName, ownerEpoch: .none,
-                    // `noneNew` is another word.
+                    // `noneNew` is a sentinel, so stay below it.
                     filtersMax: min(
                         UInt32(clamping: settings.topicFiltersPerSessionMax),
                         SubscribeCommand.noneNew - 1),
@@ -111,7 +113,8 @@ extension AdminHandler {
         }
     }
 
-    /// The options that a subscription gets, within what the tenant allows.
+    /// Validates a subscription against the tenant's settings and returns the options that it is
+    /// granted.
     private static func granted(
         _ subscription: AdminSubscription, _ settings: TenantSettings
     ) -> Result<SubscriptionOptions, AdminFailure> {
@@ -260,7 +263,8 @@ extension AdminHandler {
         }
     }
 
-    /// The routes of a task that an administrator began are there, or were refused.
+    /// Responds to an administrator's subscription change after its routes were updated or
+    /// rejected.
     func respond(_ ticket: UInt64, _ task: SubscribeTask) {
         guard let entry = task.entries.first else { return }
         if !entry.code.isFailure, entry.code != .noSubscriptionExisted {

@@ -25,7 +25,8 @@ final class AdminHandler<Port: WorkerPort> {
 
     func attach(to worker: Worker<Port>) { owner = .passUnretained(worker) }
 
-    /// A letter of a thread outside the loops. An empty one is only a reason to take a turn.
+    /// Handles a request envelope from a thread outside the loops. An empty one only wakes the loop
+    /// for a turn.
     func receiveLocal(_ bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
         guard let letter = NodeRequest.decode(letter: RawSpan(_unsafeBytes: bytes)) else {
@@ -109,7 +110,7 @@ final class AdminHandler<Port: WorkerPort> {
         }
     }
 
-    /// A range has answered a request's question or command.
+    /// Handles a range's response to the query or command of an admin request.
     func rangeResponded(_ task: AdminTask, _ completion: Completion, _ result: RawSpan) {
         if completion.status != .done, case .route(let change) = task.step {
             worker.carryOutLater(change.intents)

@@ -2,7 +2,7 @@ import Base
 import MQTT
 import Policy
 
-/// A message as the door takes and shows it.
+/// A message in an admin request or response.
 ///
 /// ```
 ///  topic s16 | qos u8 | flags u8 (1 retain, 2 expires) | expiry seconds u32 | published u64 (ms)
@@ -15,7 +15,7 @@ package struct AdminMessage: Equatable, Sendable {
     package var expirySeconds: UInt32?
     /// Milliseconds since 1970; 0 in a request.
     package var publishedAt: UInt64 = 0
-    /// The client id that stands in the message's record.
+    /// The publisher's client ID, as stored in the message's record.
     package var publisher: [UInt8] = []
     package var properties = AdminProperties()
     package var payload: [UInt8] = []
@@ -49,7 +49,7 @@ package struct AdminMessage: Equatable, Sendable {
         payload = try reader.bytes32(bytes)
     }
 
-    /// From a record of the retain store; nil if the bytes are none.
+    /// Decodes a record from the retain store. Returns nil if the bytes are not a valid record.
     init?(record: RawSpan) {
         guard let view = try? MessageRecordView.decode(record),
             let properties = AdminProperties(encoded: record.array(view.properties))
@@ -65,8 +65,8 @@ package struct AdminMessage: Equatable, Sendable {
     }
 }
 
-/// The MQTT 5 properties of a message that are passed on, as values. Encoded they are exactly the
-/// bytes that stand in a message record.
+/// The forwarded MQTT 5 properties of a message, decoded. Their encoding is exactly the one used in
+/// a message record.
 package struct AdminProperties: Equatable, Sendable {
     /// A name and a value, both UTF-8.
     package struct Pair: Equatable, Sendable {
@@ -78,7 +78,7 @@ package struct AdminProperties: Equatable, Sendable {
         }
     }
 
-    /// 1: the payload is UTF-8.
+    /// The Payload Format Indicator: 1 means that the payload is UTF-8.
     package var payloadFormat: UInt8?
     package var contentType: [UInt8]?
     package var responseTopic: [UInt8]?
@@ -109,7 +109,7 @@ package struct AdminProperties: Equatable, Sendable {
         return writer.array
     }
 
-    /// Nil for bytes that are no block of properties that are passed on.
+    /// Returns nil if the bytes are not a valid block of forwarded properties.
     package init?(encoded: [UInt8]) {
         self.init()
         let isWhole = encoded.withRawSpan { bytes -> Bool in
@@ -148,8 +148,8 @@ package struct AdminProperties: Equatable, Sendable {
 }
 
 extension AdminMessage {
-    /// What is wrong with a message that shall be published, by the rules of the specification and
-    /// the tenant's settings; nil if nothing is.
+    /// Validates a message for publishing against the MQTT specification and the tenant's settings.
+    /// Returns the error, or nil if the message is valid.
     func fault(_ settings: borrowing TenantSettings, isSystem: Bool) -> AdminFailure? {
         if !isTopic(topic, settings.topicLimits) { return .topicInvalid }
         if ReservedTopics.contains(topic), !isSystem { return .topicInvalid }

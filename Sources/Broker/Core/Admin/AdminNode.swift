@@ -1,32 +1,33 @@
 import Base
 
-/// A node of the cluster as the one that was asked knows it.
+/// A node of the cluster, as known to the node that handled the request.
 package struct AdminNode: Equatable, Sendable {
-    /// Whether it serves.
+    /// The node's membership state.
     package enum State: UInt8, Sendable, CaseIterable {
         case up = 0
         case down = 1
-        /// Others take over what it has.
+        /// The node is handing its replicas over to other nodes.
         case leaving = 2
     }
 
     package var node: NodeID
-    /// Where it listens for other nodes; empty for a node alone.
+    /// The address at which the node listens for other nodes; empty for a standalone node.
     package var address: String
-    /// Which start of the node this is.
+    /// The node epoch, which identifies the current start of the node.
     package var epoch: LivenessEpoch
     package var state: State
-    /// It is the one that was asked.
+    /// Whether this is the node that handled the request.
     package var isAnswering: Bool
-    /// An operator has taken it out of service.
+    /// Whether an operator has taken the node out of service.
     package var isDrained: Bool
-    /// It lives, and answers. Without a majority `state` cannot change; this can.
+    /// Whether the node is alive and responding. Unlike `state`, this can change without a quorum.
     package var isReachable: Bool
     package var rangesLed: UInt32
-    /// Ranges of which it has a replica with a vote, and without.
+    /// The number of ranges in which the node is a voter. `rangesFollowed` counts those in which it
+    /// is a learner.
     package var rangesVoted: UInt32
     package var rangesFollowed: UInt32
-    /// What the node says of itself; of one that says nothing, the default.
+    /// The metadata that the node reports about itself, or the default if it has reported none.
     package var itself: PeerDirectory.Node
 }
 

@@ -1,8 +1,8 @@
 import Base
 
-/// A range as the node that was asked knows it.
+/// A range, as known to the node that handled the request.
 package struct AdminRange: Equatable, Sendable {
-    /// As in the log and in readiness: `inbox range 3`.
+    /// The name used in the log and in readiness reports, such as `inbox range 3`.
     package var name: String
     package var leader: NodeID?
     package var voters: [NodeID]
@@ -16,7 +16,8 @@ package struct AdminRange: Equatable, Sendable {
         Self.toleratedFailures(alive: liveVoters, of: voters.count)
     }
 
-    /// How many more voters may fail with a majority left; 0 also if there is none now.
+    /// How many more voters can fail without losing the quorum. Also 0 if the quorum is already
+    /// lost.
     package static func toleratedFailures(alive: Int, of voters: Int) -> Int {
         max(alive - (voters / 2 + 1), 0)
     }

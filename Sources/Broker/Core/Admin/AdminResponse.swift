@@ -3,14 +3,14 @@ import KV
 import MQTT
 import Policy
 
-/// What the door says to a request, once. A value with a form in bytes, like the request.
+/// The single response to an admin request. Like the request, it is a value with a binary encoding.
 ///
 /// ```
-///  answer:  version u8 (1) | kind u8 | fields
+///   response:  version u8 (1) | kind u8 | fields
 /// ```
 package enum AdminResponse: Equatable, Sendable {
     case refused(AdminFailure)
-    /// Done, and nothing is to be said of it.
+    /// The request succeeded and has no result.
     case done
     case published(AdminPublishOutcome)
     case retainedPage(AdminRetainedPage)
@@ -19,7 +19,7 @@ package enum AdminResponse: Equatable, Sendable {
     case session(AdminSession)
     case connection(AdminConnection)
     case subscriptionPage([AdminSubscription], hasMore: Bool)
-    /// A subscription was made, or changed if it was there.
+    /// A subscription was created, or updated if it already existed.
     case subscribed(maximumQoS: QoS, isNew: Bool)
     case snapshot(MetricsSnapshot)
     case health(WorkerHealth)
@@ -28,23 +28,23 @@ package enum AdminResponse: Equatable, Sendable {
     case recovery(RecoveryResponse)
 }
 
-/// Why a request was not carried out.
+/// The reason why an admin request failed.
 package enum AdminFailure: UInt8, CaseIterable, Sendable, Error {
-    /// The bytes are no request of a version known here.
+    /// The bytes are not a valid request in a format version that this node knows.
     case malformed = 1
-    /// There is no such session, message or subscription.
+    /// The session, message or subscription does not exist.
     case notFound
-    /// The session's connection is not where it was.
+    /// The session's connection is no longer at the given address.
     case moved
-    /// As many requests as may wait are waiting.
+    /// The limit on pending requests has been reached.
     case busy
-    /// The range that would know could not be asked; nothing happened.
+    /// The responsible range could not be reached. The request had no effect.
     case unavailable
-    /// It was begun, and nobody can say what became of it.
+    /// The request was started, but its outcome is not known.
     case unknown
     /// The node is stopping.
     case stopped
-    /// The tenant is not configured, and such tenants are not served.
+    /// The tenant is not configured, and unconfigured tenants are not served.
     case tenantUnknown
     case topicInvalid
     case filterInvalid
@@ -57,26 +57,27 @@ package enum AdminFailure: UInt8, CaseIterable, Sendable, Error {
     case subscriptionIDsNotSupported
     case quotaExceeded
     case tooLarge
-    /// The node's loops do not run yet.
+    /// The node's loops are not running yet.
     case starting
-    /// The node lives, or does not, or nobody would be left.
+    /// A membership change was rejected because the node is alive, is dead, or is the last one
+    /// (respectively).
     case nodeAlive
     case nodeDead
     case nodeLast
-    /// A range has no majority without the dead node.
+    /// A range has no quorum without the dead node.
     case nodeNeeded
-    /// The node belongs to a cluster, or founds one with others.
+    /// The node already belongs to a cluster, or is bootstrapping one with other nodes.
     case clusterExists
-    /// Quotas that are known by name: the session's subscriptions, a shared group's members, and
-    /// the disk or memory of the nodes.
+    /// Specific quotas: a session's subscriptions, a shared group's members, and the nodes' disk or
+    /// memory (respectively).
     case sessionFiltersFull
     case groupFull
     case storageFull
 }
 
-/// How a publish ended.
+/// The outcome of a publish made through the admin API.
 package enum AdminPublishOutcome: Equatable, Sendable {
-    /// Somebody receives it; with QoS 1 and 2 every receiver has it stored.
+    /// The message has at least one receiver. With QoS 1 and 2, it is stored for every receiver.
     case delivered
     case noMatchingSubscribers
     case refused(ReasonCode)
@@ -87,7 +88,7 @@ package struct AdminRetainedPage: Equatable, Sendable {
     /// One retained message, without its payload.
     package struct Item: Equatable, Sendable {
         package var topic: [UInt8]
-        /// Of the whole record.
+        /// The size of the whole record in bytes.
         package var byteCount: UInt32
         /// Milliseconds since 1970; 0 for never.
         package var expiresAt: UInt64
@@ -100,7 +101,7 @@ package struct AdminRetainedPage: Equatable, Sendable {
     }
 
     package var items: [Item]
-    /// For the next page; empty if this is the last.
+    /// The cursor for the next page; empty if this is the last page.
     package var cursor: [UInt8]
 
     package init(items: [Item] = [], cursor: [UInt8] = []) {
@@ -112,7 +113,8 @@ package struct AdminRetainedPage: Equatable, Sendable {
 /// A page of sessions.
 package struct AdminSessionPage: Equatable, Sendable {
     package var sessions: [AdminSession]
-    /// For the next page; empty if this is the last that the worker or the ranges have.
+    /// The cursor for the next page; empty if this is the last page from this worker or from the
+    /// ranges.
     package var cursor: [UInt8]
 
     package init(sessions: [AdminSession] = [], cursor: [UInt8] = []) {
@@ -121,9 +123,9 @@ package struct AdminSessionPage: Equatable, Sendable {
     }
 }
 
-/// A session as the ranges know it.
+/// A session as recorded in the inbox ranges.
 package struct AdminSession: Equatable, Sendable {
-    /// Where its connection is, and under which token.
+    /// The worker that has the session's connection, and the connection's token.
     package struct Owner: Equatable, Sendable {
         package var address: WorkerAddress
         package var token: UInt64
@@ -138,10 +140,10 @@ package struct AdminSession: Equatable, Sendable {
     package var user: [UInt8] = []
     package var isStored = false
     package var isOnline = false
-    /// Known if one session was asked for.
+    /// Set only in the response to a request for a single session.
     package var owner: Owner?
     package var expirySeconds: UInt32 = 0
-    /// Milliseconds since 1970; 0 while it is online, or never.
+    /// Milliseconds since 1970; 0 if the session is online or never expires.
     package var expiresAt: UInt64 = 0
     package var hasWill = false
     package var subscriptionCount: UInt32 = 0
@@ -151,7 +153,7 @@ package struct AdminSession: Equatable, Sendable {
     package init(clientID: [UInt8]) { self.clientID = clientID }
 }
 
-/// A connection as its worker knows it.
+/// A connection as seen by its worker.
 package struct AdminConnection: Equatable, Sendable {
     package var peer = ""
     /// Name of the listener.
@@ -162,9 +164,9 @@ package struct AdminConnection: Equatable, Sendable {
     package var keepAlive: UInt16 = 0
     /// Milliseconds since 1970.
     package var connectedAt: UInt64 = 0
-    /// Messages to the client that it has not acknowledged.
+    /// The number of messages sent to the client that it has not acknowledged.
     package var inFlight: UInt32 = 0
-    /// Messages of a transient session that wait.
+    /// The number of queued messages of a transient session.
     package var queuedMessages: UInt32 = 0
     package var subscriptionCount: UInt32 = 0
     package var receiveMaximum: UInt16 = 0
@@ -232,7 +234,7 @@ extension AdminResponse {
         return writer.array
     }
 
-    /// Nil for bytes that are no answer of a version known here.
+    /// Returns nil if the bytes are not a valid response in a known format version.
     package static func decode(_ response: [UInt8]) -> AdminResponse? {
         response.withRawSpan { bytes in
             var reader = ByteReader(bytes)

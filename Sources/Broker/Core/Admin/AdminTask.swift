@@ -1,24 +1,25 @@
 import Inbox
 import Retain
 
-/// What of a request waits for the answer of a range.
+/// The step of an admin request that is waiting for a range's response.
 enum AdminStep {
     case retainedList(RetainPosition, isWildcard: Bool)
     case retainedShow
     case retainedClear
     case storedSessions(AdminList)
-    /// The session's record is asked for, then its owner.
+    /// Queries the session's record. The `owner` step follows.
     case record(AdminSessionName)
     case owner(AdminSession?, clientID: [UInt8])
     case subscriptions
-    /// The session's owner is asked for, then its end is proposed.
+    /// Queries the session's owner. The `terminate` step follows and proposes the deletion.
     case terminateOwner(AdminSessionName, publishesWill: Bool)
     case terminate(AdminSessionName, owner: OwnerResponse?)
     case subscribe(AdminStoredChange)
     case route(AdminStoredChange)
 }
 
-/// A request on its way through the ranges: its ticket, and what follows the next answer.
+/// An admin request that is waiting for a range: its ticket, and the step that handles the next
+/// response.
 struct AdminTask {
     let ticket: UInt64
     let step: AdminStep

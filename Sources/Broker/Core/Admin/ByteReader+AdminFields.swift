@@ -2,12 +2,12 @@ import Base
 import MQTT
 import Policy
 
-/// The common forms of fields in requests and answers of the door.
+/// Decodes the field encodings that admin requests and responses have in common.
 ///
 /// ```
-///  text, bytes: length u16, or u32 where a payload may stand | bytes
-///  optional:    flag u8 (0 absent, 1 present) | value
-///  list:        count u32 | items
+///   text, bytes: length u16 (u32 for fields that can hold a payload) | bytes
+///   optional:    flag u8 (0 absent, 1 present) | value
+///   list:        count u32 | items
 /// ```
 extension ByteReader {
     mutating func bytes16(_ bytes: RawSpan) throws(ByteShortage) -> [UInt8] {
@@ -18,7 +18,7 @@ extension ByteReader {
         bytes.array(try takeLengthPrefixed32(bytes))
     }
 
-    /// Text that must be UTF-8.
+    /// Reads a string. Throws unless it is valid UTF-8.
     mutating func text(_ bytes: RawSpan) throws(ByteShortage) -> String {
         let part = try bytes16(bytes)
         guard let text = String(validating: part, as: UTF8.self) else { throw ByteShortage() }
@@ -47,7 +47,8 @@ extension ByteReader {
         try flag(bytes) ? try read(&self) : nil
     }
 
-    /// Every item takes at least one byte, so that a false count ends early.
+    /// Reads a list. Every item takes at least one byte, so an impossible count is rejected up
+    /// front.
     mutating func list<Value>(
         _ bytes: RawSpan, _ read: (inout ByteReader) throws(ByteShortage) -> Value
     ) throws(ByteShortage) -> [Value] {

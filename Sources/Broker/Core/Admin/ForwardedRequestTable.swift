@@ -4,7 +4,7 @@ import Base
 ///
 /// Owned by an `AdminHandler`. Bounded by `NodeRequestLimits.openMax`.
 struct ForwardedRequestTable {
-    /// By ticket.
+    /// Forwarded admin requests, by ticket.
     private var open: [UInt64: (node: NodeID, sentAt: Instant)] = [:]
 
     /// Returns false if the table is full.

@@ -1,5 +1,5 @@
-/// One number that a worker tells of itself. The raw value is its place in `MetricsSnapshot`; names
-/// and meaning for people are in `MetricTable`.
+/// Identifies one metric that a worker reports. The raw value is its index in `MetricsSnapshot`.
+/// Names and descriptions are in `MetricTable`.
 package enum MetricID: UInt8, CaseIterable, Sendable {
     // Clients.
     case connectionsAccepted, connectionsClosed, connectionsOpen, sessionsLive
@@ -29,24 +29,25 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case toleratedFailures
 }
 
-/// How a figure is named, explained and added up.
+/// The name, help text and aggregation rule of a metric.
 package struct MetricDescriptor: Sendable {
-    /// What becomes of it over all loops.
+    /// How the values of all loops are aggregated.
     package enum Kind: Sendable {
-        /// Only rises; summed.
+        /// Monotonically increasing; summed over the loops.
         case counter
-        /// Summed.
+        /// Summed over the loops.
         case gauge
-        /// Nanoseconds, shown as seconds, for each loop apart.
+        /// Measured in nanoseconds and reported in seconds, separately for each loop.
         case loopTime
-        /// Every worker counts the same: one of them is taken.
+        /// Every worker reports the same value, so one of them is used.
         case common
-        /// Bytes: summed, and shown in one metric, `memory_bytes`, with the name as the owner.
+        /// Bytes, summed over the loops. Reported in the single metric `memory_bytes`, with the
+        /// name as its `owner` label.
         case memory
     }
 
     package let metric: MetricID
-    /// In metrics, behind `apus_`; counters get `_total` behind it.
+    /// The metric name without the `apus_` prefix. Counters get the suffix `_total`.
     package let name: String
     package let kind: Kind
     package let help: String
@@ -59,12 +60,12 @@ package struct MetricDescriptor: Sendable {
     }
 }
 
-/// Every figure, one row each; a test compares it with the enum.
+/// The descriptors of all metrics, one each. A test checks the table against the enum.
 package enum MetricTable {
     package static let rows: [MetricDescriptor] =
         clientRows + messageRows + rangeRows + loopRows + memoryRows
 
-    /// Ends the help of a figure of which nodes with a replica of the same range have the same.
+    /// The help text suffix for a metric that every node with a replica of the same range counts.
     private static let ofReplicas =
         ", in the ranges replicated on this node. Across nodes, take the maximum, "
         + "not the sum."
@@ -227,8 +228,8 @@ package enum MetricTable {
             .poolBytesKept, "pool_bytes_kept", .gauge, "Bytes of pooled blocks kept for reuse."),
     ]
 
-    /// Bytes by owner. What they do not name: code, stacks, the loops' scratch, rounding of the
-    /// allocator and memory that it keeps.
+    /// Memory use by owner. Not included: code, stacks, the loops' scratch buffers, allocator
+    /// rounding, and free memory that the allocator keeps.
     package static let memoryRows = [
         MetricDescriptor(
             .memorySessions, "sessions", .memory, "Session slots, in use or not."),

@@ -1,18 +1,19 @@
 import Base
 import Policy
 
-/// The counters and gauges of one worker at one moment, as it tells them through the door.
+/// A snapshot of one worker's counters and gauges, returned in an admin response.
 ///
 /// ```
-///  worker u16 | values: list of u64 | tenants: list of
-///     (name s16 | connections u64 | events: list of (kind u8, count u64) | drops: likewise)
-///  | hidden tenants u32
+///   worker u16 | values: list of u64 | tenants: list of
+///      (name s16 | connections u64 | events: list of (kind u8, count u64) | drops: likewise)
+///   | aggregated tenants u32
 /// ```
 package struct MetricsSnapshot: Equatable, Sendable {
-    /// What a worker counted for one tenant. Kinds and reasons that never happened are left out.
+    /// A worker's counters for one tenant. Event kinds and drop reasons with a count of zero are
+    /// omitted.
     package struct Tenant: Equatable, Sendable {
         package var name: String
-        /// Of the whole node.
+        /// The tenant's connections on the whole node, not only on this worker.
         package var connections: UInt64 = 0
         package var events: [UInt8: UInt64] = [:]
         package var drops: [UInt8: UInt64] = [:]
@@ -21,11 +22,11 @@ package struct MetricsSnapshot: Equatable, Sendable {
     }
 
     package var worker: WorkerIndex
-    /// By raw value of `MetricID`.
+    /// Indexed by the raw value of `MetricID`.
     package private(set) var values: [UInt64]
     package var tenants: [Tenant] = []
-    /// Tenants beyond `NodeRequestLimits.tenantsInMetrics`: added up under no name, last of the
-    /// list.
+    /// The number of tenants beyond `NodeRequestLimits.tenantsInMetrics`. They are aggregated in
+    /// the last element of `tenants`, whose name is empty.
     package var hiddenTenants: UInt32 = 0
 
     package init(worker: WorkerIndex) {
@@ -60,7 +61,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
         let told = try reader.list(bytes) { reader throws(ByteShortage) in
             try reader.readUInt64(bytes)
         }
-        // Another release may know fewer figures, or more.
+        // Another release may have fewer or more metrics.
         for index in values.indices where index < told.count { values[index] = told[index] }
         tenants = try reader.list(bytes) { reader throws(ByteShortage) in
             var tenant = Tenant(name: try reader.text(bytes))
@@ -82,21 +83,23 @@ package struct MetricsSnapshot: Equatable, Sendable {
     }
 }
 
-/// Whether a worker serves, as it says itself. That it answers at all says most.
+/// A worker's report of its own health. That the worker responds at all is the most important
+/// signal.
 package struct WorkerHealth: Equatable, Sendable {
     package var worker: WorkerIndex
     package var isDraining = false
     /// An operator has drained the node.
     package var isOutOfService = false
-    /// Further nodes that may fail with a majority left in every range.
+    /// How many more nodes can fail without any range losing its quorum.
     package var toleratedFailures = 0
-    /// Its last turns took too long.
+    /// Whether the worker's recent turns took too long.
     package var isLate = false
-    /// The node is short of memory: new clients are refused.
+    /// Whether the node is low on memory, in which case new clients are rejected.
     package var isShortOfMemory = false
-    /// Ranges that nobody leads, by name; at most a hundred.
+    /// The names of ranges without a leader; at most 100.
     package var leaderless: [String] = []
-    /// What else it lacks to keep all promises, in words.
+    /// Anything else that the worker needs before it can provide all guarantees, as human-readable
+    /// text.
     package var obstacles: [String] = []
 
     package init(worker: WorkerIndex) { self.worker = worker }
@@ -129,7 +132,8 @@ package struct WorkerHealth: Equatable, Sendable {
 }
 
 extension MetricsSnapshot {
-    /// Adds a tenant to those that are not told apart.
+    /// Adds a tenant's counters to the aggregate entry for tenants that are not reported
+    /// individually.
     mutating func hide(_ tenant: Tenant) {
         if hiddenTenants == 0 { tenants.append(Tenant(name: "")) }
         hiddenTenants += 1

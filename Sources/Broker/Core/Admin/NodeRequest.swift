@@ -3,15 +3,15 @@ import KV
 import MQTT
 import Policy
 
-/// What may be asked of a node from outside its loops: by the HTTP API, the console and the
-/// publisher of $SYS topics.
+/// A request to a node from outside its loops, made by the HTTP API or the publisher of $SYS
+/// topics.
 ///
-/// Each request is answered once, by one worker; what needs several (a whole list, a session that
-/// lives on another worker) its caller puts together. A value with a form in bytes, so that it
-/// travels to another node as well as to another loop; it carries its tenant.
+/// Each request gets one response, from one worker. The caller combines several requests where one
+/// is not enough (a complete list, or a session on another worker). A request includes its tenant
+/// and has a binary encoding, so it can be sent to another node as well as to another loop.
 ///
 /// ```
-///  letter:   version u8 (1) | ticket u64 | node u64, worker u16 that is asked | kind u8 | fields
+///   envelope:  version u8 (1) | ticket u64 | target node u64, worker u16 | kind u8 | fields
 /// ```
 package enum NodeRequest: Equatable, Sendable {
     case publish(AdminPublish)
@@ -19,31 +19,32 @@ package enum NodeRequest: Equatable, Sendable {
     case retainedList(AdminList)
     case retainedShow(TenantName, topic: [UInt8])
     case retainedClear(TenantName, topic: [UInt8])
-    /// A page of stored sessions, from the ranges.
+    /// A page of persistent sessions, read from the ranges.
     case storedSessions(AdminList)
-    /// A page of connected transient sessions of the worker that is asked. The cursor behind its
-    /// last one names the next worker of the node (`AdminWorkerCursor`).
+    /// A page of the target worker's connected transient sessions. The cursor after its last
+    /// session points to the node's next worker (`AdminWorkerCursor`).
     case connectedSessions(AdminList)
-    /// What the ranges know of one session, and where its connection is.
+    /// One session as recorded in the ranges, and the address of its connection.
     case session(AdminSessionName)
-    /// What the owner knows of its connection; asked at the place that `session` named.
+    /// The details of a connection. Sent to the worker that the response to `session` named.
     case connection(AdminConnectionName)
-    /// Subscriptions: of a stored session from its range, of a transient one at its place.
+    /// A page of subscriptions. Those of a persistent session are read from its range, and those of
+    /// a transient session (`connectionSubscriptions`) from its worker.
     case subscriptions(AdminSessionName, skip: UInt32)
     case connectionSubscriptions(AdminConnectionName, skip: UInt32)
-    /// Ends a connection; a stored session stays.
+    /// Closes a connection. A persistent session is kept.
     case disconnect(AdminConnectionName)
-    /// Ends a session for good, stored or not, and its connection.
+    /// Deletes a session, persistent or not, and closes its connection.
     case terminate(AdminSessionName, publishesWill: Bool)
-    /// A subscription of a stored session, connected or not.
+    /// Adds a subscription to a persistent session, connected or not.
     case subscribe(AdminSessionName, AdminSubscription)
     case unsubscribe(AdminSessionName, filter: [UInt8])
-    /// A subscription of a transient session, at its place.
+    /// Adds a subscription to a transient session. Sent to the session's worker.
     case subscribeConnection(AdminConnectionName, AdminSubscription)
     case unsubscribeConnection(AdminConnectionName, filter: [UInt8])
-    /// The counters and gauges of the worker that is asked.
+    /// The counters and gauges of the target worker.
     case snapshot
-    /// Whether the worker serves.
+    /// Whether the target worker is able to serve clients.
     case health
     /// The nodes of the cluster.
     case nodes
@@ -51,18 +52,18 @@ package enum NodeRequest: Equatable, Sendable {
     case ranges
     /// Takes a node out of service, or puts it back.
     case nodeDrain(NodeID, isDrained: Bool)
-    /// A node that waits for its seeds begins a cluster. Answered by `AdminGateway`, before loops
-    /// run.
+    /// Makes a node that is waiting for its seeds bootstrap a new cluster. Handled by
+    /// `AdminGateway`, before the loops run.
     case clusterInit
-    /// Others take over what a node has; then it ends.
+    /// Hands a node's replicas over to other nodes, and then stops the node.
     case nodeLeave(NodeID)
-    /// A dead node does not come back. If a range has no majority without it, only by force.
+    /// Permanently removes a dead node. Requires `isForced` if a range has no quorum without it.
     case nodeRemove(NodeID, isForced: Bool = false)
-    /// Nodes are lost for good: ranges that have no majority without them are to go on.
+    /// Recovers the ranges that have no quorum because nodes are permanently lost.
     case recover(RecoveryRequest)
 }
 
-/// A session by its tenant and client id.
+/// Identifies a session by its tenant and client ID.
 package struct AdminSessionName: Equatable, Hashable, Sendable {
     package var tenant: TenantName
     package var clientID: [UInt8]
@@ -73,7 +74,7 @@ package struct AdminSessionName: Equatable, Hashable, Sendable {
     }
 }
 
-/// A session and the connection that it had when its place was asked for.
+/// Identifies a session and the connection that it had when its address was looked up.
 package struct AdminConnectionName: Equatable, Sendable {
     package var session: AdminSessionName
     package var token: UInt64
@@ -88,7 +89,7 @@ package struct AdminConnectionName: Equatable, Sendable {
 package struct AdminPublish: Equatable, Sendable {
     package var tenant: TenantName
     package var message: AdminMessage
-    /// The server's own: may begin with `$`.
+    /// Whether the broker itself publishes the message, in which case the topic may begin with `$`.
     package var isSystem = false
 
     package init(tenant: TenantName, message: AdminMessage) {
@@ -97,9 +98,9 @@ package struct AdminPublish: Equatable, Sendable {
     }
 }
 
-/// A page of a list of a tenant's.
+/// A request for one page of a list within a tenant.
 package struct AdminList: Equatable, Sendable {
-    /// Sessions that are listed.
+    /// Selects which sessions are listed.
     package enum Presence: UInt8, Sendable, CaseIterable {
         case any = 0
         case online = 1
@@ -107,17 +108,17 @@ package struct AdminList: Equatable, Sendable {
     }
 
     package var tenant: TenantName
-    /// A topic filter, or the beginning of client ids.
+    /// A topic filter, or a client ID prefix.
     package var pattern: [UInt8] = []
     package var presence = Presence.any
-    /// Of the page before; empty for the first.
+    /// The cursor returned with the previous page; empty for the first page.
     package var cursor: [UInt8] = []
     package var limit = 100
 
     package init(tenant: TenantName) { self.tenant = tenant }
 }
 
-/// A subscription as the door takes and shows it.
+/// A subscription in an admin request or response.
 package struct AdminSubscription: Equatable, Sendable {
     package var filter: [UInt8]
     package var options: SubscriptionOptions
@@ -172,15 +173,15 @@ extension NodeRequest {
         }
     }
 
-    /// What a letter says.
+    /// A decoded envelope: a request with its ticket and target worker.
     package struct Letter {
         package var ticket: UInt64
         package var address: WorkerAddress
-        /// Nil if it cannot be understood.
+        /// Nil if the request could not be decoded.
         package var request: NodeRequest?
     }
 
-    /// The letter that carries the request to a place.
+    /// Encodes the request in an envelope addressed to a worker.
     package func letter(ticket: UInt64, to address: WorkerAddress) -> [UInt8] {
         var writer = ByteWriter(capacity: 128)
         writer.append(Self.formatVersion)
@@ -234,7 +235,7 @@ extension NodeRequest {
         }
     }
 
-    /// Nil if it is no letter of the door.
+    /// Decodes an envelope. Returns nil if its header is invalid.
     package static func decode(letter: RawSpan) -> Letter? {
         var reader = ByteReader(letter)
         do throws(ByteShortage) {

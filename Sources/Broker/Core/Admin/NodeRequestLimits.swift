@@ -1,24 +1,26 @@
 import Base
 
-/// The bounds of the query door: what those who ask from outside the loops may make a node hold.
+/// Limits on the resources that admin requests from outside the loops can make a node use.
 package enum NodeRequestLimits {
-    /// Requests without an answer, on the whole node.
+    /// The maximum number of pending requests on the whole node.
     package static let openMax = 1_024
-    /// Nobody waits longer for an answer of another node.
+    /// The timeout for a response from another node.
     package static let responseWithin = Duration.seconds(60)
-    /// How long a change of a stored session's subscription waits for an earlier one of the same
-    /// filter, before it is refused as `busy`: nobody would expect it later.
+    /// How long a subscription change for a persistent session waits for an earlier change of the
+    /// same filter. After that it is rejected as `busy`, because the caller would not expect it to
+    /// take effect any later.
     package static let changeWaitsMax = Duration.seconds(10)
-    /// Bytes of those requests.
+    /// The maximum total size of the pending requests in bytes.
     package static let openBytesMax = 64 << 20
-    /// Bytes of one request; a payload is the largest part of it.
+    /// The maximum size of one request in bytes. Most of a large request is its payload.
     package static let requestBytesMax = 16 << 20
-    /// Items in one page of anything.
+    /// The maximum number of items in one page of any list.
     package static let pageMax = 1_000
-    /// Connections looked at for one page, found or not.
+    /// The maximum number of connections scanned for one page, whether they match or not.
     package static let scanMax = 20_000
-    /// Tenants whose counters stand apart in one worker's figures; further ones are added up.
+    /// The maximum number of tenants with their own counters in one worker's metrics. Further
+    /// tenants are aggregated.
     package static let tenantsInMetrics = 1_000
-    /// User properties of one message.
+    /// The maximum number of user properties in one message.
     package static let userPropertiesMax = 100
 }

@@ -1,12 +1,13 @@
 import Base
 
-/// Requests of other nodes that are carried out here, and who waits for the answers.
+/// The admin requests from other nodes that this worker is executing, and where to send each
+/// response.
 ///
-/// They get tickets of their own, which no `AdminGateway` gives out.
+/// Each request gets a local ticket from a range of values that `AdminGateway` never uses.
 struct RemoteRequestTable {
     struct Requester {
         var address: WorkerAddress
-        /// The ticket under which it asked.
+        /// The ticket that the sender used.
         var ticket: UInt64
     }
 
@@ -14,7 +15,7 @@ struct RemoteRequestTable {
     private var open: [UInt64: Requester] = [:]
     private var lastTicket = mark
 
-    /// Nil if too many wait already.
+    /// Returns the request's local ticket, or nil if too many requests are pending.
     mutating func add(_ requester: Requester) -> UInt64? {
         guard open.count < NodeRequestLimits.openMax else { return nil }
         lastTicket = (lastTicket &+ 1) | Self.mark

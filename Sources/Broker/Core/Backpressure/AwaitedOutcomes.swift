@@ -1,12 +1,13 @@
-/// QoS 2 publishes of a persistent session that are in its outbox and wait for their PUBREC.
+/// The QoS 2 publishes of a persistent session that are stored in its outbox and whose PUBREC has
+/// not been sent yet.
 ///
 /// Owned by the session's `StoredState`; bounded by the session's window of open publishes.
 struct AwaitedOutcomes {
-    /// Oldest first. The sequence of a redelivered publish is 0 until the inbox has named it.
+    /// Oldest first. The sequence of a redelivered publish is 0 until the inbox has reported it.
     private var waiting: [(serial: UInt32, sequence: UInt64)] = []
-    /// The timer for the next query runs.
+    /// Whether the timer for the next outcome query is running.
     var hasTimer = false
-    /// The oldest publish when that timer was set.
+    /// The serial of the oldest publish at the time that timer was set.
     var oldestAtTimer: UInt32?
     var isQueryOpen = false
 
@@ -21,7 +22,8 @@ struct AwaitedOutcomes {
         }
     }
 
-    /// Returns the serial of the publish, if it was waiting.
+    /// Removes the publish with this outbox sequence. Returns its serial, or nil if it was not
+    /// waiting.
     mutating func remove(sequence: UInt64) -> UInt32? {
         waiting.firstIndex { $0.sequence == sequence }.map { waiting.remove(at: $0).serial }
     }

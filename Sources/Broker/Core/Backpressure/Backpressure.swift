@@ -2,38 +2,42 @@ import Base
 import Inbox
 import KV
 
-/// What a worker remembers in order to slow publishers down. Each part is empty while every
-/// subscriber keeps up.
+/// The state that a worker keeps to apply backpressure to publishers. Every field is empty while
+/// all subscribers keep up.
 ///
 /// Owned by one worker. Bounded by the queues' headroom (`InboxLimits.headroomMessages`), because
 /// every delayed acknowledgement belongs to a queued message. Dictionaries are never iterated
 /// where the order matters.
 struct Backpressure {
-    /// Made when the message that is being delivered enters a nearly full queue of a clean session.
+    /// Created when the message currently being delivered enters the nearly full queue of a clean
+    /// session.
     var current: DelayedAcknowledgement?
-    /// Acknowledgements that no queue delays any more; sent at the end of the turn.
+    /// Acknowledgements that are no longer delayed by any queue. They are sent at the end of the
+    /// turn.
     var due: [DelayedAcknowledgement] = []
     /// Clean sessions of this worker that delay acknowledgements.
     var cleanSessions: [SessionRef: CleanSessionDelays] = [:]
     /// Queues of persistent sessions and groups that delay acknowledgements, by `queueKey`.
     var storedQueues: [UInt64: StoredQueueDelays] = [:]
-    /// Subscribers that are not read because they have too many publishes open.
+    /// Subscribers whose input is paused because they have too many unacknowledged publishes of
+    /// their own.
     var pausedSubscribers: [SessionRef] = []
     var pausedSubscriberSet: Set<SessionRef> = []
-    /// Publishers that are not read because too many commands wait for an inbox range.
+    /// Publishers whose input is paused because too many commands are pending for an inbox range.
     var crowdedRanges: [CrowdedRange] = []
 }
 
-/// An inbox range for which too many commands wait, and the publishers that were paused for it.
+/// An inbox range with too many pending commands, and the publishers that were paused because of
+/// it.
 struct CrowdedRange {
     let range: RangeID
     let key: [UInt8]
     var publishers: [SessionRef]
 }
 
-/// The acknowledgement of one message, which waits for clean sessions of this worker.
+/// The acknowledgement of one message, delayed by one or more clean sessions of this worker.
 final class DelayedAcknowledgement {
-    /// Sessions that delay it, and one more until `end` is set.
+    /// The number of sessions that delay the acknowledgement, plus one until `end` is set.
     var remaining = 1
     var end = FanOutEnd.nobody
 }

@@ -4,25 +4,26 @@ import KV
 
 /// The acknowledgements that wait for one clean session to take messages from its queue.
 ///
-/// One message must leave the queue for each that is acknowledged, so the backlog cannot grow.
-/// Targets and deadlines rise from the oldest delay to the newest.
+/// For each message that is acknowledged, one message must leave the queue, so the backlog cannot
+/// grow. Targets and deadlines increase from the oldest delay to the newest.
 final class CleanSessionDelays {
     private struct Delay {
         let acknowledgement: DelayedAcknowledgement
-        /// It ends when `consumed` has reached this.
+        /// The delay ends when `consumed` reaches this value.
         let target: UInt64
         let deadline: Instant
     }
 
     private var delays: ArraySlice<Delay> = []
-    /// Messages that have left the queue since this object was made.
+    /// The number of messages that have left the queue since this object was created.
     private var consumed: UInt64 = 0
     /// Fires no later than `deadline`.
     var timer = TimerID.none
 
     var deadline: Instant? { delays.first?.deadline }
 
-    /// `backlog`: messages in the queue, the new one included.
+    /// Delays `acknowledgement`. `backlog` is the number of messages in the queue, including the
+    /// new one.
     func add(_ acknowledgement: DelayedAcknowledgement, backlog: Int, deadline: Instant) {
         let least = consumed + InboxLimits.progressMin(backlog: UInt64(backlog))
         let target = max(least, (delays.last?.target ?? 0) + 1)
@@ -30,7 +31,8 @@ final class CleanSessionDelays {
         delays.append(Delay(acknowledgement: acknowledgement, target: target, deadline: deadline))
     }
 
-    /// `count` messages have left the queue. Calls `release` for each delay that this ends.
+    /// Records that `count` messages have left the queue. Calls `release` for each delay that
+    /// reaches its target.
     func recordConsumed(_ count: Int, release: (DelayedAcknowledgement) -> Void) {
         consumed += UInt64(count)
         while let first = delays.first, first.target <= consumed {

@@ -3,24 +3,26 @@ import Inbox
 import KV
 import Policy
 
-/// The publishes of one worker that wait for the queue of one persistent session or group.
+/// The publishes of one worker whose acknowledgements wait for the queue of one persistent session
+/// or shared group.
 ///
 /// ```
-///  add ──> batch ──beginQuery──> queried ──answer──> has a target ──later answer──> released
+///   add ──> batch ──beginQuery──> queried ──response──> has target ──later response──> released
 /// ```
-/// The messages are stored already. The worker polls the queue's leader, so nothing is lost when
-/// the leader changes or the range splits. Batches stand in the order of their deadlines.
+/// The messages are already stored. The worker polls the leader of the queue's range, so no state
+/// is lost when the leader changes or the range splits. Batches are ordered by deadline.
 final class StoredQueueDelays {
     /// Publishes that arrived between two queries.
     private struct Batch {
         var trackers: [TrackerRef]
         var deadline: Instant
-        /// They also wait while the subscriber is offline and its queue is full.
+        /// Whether these publishes also wait while the subscriber is offline and its queue is full.
         let waitsWhileFull: Bool
         var isQueried = false
         var target: ProgressQuery.Timeout?
 
-        /// Batches that wait for a full queue end together, so they are merged.
+        /// Whether two batches can be merged. Batches that wait for a full queue are released
+        /// together.
         func waitsLike(_ other: Batch) -> Bool {
             target == nil && other.target == nil && deadline == other.deadline
                 && waitsWhileFull == other.waitsWhileFull && isQueried == other.isQueried
@@ -32,7 +34,8 @@ final class StoredQueueDelays {
     let tenant: TenantSlot
     var timer = TimerID.none
     private(set) var isQueryOpen = false
-    /// Time between an answer and the next query. It grows while the subscriber takes nothing.
+    /// The time between a response and the next query. It grows while the subscriber consumes
+    /// nothing.
     private(set) var interval = WorkerLimits.progressInterval
     private var lastConsumed: UInt64?
     private var batches: [Batch] = []
@@ -59,8 +62,9 @@ final class StoredQueueDelays {
         for index in batches.indices { batches[index].isQueried = true }
     }
 
-    /// Takes the answer, if there is one, and returns the publishes that need not wait any more.
-    /// `deadline` is for those that go on waiting for an offline subscriber.
+    /// Handles the query's response (nil if it failed) and returns the publishes that no longer
+    /// need to wait. `deadline` is the new deadline of those that keep waiting for an offline
+    /// subscriber.
     func endQuery(_ progress: QueueProgress?, deadline: Instant) -> [TrackerRef] {
         isQueryOpen = false
         guard let progress else { return [] }
@@ -81,7 +85,7 @@ final class StoredQueueDelays {
             return !batch.waitsWhileFull
         case .congested, .draining:
             if let known = batch.target {
-                // A new connection is not to blame for the old one's delay.
+                // A new connection is not held responsible for the previous connection's delay.
                 return known.ownerEpoch != progress.ownerEpoch || progress.consumed >= known.target
             }
             batch.target = .init(ownerEpoch: progress.ownerEpoch, target: progress.target)
@@ -89,7 +93,8 @@ final class StoredQueueDelays {
         }
     }
 
-    /// Returns the publishes whose deadline has come, and the first target that they missed.
+    /// Removes and returns the publishes whose deadline has passed, and the first target that the
+    /// subscriber missed.
     func expire(at now: Instant) -> (trackers: [TrackerRef], missed: ProgressQuery.Timeout?) {
         var missed: ProgressQuery.Timeout?
         let trackers = remove { batch in

@@ -4,14 +4,15 @@ import KV
 import MQTT
 import Policy
 
-/// Slows the publishers of a clean session whose queue is nearly full.
+/// Applies backpressure to the publishers of a clean session whose queue is nearly full.
 ///
-/// The message is always queued; only its acknowledgement waits. A publisher on another worker
-/// learns of it by `deliveryDeferred` and `deliveryFinished`. A subscriber that delays an
-/// acknowledgement beyond `SlowConsumerTimeoutSeconds` is disconnected.
+/// The message is always queued; only its acknowledgement is delayed. A publisher on another worker
+/// is notified through `deliveryDeferred` and `deliveryFinished`. A subscriber that delays an
+/// acknowledgement for longer than `SlowConsumerTimeoutSeconds` is disconnected.
 extension Worker {
-    /// Whether a queue accepts a QoS 1 or 2 message. Where publishers are slowed, their open
-    /// publishes may exceed the limits by the headroom.
+    /// Whether a session's queue accepts a QoS 1 or 2 message. If the tenant's policy slows
+    /// publishers, the queue may exceed its limits by the headroom, to make room for their
+    /// in-flight publishes.
     func acceptsQueued(_ session: UnsafeMutablePointer<Session>, adding size: Int) -> Bool {
         let tenant = tenants[session.pointee.tenant]
         guard tenant.pointee.settings.slowConsumerPolicy.slowsPublishers else {
@@ -23,11 +24,13 @@ extension Worker {
                 <= tenant.pointee.settings.sessionQueueBytesMax
     }
 
-    /// The message has entered the session's queue: delays its acknowledgement if need be.
+    /// Called after the message has entered the session's queue. Delays the message's
+    /// acknowledgement if the queue is nearly full.
     func delayPublisherIfNearlyFull(
         _ message: borrowing Message, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        // A client that waits for its own acknowledgement may not consume in the meantime.
+        // Never delay a client for its own queue: it may not consume while it waits for its
+        // acknowledgement.
         guard isNearlyFull(session), message.publisherHash != session.pointee.publisherHash else {
             return
         }
@@ -65,14 +68,15 @@ extension Worker {
             || !tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy.slowsPublishers
     }
 
-    /// When an acknowledgement that is delayed now must be sent. The margin covers the way from
-    /// and to the publisher.
+    /// The deadline for an acknowledgement whose delay starts now. The margin covers the round trip
+    /// to the publisher.
     func acknowledgementDeadline(_ tenant: TenantSlot) -> Instant {
         let timeout = tenants[tenant].pointee.settings.slowConsumerTimeoutSeconds * 1_000
         return now + .milliseconds(timeout - min(timeout / 10, WorkerLimits.timeoutMarginMax))
     }
 
-    /// The acknowledgement that the last delivery has delayed, if any. `seal` must follow.
+    /// Takes the acknowledgement that the last delivery delayed, if any. The caller must then call
+    /// `seal`.
     @inline(__always)
     func takeDelayedAcknowledgement() -> DelayedAcknowledgement? {
         guard let acknowledgement = backpressure.current else { return nil }
@@ -80,7 +84,8 @@ extension Worker {
         return acknowledgement
     }
 
-    /// The message has reached all of its receivers on this worker; `end` says who waits for it.
+    /// Called when the message has reached all of its receivers on this worker. `end` identifies
+    /// what to notify when the delay ends.
     func seal(_ acknowledgement: DelayedAcknowledgement, _ end: FanOutEnd) {
         acknowledgement.end = end
         release(acknowledgement)
@@ -91,7 +96,7 @@ extension Worker {
         if acknowledgement.remaining == 0 { backpressure.due.append(acknowledgement) }
     }
 
-    /// `count` messages have left the queue of a session that delays publishers.
+    /// Records that `count` messages have left the queue of a session that delays publishers.
     func recordDequeued(_ count: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let delays = backpressure.cleanSessions[ref(session, index)] else { return }
         delays.recordConsumed(count) { release($0) }
@@ -100,7 +105,8 @@ extension Worker {
         }
     }
 
-    /// The session delays nobody any more: it has caught up, or it ends.
+    /// Releases every acknowledgement that the session delays, because it has caught up or is
+    /// closing.
     func endDelays(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard session.pointee.flags.contains(.delaysPublishers) else { return }
         session.pointee.flags.remove(.delaysPublishers)
@@ -110,7 +116,8 @@ extension Worker {
         delays.releaseAll { release($0) }
     }
 
-    /// Disconnects the session if its oldest delay has reached the deadline, or sets the timer.
+    /// Disconnects the session if its oldest delay has reached the deadline. Otherwise sets the
+    /// timer.
     func checkDelays(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let delays = backpressure.cleanSessions[ref(session, index)],
             let deadline = delays.deadline
@@ -122,7 +129,8 @@ extension Worker {
             at: due, token: connectionToken(session, index), kind: TimerKind.cleanDelays.rawValue)
     }
 
-    /// End of turn: sends the acknowledgements that no queue delays any more.
+    /// Sends the acknowledgements that are no longer delayed by any queue. Called at the end of the
+    /// turn.
     func sendDueAcknowledgements() {
         while !backpressure.due.isEmpty {
             let due = backpressure.due
@@ -131,7 +139,7 @@ extension Worker {
         }
     }
 
-    /// Disconnects a subscriber with 0x97, for `slowConsumer` or `queueFull`.
+    /// Disconnects a subscriber with reason code 0x97. `cause` is `slowConsumer` or `queueFull`.
     func disconnectSlowConsumer(
         _ cause: OwnerEvictMessage.Reason, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {

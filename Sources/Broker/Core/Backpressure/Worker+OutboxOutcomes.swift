@@ -4,18 +4,21 @@ import KV
 import MQTT
 import Policy
 
-/// Delays the PUBREC of a persistent publisher until its outbox has fanned the message out, so that
-/// QoS 2 is slowed and refused like QoS 1.
+/// Delays the PUBREC for a publisher with a persistent session until its outbox has fanned the
+/// message out, so that QoS 2 publishes are slowed and rejected in the same way as QoS 1.
 ///
-/// The inbox sends each outcome once. The connection asks for it if it has not come after a while,
-/// if the leader has changed, or if the client has redelivered the message after a reconnect.
+/// The inbox sends each outcome once. The connection queries the outcome if it has not arrived
+/// after a while, if the leader has changed, or if the client has redelivered the message after a
+/// reconnect.
 extension Worker {
-    /// Under a drop policy no outcome concerns the publisher, so PUBREC follows the put.
+    /// Whether PUBREC waits for the outcome. Under a drop policy the outcome does not affect the
+    /// publisher, so PUBREC is sent as soon as the outbox put completes.
     func awaitsOutcomes(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.cold?.stored?.limits.policy == .backpressure
     }
 
-    /// The outbox has a publish under `sequence`, which is 0 if that is not known.
+    /// Waits for the outcome of a publish that the outbox stores under `sequence` (0 if the
+    /// sequence is not known).
     func awaitOutcome(
         serial: UInt32, sequence: UInt64, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -25,8 +28,8 @@ extension Worker {
         scheduleOutcomeTimer(stored, session, index)
     }
 
-    /// The client has sent a QoS 2 publish of an earlier connection again. It may not have had its
-    /// PUBREC, so it waits for the outcome like a new one.
+    /// Handles a QoS 2 publish that the client first sent on an earlier connection. The client may
+    /// not have received its PUBREC, so the publish waits for the outcome like a new one.
     func awaitRedelivered(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -57,7 +60,8 @@ extension Worker {
         scheduleOutcomeTimer(stored, session, index)
     }
 
-    /// Asks about the oldest publish that waits. PUBREC keeps the order, so no other could leave.
+    /// Queries the outcome of the oldest waiting publish. PUBRECs are sent in order, so no later
+    /// publish could be acknowledged first.
     func askOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let stored = session.pointee.cold?.stored, !stored.outcomes.isQueryOpen,
             let serial = stored.outcomes.oldestSerial,
@@ -89,7 +93,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        // The answer to the put may be in the same mail.
+        // The response to the outbox put may have arrived in the same mail, so process it first.
         drainCompletions()
         withSession(sessionRef(ofToken: token)) { session, index in
             guard let stored = session.pointee.cold?.stored,

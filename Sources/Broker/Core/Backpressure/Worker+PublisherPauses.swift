@@ -3,9 +3,9 @@ import Inbox
 import KV
 import Policy
 
-/// Stops reading publishers that send more than the node can take, and resumes them.
+/// Stops reading from publishers that send more than the node can handle, and resumes them later.
 extension Worker {
-    /// Sets the windows of a connection that has become live.
+    /// Sets the receive and send windows of a connection that has become live.
     func setWindows(_ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>) {
         let isUnlimited = settings.receiveMaximum == 0
         session.pointee.agreed.receiveMaximum = UInt16(
@@ -14,8 +14,9 @@ extension Worker {
         setPacing(settings, session)
     }
 
-    /// A client that names a receive maximum gets that many messages at once. A member of a shared
-    /// group is not paced either: what it has no room for goes to other members.
+    /// Decides whether deliveries to the client are paced. A client that sets Receive Maximum is
+    /// not paced: it gets that many messages at once. Neither is a member of a shared group,
+    /// because messages that do not fit its window go to other members.
     func setPacing(_ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>) {
         let isPaced =
             session.pointee.agreed.clientReceiveMaximum == .max
@@ -24,9 +25,9 @@ extension Worker {
             isPaced ? UInt16(clamping: settings.sendWindowMin) : .max
     }
 
-    // MARK: The window of open publishes
+    // MARK: The window of in-flight publishes
 
-    /// Publishes that the client may have open.
+    /// The number of unacknowledged publishes that the client may have in flight.
     @inline(__always)
     func receiveLimit(_ session: UnsafeMutablePointer<Session>) -> Int {
         Int(
@@ -34,10 +35,11 @@ extension Worker {
                 ? .max : session.pointee.agreed.receiveMaximum)
     }
 
-    /// Stops reading a client until one of its publishes has been acknowledged.
+    /// Stops reading from a client until one of its publishes has been acknowledged.
     ///
-    /// If the client also subscribes, its own acknowledgements stand behind its unread publishes.
-    /// Two such clients could wait for each other, so `resumeBlockedSubscribers` reads on.
+    /// If the client also subscribes, the acknowledgements that it sends are queued behind its
+    /// unread publishes. Two such clients could deadlock, so `resumeBlockedSubscribers` resumes
+    /// reading from them.
     func pauseAtWindow(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         pauseInput(session, for: .openPublishes)
         guard session.pointee.windows.isStored || session.pointee.filters.count > 0,
@@ -52,8 +54,9 @@ extension Worker {
             at: now + WorkerLimits.readAheadAfter, token: 0, kind: TimerKind.readAhead.rawValue)
     }
 
-    /// Reads on from paused clients whose own queue may delay other publishers. Any other client
-    /// stays paused, because its further publishes would only overload their subscribers.
+    /// Resumes reading from paused clients whose own queue may be delaying other publishers. Any
+    /// other client stays paused, because its further publishes would only overload their
+    /// subscribers.
     func resumeBlockedSubscribers() {
         var paused: [SessionRef] = []
         var queried: [SessionRef] = []
@@ -84,8 +87,9 @@ extension Worker {
             && session.pointee.windows.inbound.waitingCount >= receiveLimit(session)
     }
 
-    /// Publishers can still wait for a persistent session's queue when it is no longer congested,
-    /// so such a client is read after half of the timeout in any case.
+    /// Whether the client's queue may be delaying publishers. Publishers can still be waiting for a
+    /// persistent session's queue after it is no longer congested, so such a client is always
+    /// resumed after half of the slow-consumer timeout.
     private func mayDelayPublishers(_ session: UnsafeMutablePointer<Session>, waited: Duration)
         -> Bool
     {
@@ -102,17 +106,18 @@ extension Worker {
         if progress?.state == .congested, isPausedAtWindow(session) { readAhead(session, index) }
     }
 
-    /// Lets a client use all its packet ids. It cannot have more publishes open than that, so
-    /// everything that it has sent can then be read.
+    /// Raises a client's window to the whole packet ID space. A client cannot have more publishes
+    /// in flight than that, so everything that it has sent can then be read.
     private func readAhead(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         session.pointee.flags.insert(.readsAhead)
         resumeInput(session, from: .openPublishes)
     }
 
-    // MARK: Crowded ranges
+    // MARK: Congested ranges
 
-    /// The publisher that is being read has proposed a message. If half of what may wait for that
-    /// range is waiting, the publisher is paused, so that no publish has to be refused.
+    /// Called after the publisher currently being read has proposed a message. Pauses the publisher
+    /// if the range's pending commands have reached half of their limit, so that no publish has to
+    /// be rejected.
     func pauseIfCrowded(_ batch: InsertBatches.Batch) {
         guard let reading = input.reading,
             !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
@@ -129,12 +134,13 @@ extension Worker {
         }
     }
 
-    /// Whether a range that publishers were paused for has room again.
+    /// Whether any range for which publishers were paused has room again.
     var hasUncrowdedRange: Bool {
         backpressure.crowdedRanges.contains { client.hasRoom(.inbox, key: $0.key) }
     }
 
-    /// Adds the publishers that have waited longest to those that go on in the next turn.
+    /// For each range that has room again, schedules the longest-waiting publishers to resume in
+    /// the next turn.
     func resumeUncrowded() {
         for index in backpressure.crowdedRanges.indices
         where client.hasRoom(.inbox, key: backpressure.crowdedRanges[index].key) {

@@ -4,25 +4,27 @@ import KV
 import MQTT
 import Policy
 
-/// Slows the publishers of a persistent session or shared group whose queue is nearly full.
+/// Applies backpressure to the publishers of a persistent session or shared group whose queue is
+/// nearly full.
 ///
 /// ```
-///  publisher's worker                         leader of the queue's range
-///    insert ─────────────────────────────────> stored, and `storedCongested`
-///    ProgressQuery ──────────────────────────> consumed so far, and the target
-///    ProgressQuery ... until the target is reached: acknowledge
-///    at the deadline: acknowledge, and ProgressQuery.timeout ──> disconnects the subscriber
+///   publisher's worker                         leader of the queue's range
+///     insert ─────────────────────────────────> stores it, responds `storedCongested`
+///     ProgressQuery ──────────────────────────> responds with consumed count and target
+///     ProgressQuery ... until the target is reached, then acknowledge
+///     at the deadline: acknowledge, and ProgressQuery.timeout ──> disconnects the subscriber
 /// ```
 extension Worker {
-    /// The terms for a message that nobody waits for, such as a replayed retained message.
+    /// The insert terms for a message that no publisher waits for, such as a replayed retained
+    /// message.
     func insertTerms(_ tenant: TenantSlot) -> InsertTerms {
         InsertTerms(limits: queueLimits(tenant), backlogBytesMax: nodeLoad.backlogBytesMax(limits))
     }
 
-    /// The terms for a published message.
+    /// The insert terms for a published message.
     func insertTerms(_ tenant: TenantSlot, _ groups: GroupCount) -> InsertTerms {
         var terms = insertTerms(tenant)
-        // A message that returns to its group is tried again until there is room.
+        // A message that is returned to its shared group is retried until there is room.
         if case .group = groups.origin { return terms }
         terms.isAwaited = groups.waits
         terms.holdsWhenFull = holdsWhenFull(groups.origin, tenant)
@@ -34,17 +36,18 @@ extension Worker {
         switch origin {
         case .session(let ref, _), .batch(let ref, _, _):
             return find(ref)?.pointee.windows.version != .v5
-        // The protocol version of a persistent QoS 2 publisher is not known here.
+        // The MQTT version of a QoS 2 publisher with a persistent session is not known here.
         case .outbox(let task): return task.ready?.isWill == false
         case .none, .group, .admin: return false
         }
     }
 
-    /// A queue has stored a message and is nearly full: the publish waits for it.
+    /// Delays a publish whose message was stored in a nearly full queue.
     func delayPublish(_ tracker: TrackerRef, for clientID: ArraySlice<UInt8>, _ tenant: TenantSlot)
     {
         let publish = trackers[tracker]
-        // A client that waits for its own acknowledgement may not consume in the meantime.
+        // Never delay a client for its own queue: it may not consume while it waits for its
+        // acknowledgement.
         if isDraining || isPublisher(clientID, of: publish.pointee.origin) { return }
         let key = clientID.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
         let delays =
@@ -71,7 +74,8 @@ extension Worker {
         }
     }
 
-    /// Sets the timer for the next query or deadline, or forgets a queue that delays nobody.
+    /// Sets the timer for the next query or deadline. Removes the queue's entry if it no longer
+    /// delays any publish.
     private func scheduleQuery(_ delays: StoredQueueDelays) {
         timers.cancel(delays.timer)
         guard let deadline = delays.deadline else {
@@ -114,7 +118,7 @@ extension Worker {
         for tracker in released { fanOutLegDone(tracker) }
     }
 
-    // MARK: Commands of a leader
+    // MARK: Leader commands
 
     func receiveLeaderCommand(_ body: RawSpan) {
         guard let message = body.withUnsafeBytes({ LeaderCommandMessage.decode($0) }) else {
@@ -124,10 +128,12 @@ extension Worker {
         propose(message)
     }
 
-    /// Proposes a command of an inbox leader on this worker. These commands are idempotent.
+    /// Proposes a command on behalf of an inbox leader that runs on this worker. These commands are
+    /// idempotent.
     func propose(_ message: LeaderCommandMessage) {
         let key = InboxKeys.bucketStart(message.bucket)
-        // A new leader decides again what it needs.
+        // Drop the command if leadership was lost: the new leader decides for itself which commands
+        // it needs.
         guard !isDraining, host.isLeading(.inbox, at: key) else { return }
         let isAccepted = propose(.inbox, key, .leaderCommand(message)) {
             $0.append(message.command)

@@ -2,26 +2,29 @@ import Base
 import KV
 import Policy
 
-/// A change of the roster that this worker has proposed, and who wants to know what came of it.
+/// The origin of a node registry change that this worker has proposed. It determines who gets the
+/// result.
 enum NodeRegistryTask {
-    /// This node says where it is.
+    /// This node is registering its own address.
     case own
-    /// Somebody at the door, who knocks again if need be.
+    /// A node is asking to join. It retries by itself if necessary.
     case guest
-    /// A request of the query door, by its ticket.
+    /// An admin request, identified by its ticket.
     case admin(UInt64)
-    /// This node leaves, and others have its votes.
+    /// This node is leaving and has handed its votes over to other nodes.
     case left
 }
 
-/// Who belongs to the cluster: what the `system` range says, what this node tells it, and nodes
-/// that want to join.
+/// Cluster membership: receives the node registry from the `system` range, proposes this node's
+/// changes to it, and admits nodes that want to join.
 ///
 /// ```
-///  new node --hello, unknown here--> any worker --admit--> system --roster--> every loop of every
-///  node: opens links to it; leaders of ranges give it replicas (RangeHost+Placement)
+///   new node --hello from an unknown node--> any worker --admit--> system range
+///   system range --node registry--> every loop of every node
 /// ```
-/// A node that has no replica of `system` yet hears the roster from whoever it has a link to.
+/// Each loop then opens links to the new node, and range leaders give it replicas
+/// (`RangeHost+Placement`). A node that has no replica of `system` yet receives the registry from
+/// any node that it has a link to.
 extension Worker {
     func receiveNodeRegistry(_ body: RawSpan, from sender: WorkerAddress) {
         host.receive(.nodeRegistry, body, from: sender, now: now)
@@ -34,7 +37,7 @@ extension Worker {
         introduceNode()
     }
 
-    /// Every other loop of this node.
+    /// Sends a message to every other loop of this node.
     private func tellLoops(_ kind: MessageKind, _ write: (inout ByteWriter) -> Void) {
         for worker in 0..<host.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
@@ -43,9 +46,9 @@ extension Worker {
         sendBuffer.send(kind, to: WorkerAddress(node: address.node, worker: .consensus), write)
     }
 
-    // MARK: Where nodes are
+    // MARK: Node addresses
 
-    /// The first worker sees to it that the roster says where this node is.
+    /// Ensures that the node registry holds this node's address. Runs on the first worker only.
     func introduceNode() {
         guard address.worker == WorkerIndex(0), !cluster.isRegistering,
             let advertised = options.initialMembers[address.node],
@@ -62,7 +65,8 @@ extension Worker {
         if isProposed { cluster.beginRegistering() }
     }
 
-    /// A link to a node is open: it may not know the others.
+    /// Sends the node registry to a node whose link has just opened, because it may not know the
+    /// other nodes yet.
     package func sendNodeRegistry(to node: NodeID) {
         guard address.worker == WorkerIndex(0), !host.nodeRegistry.nodes.isEmpty else { return }
         sendBuffer.send(.nodeRegistry, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
@@ -70,8 +74,9 @@ extension Worker {
         }
     }
 
-    /// A node has opened a link and says where it listens, or has answered there as a seed: the
-    /// roster may be of earlier times, or not be there yet.
+    /// Passes a node's listen address to all loops. Called when the node has opened a link and
+    /// stated its address, or has responded at that address as a seed. The node registry may be out
+    /// of date or not available yet.
     package func nodeHandshakeDone(_ node: NodeID, from address: ListenAddress) {
         let moved = MovedNode(node: node, address: address)
         tellLoops(.nodeMoved) { moved.encode(into: &$0) }
@@ -85,21 +90,22 @@ extension Worker {
         port.nodeMoved(moved)
     }
 
-    /// A node of this cluster's key, and of nobody's roster, knocks again and again until it is let
-    /// in.
+    /// Proposes to admit a node that has this cluster's key but is not in the node registry. The
+    /// node retries until it is admitted.
     package func nodeKnocked(_ node: NodeID, from address: ListenAddress) {
         guard host.nodeRegistry.votersMax > 0, host.nodeRegistry[node] == nil else { return }
         _ = change(.admit(node, address), .guest)
     }
 
-    /// No worker of this node has a range that needs its vote: `system` is told until the roster
-    /// says so. Only then the end of this life is the end of the node's membership.
+    /// Tells the `system` range that this node has left, and retries until the node registry shows
+    /// it. Called when no range on any worker of this node needs the node's vote. Only after that
+    /// does the end of this node epoch also end the node's membership.
     func tellNodeLeft() {
         guard host.nodeRegistry[address.node]?.standing == .leaves else { return }
         if !change(.left(address.node), .left) { retryLater(.nodeLeft) }
     }
 
-    // MARK: Changes
+    // MARK: Registry changes
 
     func change(_ command: NodeRegistryCommand, _ task: NodeRegistryTask) -> Bool {
         propose(.system, NodeRegistryCommand.key, .nodeRegistry(task)) { command.encode(into: &$0) }
@@ -115,7 +121,7 @@ extension Worker {
         switch task {
         case .own:
             cluster.endRegistering()
-            // What was done comes back as a roster; without an answer it is tried again.
+            // A successful change comes back as a registry update. If there was no response, retry.
             if response == nil { introduceNode() }
         case .guest: break
         case .admin(let ticket):

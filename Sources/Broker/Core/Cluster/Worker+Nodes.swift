@@ -2,25 +2,28 @@ import Base
 import Inbox
 import KV
 
-/// Other nodes: what a worker owes to a new leader, and what it no longer waits for.
+/// Reacts to changes on other nodes: re-announces client ID owners to a new leader, and stops
+/// waiting for nodes that are gone.
 extension Worker {
-    /// This life of a node gets what is sent from now on: a link to it is open, or the log says
-    /// that it has begun.
+    /// Records that messages to `node` now go to its process with this epoch. Called when a link to
+    /// that process opens, or when the log shows that the epoch has begun.
     package func peerChanged(_ node: NodeID, to epoch: LivenessEpoch) {
         if cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
     }
 
-    /// A life of a node is over, or has forgotten this one; nil if none was known.
+    /// Records that the node's process with this epoch has been fenced, or has dropped its state
+    /// about this node. `epoch` is nil if none was known.
     package func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
         cluster.peerEnded(node, epoch)
         forgetDeliveries(of: node)
     }
 
-    /// What a process had not acknowledged it never will, and its sessions have gone: nobody waits
-    /// for them any more. What their groups may give to others goes there.
+    /// Stops waiting for the deliveries that a node's process has not acknowledged. It never will,
+    /// and its sessions are gone. Shared-group messages that may go to another member are returned
+    /// to their groups.
     private func forgetDeliveries(of node: NodeID) {
         var lost = awaited.removeAll(from: node)
-        // In the order of sending: that of a table differs from run to run.
+        // Sort into sending order, because a dictionary's order differs from run to run.
         let open = deferred.filter { $0.key.address.node == node }.sorted {
             ($0.key.address.worker.rawValue, $0.key.number)
                 < ($1.key.address.worker.rawValue, $1.key.number)
@@ -36,11 +39,13 @@ extension Worker {
         }
     }
 
-    /// The log says whose life has begun and whose is over. The link to a new one may open later,
-    /// and one may still stand to a process that does not know of its end.
+    /// Applies the node epochs from the node registry: which have begun and which are fenced. The
+    /// link to a new epoch may open later, and a link may still be open to a process that does not
+    /// know it has been fenced.
     func recordLiveness() {
         if host.isOver { port.nodeWasFenced() }
-        // A roster of before this life may name lives that have ended since.
+        // A registry from before this node's current epoch may list epochs that have since been
+        // fenced.
         guard host.isKnown else { return }
         for (node, life) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
         where node != address.node {
@@ -53,17 +58,18 @@ extension Worker {
         }
     }
 
-    // MARK: Owners of client ids
+    // MARK: Client ID owners
 
-    /// A new leader of an inbox range wants to know who owns a client id of it.
+    /// Handles an owner resync request: the new leader of an inbox range asks which connections own
+    /// client IDs in that range.
     func announceOwners(_ body: RawSpan) {
         guard var wanted = try? OwnerResyncRequest(body) else {
             metrics.damagedFrames &+= 1
             return
         }
         guard cluster.accept(wanted, client) else { return }
-        // An answer of the last leader may have come with the same mail: whom it made an owner is
-        // announced too.
+        // A response from the previous leader may have arrived in the same mail. Process it first,
+        // so that any connection that it made an owner is announced too.
         drainCompletions()
         if !wanted.isRelayed {
             wanted.isRelayed = true
@@ -74,13 +80,14 @@ extension Worker {
         }
         for index in 0..<sessions.cellCount {
             guard let session = sessions.session(at: index) else { continue }
-            // A closed connection whose peer does not read its end may be there for long after its
-            // client id has gone to another.
+            // Skip closing connections. If its peer does not read the remaining output, such a
+            // connection can outlast its ownership of the client ID by a long time.
             guard session.pointee.phase != .closing, session.pointee.ownerEpoch != .none,
                 belongs(session, to: wanted.bounds)
             else { continue }
             announce(owner(session, Int32(index)), of: session, wanted)
-            // The last leader may have finished their fan-out without saying so.
+            // The previous leader may have finished the fan-out of this session's QoS 2 publishes
+            // without reporting the outcome.
             askOutcome(session, Int32(index))
         }
         for owner in departing.values.sorted(by: { $0.connectionToken < $1.connectionToken }) {
@@ -93,7 +100,8 @@ extension Worker {
         }
     }
 
-    /// Of hundreds of thousands of sessions few are asked for: this allocates nothing.
+    /// Whether the session's key is within `bounds`. Does not allocate, because it runs for up to
+    /// hundreds of thousands of sessions and few of them match.
     private func belongs(
         _ session: UnsafeMutablePointer<Session>, to bounds: KeyBounds
     ) -> Bool {
@@ -117,7 +125,8 @@ extension Worker {
             }
         }
         tell(.ownerAnnounce) { owner.encode(into: &$0) }
-        // What was pushed, and how much more may be, the last leader took with it.
+        // Only the previous leader knew what had been pushed and how much credit was left, so
+        // restart the credit.
         if let session, let credit = credit(session, restarts: true) {
             session.pointee.cold?.stored?.leader = wanted.leader
             tell(.inboxCredit) { credit.encode(into: &$0) }

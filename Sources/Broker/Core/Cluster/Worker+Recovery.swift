@@ -2,8 +2,8 @@ import Base
 import KV
 import Policy
 
-/// A worker's part in the recovery of ranges without a majority: it passes the request to its
-/// cluster loop (`ConsensusMachine+Recovery`), and tells the operator what happens.
+/// A worker's part in recovering ranges that have lost their quorum. It forwards the request to the
+/// node's cluster loop (`ConsensusMachine+Recovery`) and reports progress to the operator.
 extension Worker {
 
     /// Whether ranges are being recovered. The node restarts afterwards.
@@ -17,7 +17,8 @@ extension Worker {
         case .recovered(let range, let lastIndex):
             report(.rangeRecovered(range: range.name, lastIndex: Int(clamping: lastIndex)))
         case .ended:
-            // Lanes, cursors of sessions and routes may be ahead of what their ranges remember.
+            // Restart the node: lanes, session cursors and routes may be ahead of the state that
+            // the recovered ranges hold.
             port.nodeWasFenced()
         case .request, .poll, .report, .coverage, nil: metrics.damagedFrames &+= 1
         }
@@ -25,6 +26,6 @@ extension Worker {
 }
 
 extension RangeID {
-    /// As operators read it.
+    /// The range's name as shown to operators.
     package var name: String { "\(store) range \(number)" }
 }

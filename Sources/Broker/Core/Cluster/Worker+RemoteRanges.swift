@@ -2,7 +2,7 @@ import Base
 import Inbox
 import KV
 
-/// Ranges that this node does not replicate: see `RemoteRanges`.
+/// Handles ranges that have no replica on this node. See `RemoteRanges`.
 extension Worker {
     func receiveRangeReport(_ body: RawSpan) {
         guard let report = try? RangeReport(body) else {

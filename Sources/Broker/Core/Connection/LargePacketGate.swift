@@ -1,35 +1,42 @@
 import Base
 
-/// Bounds the memory that large packets take between their first byte and their acknowledgement.
+/// Bounds the memory that large packets use between their first byte and their acknowledgement.
 ///
 /// ```
-///  awaitingMemory -> receiving -> awaitingTurn -> cleared -> in progress -> released
-///                    \------------- reserved in the node's budget -------------/
+///   awaitingMemory -> receiving -> awaitingTurn -> cleared -> in progress -> released
+///                     \------------- reserved in the node's budget -------------/
 /// ```
 /// A connection is not read while its packet awaits memory or its turn, so the rest of the packet
-/// stays in the sender's socket. Owned by one worker; the reservations of all workers add up in
-/// `NodeLoad`. Holds at most one incomplete packet per connection. Invariant: one packet is always
-/// admitted when nothing is reserved, so any allowed size passes under any budget.
+/// stays in the sender's socket. Owned by one worker; `NodeLoad` holds the sum of all workers'
+/// reservations. Holds at most one incomplete packet per connection. Invariant: one packet is
+/// always admitted when nothing is reserved, so a packet of any allowed size passes under any
+/// budget.
 struct LargePacketGate {
     /// Packets up to this size need no reservation.
     static var smallBytesMax: Int { 256 << 10 }
-    /// The part of `limits.memory` for large packets. Each is copied a few times on its way.
+    /// Large packets may reserve `limits.memory` divided by this number. Each packet is copied a
+    /// few times while it is processed.
     static let memoryDivisor = 16
-    /// The budget where the node's memory is not known.
+    /// The budget when the node's memory size is not known.
     static let fallbackBudget = 256 << 20
-    /// Packets up to this size may exceed the budget by a quarter: huge ones cannot starve them.
+    /// Packets up to this size may exceed the budget by a quarter, so that huge packets cannot
+    /// starve them.
     static let mediumBytesMax = 1 << 20
-    /// Bytes in progress on one worker; well below what ranges and links queue before they refuse.
+    /// The maximum bytes in progress on one worker. This is well below the amount that ranges and
+    /// links queue before they reject messages.
     static let inProgressBytesMax = 16 << 20
-    /// A publish that takes longer waits for a subscriber, and must not hold up other publishers.
+    /// The longest time that a packet counts as in progress. A publish that takes longer is waiting
+    /// for a subscriber, and must not hold up other publishers.
     static let inProgressTimeMax = Duration.seconds(2)
-    /// While others await memory, a reservation must receive so many bytes in `progressTime`.
+    /// While other packets await memory, a packet with a reservation must receive this many bytes
+    /// per `progressTime`.
     static let progressBytesMin = 64 << 10
     static let progressTime = Duration.seconds(5)
-    /// How often waiting packets look for memory that other workers have released.
+    /// How often waiting packets check for memory that other workers have released.
     static let pollInterval = Duration.milliseconds(10)
 
-    /// Copies of one message that go to the same worker: for its sessions, ranges and groups.
+    /// The number of copies of one message that can go to the same worker, for its sessions, ranges
+    /// and groups.
     static var copiesPerWorker: Int { 4 }
 
     private static let reservedCell = 0
@@ -45,7 +52,8 @@ struct LargePacketGate {
     private struct Packet {
         var size: Int
         var phase: Phase
-        /// Bytes received when it last made enough progress, and when that was.
+        /// The bytes received when the packet last made enough progress. `progressedAt` is when
+        /// that was.
         var received = 0
         var progressedAt: Instant
     }
@@ -55,9 +63,10 @@ struct LargePacketGate {
     /// The keys of `packets` in order of arrival.
     private var order: [SessionRef] = []
     private var inProgress: [(session: SessionRef, size: Int, until: Instant)] = []
-    /// Bytes of `inProgress` and of cleared packets.
+    /// The total size of the packets in `inProgress` and of those in the `cleared` phase.
     private var inProgressBytes = 0
-    /// The largest message that was routed lately, and until when it counts.
+    /// The size of the largest recently routed message, and the instant until which it counts
+    /// towards `mailAllowance`.
     private var routed = (size: 0, until: Instant.zero)
     /// When `review` is next needed.
     private(set) var nextReview = Instant.distantFuture
@@ -66,14 +75,15 @@ struct LargePacketGate {
 
     var isEmpty: Bool { order.isEmpty && inProgress.isEmpty }
 
-    /// Bytes that all workers together may reserve.
+    /// The number of bytes that all workers together may reserve.
     static func budget(_ limits: NodeLimits, _ pressure: MemoryPressure) -> Int {
         guard pressure == .none else { return 0 }
         return limits.memory == 0 ? fallbackBudget : limits.memory / memoryDivisor
     }
 
-    /// A connection has `received` bytes of a large packet. Returns true if it may read on, or
-    /// handle the complete packet; false if it must pause until `review` resumes it.
+    /// Called when a connection has `received` bytes of a large packet. Returns true if the
+    /// connection may keep reading or handle the complete packet. Returns false if it must pause
+    /// until `review` resumes it.
     mutating func admit(
         _ session: SessionRef, size: Int, received: Int, budget: Int, now: Instant
     ) -> Bool {
@@ -104,8 +114,9 @@ struct LargePacketGate {
         return Packet(size: size, phase: .awaitingMemory, progressedAt: now)
     }
 
-    /// Releases what is done and admits what fits. Returns the connections to resume, and those
-    /// that hold memory which others need, without making progress.
+    /// Releases the reservations of finished packets and admits the waiting packets that fit.
+    /// Returns the connections to resume, and the stalled ones, which make no progress while
+    /// holding memory that others need.
     mutating func review(
         budget: Int, now: Instant, isBusy: (SessionRef) -> Bool, isPaused: (SessionRef) -> Bool
     ) -> (resumed: [SessionRef], stalled: [SessionRef]) {
@@ -132,19 +143,19 @@ struct LargePacketGate {
         return (resumed, stalled)
     }
 
-    /// A large message is being sent to its receivers.
+    /// Records that a large message is being sent to its receivers.
     mutating func recordRouted(size: Int, now: Instant) {
         guard size >= routed.size || now >= routed.until else { return }
         routed = (size, now + Self.inProgressTimeMax)
     }
 
-    /// Extra room in the mail to another worker, so that the copies of one large message do not
-    /// make that worker look overloaded.
+    /// Extra bytes allowed in the mail to another worker, so that the copies of one large message
+    /// do not make that worker look overloaded.
     func mailAllowance(now: Instant) -> Int {
         now < routed.until ? Self.copiesPerWorker * routed.size : 0
     }
 
-    /// The connection has ended.
+    /// Drops the packet of a connection that has closed.
     mutating func remove(_ session: SessionRef) {
         guard let packet = packets[session] else { return }
         forget(session)
@@ -158,7 +169,8 @@ struct LargePacketGate {
 
     private var areOthersWaiting: Bool { load.largePacketCells.load(Self.waitingCell) > 0 }
 
-    /// Ends the wait of a packet if there is room for it now.
+    /// Moves a waiting packet to its next phase if there is room for it now. Returns whether it
+    /// did.
     private mutating func advance(_ packet: inout Packet, _ budget: Int, _ now: Instant) -> Bool {
         if packet.phase == .awaitingMemory, reserve(packet.size, budget) {
             load.largePacketCells.subtract(Self.waitingCell, 1)

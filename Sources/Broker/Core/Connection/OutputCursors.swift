@@ -1,25 +1,27 @@
 import Base
 
-/// Where packets are being written: the room that connections have claimed in their output, until
-/// the end of the turn.
+/// Write cursors into the space that connections have claimed in their output buffers. They are
+/// valid until the end of the turn.
 ///
 /// ```
-///  first packet of a turn: port.claimOutput -> a cursor
-///  every further one:      place += its size          (no call, no look-up)
-///  no room left, close, a shared payload, end of turn: port.commitOutput
+///   first packet of a turn: port.claimOutput -> a cursor
+///   each further packet:    advance the cursor by its size    (no call, no lookup)
+///   out of room, close, a shared payload, or end of turn: port.commitOutput
 /// ```
-/// A session names its cursor by index. Bounded: as many as connections written to in one turn.
+/// A session refers to its cursor by index. Bounded by the number of connections written to in one
+/// turn.
 struct OutputCursors: ~Copyable {
     struct Cursor {
-        /// Where the next packet goes.
+        /// The address at which the next packet is written.
         var position: UnsafeMutableRawPointer
-        /// Bytes left behind `position`, and written in front of it.
+        /// The bytes left after the cursor. `written` is the bytes written before it.
         var room: Int
         var written: Int
-        /// Output of the connection when the room was claimed: what the peer had not taken then.
+        /// The connection's unsent output, in bytes, when the space was claimed.
         var before: Int
-        /// Whose it is; nil once that is settled. Cells of sessions do not move, and a session
-        /// settles before its cell is freed.
+        /// The session that owns the cursor, or nil once the cursor is committed. The pointer stays
+        /// valid because sessions do not move in memory and commit their cursor before they are
+        /// freed.
         var session: UnsafeMutablePointer<Session>?
     }
 

@@ -1,10 +1,11 @@
-/// Keeps a SUBSCRIBE or UNSUBSCRIBE behind the earlier publishes of its connection.
+/// Ensures that a SUBSCRIBE or UNSUBSCRIBE is handled after the earlier publishes of its
+/// connection.
 ///
 /// Owned by one worker. Bounded by the parked publishes and by one entry per connection.
 struct PacketOrder {
-    /// Publishes that wait for a route lookup, by publisher hash. No entry is 0.
+    /// The number of publishes waiting for a route lookup, by publisher hash. Counts are never 0.
     private var parked: [UInt64: Int] = [:]
-    /// Connections that are not read until their publishes are routed.
+    /// Connections whose input is paused until their publishes are routed.
     private var waiting: [SessionRef] = []
 
     var hasWaiting: Bool { !waiting.isEmpty }

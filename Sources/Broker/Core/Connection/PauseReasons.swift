@@ -8,7 +8,7 @@ struct PauseReasons: OptionSet {
     static let controlPacket = PauseReasons(rawValue: 1 << 0)
     /// The client has too many unfinished publishes. Reading resumes when one of them finishes.
     static let openPublishes = PauseReasons(rawValue: 1 << 1)
-    /// The packet at the head of the input waits for the authoriser.
+    /// The packet at the head of the input is waiting for the authorizer.
     static let authorization = PauseReasons(rawValue: 1 << 2)
     /// The client publishes while the node is short of memory.
     static let memoryPressure = PauseReasons(rawValue: 1 << 3)

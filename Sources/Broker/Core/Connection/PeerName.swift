@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// Where a connection comes from.
+/// The origin of a connection.
 package struct PeerName: Equatable, Sendable {
     /// Nil for a Unix socket.
     package var address: IPAddress?
@@ -9,11 +9,12 @@ package struct PeerName: Equatable, Sendable {
     /// Name of the listener.
     package var listener: String
     package var tenant: TenantName?
-    /// Told by a PROXY header or by X-Forwarded-For: the socket knows another one.
+    /// Whether the address came from a PROXY header or X-Forwarded-For, and so differs from the
+    /// socket's peer address.
     package var isRelayed = false
-    /// If set, why the client is not a local one even if its address is loopback.
+    /// If set, the reason why the client does not count as local even if its address is loopback.
     package var notLocalReason: String?
-    /// What the client has proved to own in the TLS handshake.
+    /// The certificate that the client proved it owns in the TLS handshake.
     package var certificate: PeerCertificate?
 
     package init(address: IPAddress?, port: UInt16, listener: String, tenant: TenantName?) {
@@ -23,7 +24,7 @@ package struct PeerName: Equatable, Sendable {
         self.tenant = tenant
     }
 
-    /// Address and port as events and logs give them; made when somebody reads them.
+    /// The address and port as they appear in events and logs. Formatted on demand.
     package var text: String { Self.text(address, port) }
 
     static func text(_ address: IPAddress?, _ port: UInt16) -> String {

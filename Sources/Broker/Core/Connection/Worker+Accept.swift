@@ -3,9 +3,9 @@ import Policy
 
 /// New connections, before their first packet.
 extension Worker {
-    /// A connection was accepted. Returns its slot; -1 if it is to be closed at once.
-    /// `connectDeadline`: by then it must be through with CONNECT. `isTooFast`: its address has
-    /// connected more often than it may, which its CONNECT is told.
+    /// Registers an accepted connection. Returns its slot, or -1 if it must be closed immediately.
+    /// The client must complete CONNECT by `connectDeadline`. `isTooFast` means that its address
+    /// has exceeded the connection rate limit, so its CONNECT will be rejected.
     package func accepted(
         _ key: ConnectionKey, listener: UInt16, peer: PeerName,
         connectDeadline: Instant? = nil, isTooFast: Bool = false
@@ -26,8 +26,9 @@ extension Worker {
         return index
     }
 
-    /// A connection ended before it was handed over: a limit, its PROXY header or its TLS
-    /// handshake refused it. `isRoutine`: it may have been a health check.
+    /// Reports a connection that was rejected before it was handed to the worker, because of a
+    /// limit, its PROXY header or its TLS handshake. `isRoutine` means that it may have been a
+    /// health check.
     package func turnedAway(_ peer: PeerName, because cause: EventCause, isRoutine: Bool = false) {
         events.report(.channelError, TenantSlot(0), isRoutine: isRoutine) {
             var subject = EventSubject(user: "", clientID: "", peer: peer.text)
@@ -40,10 +41,10 @@ extension Worker {
         }
     }
 
-    /// Where a connection comes from; known at least until its CONNECT has been answered.
+    /// The peer of a connection. Available at least until CONNACK has been sent.
     package func peer(of index: Int32) -> PeerName? { sessions[pointer: index].pointee.cold?.peer }
 
-    /// A WebSocket upgrade has shown where the connection really comes from.
+    /// Updates the peer after a WebSocket upgrade has revealed the client's real address.
     package func upgraded(_ index: Int32, from peer: PeerName, isTooFast: Bool) {
         let session = sessions[pointer: index]
         coldState(session).peer = peer

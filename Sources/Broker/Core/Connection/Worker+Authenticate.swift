@@ -2,7 +2,7 @@ import Base
 import MQTT
 import Policy
 
-/// Who the client is: basic and enhanced authentication, and re-authentication.
+/// Client authentication: basic, enhanced, and re-authentication.
 extension Worker {
     func authenticate(
         _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -42,7 +42,7 @@ extension Worker {
         request.notLocalReason = peer.notLocalReason
     }
 
-    /// An answer that took its time.
+    /// Handles an asynchronous response from an authenticator.
     package func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
         withSession(sessionRef(ofToken: token)) { session, index in
             authenticated(result, session, index)
@@ -89,7 +89,7 @@ extension Worker {
     ) {
         let code = ReasonCode(rawValue: refusal.reasonCode) ?? .notAuthorized
         if session.pointee.phase == .live {
-            // Most codes of authenticators exist in CONNACK alone.
+            // Most of the reason codes that authenticators return are valid only in CONNACK.
             disconnect(
                 session, index, .notAuthorized,
                 .disconnect(.reAuthFailed(reason: refusal.text)))
@@ -112,7 +112,8 @@ extension Worker {
             session, index, code, .channel(event), because: EventCause(refusal.text, option))
     }
 
-    /// AUTH of the client: the next step, or the start of a re-authentication [MQTT-4.12.1-1].
+    /// Handles AUTH from the client: the next step of an exchange, or the start of a
+    /// re-authentication [MQTT-4.12.1-1].
     func handleAuth(
         _ packet: AuthPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -160,7 +161,8 @@ extension Worker {
         disconnect(session, index, .protocolError, event)
     }
 
-    /// The same user has proved itself again; another one may not take over the connection.
+    /// Completes a re-authentication. The user must be the same: a different user cannot take over
+    /// the connection.
     private func reauthenticated(
         _ principal: Principal, _ data: [UInt8], _ session: UnsafeMutablePointer<Session>,
         _ index: Int32

@@ -2,33 +2,35 @@ import Base
 import MQTT
 import Policy
 
-/// What a connection has used of its bandwidth. Only where its tenant limits it.
+/// The bandwidth usage of a connection. Used only if its tenant limits bandwidth.
 struct BandwidthState {
-    /// Of the session, for timers that output sets.
+    /// The session's slab index, for timers that are set while writing output.
     var index: Int32 = -1
     var input = TokenBucket()
     var output = TokenBucket()
-    /// Since when it is not read because the tenant's bytes are used up; the end of time if not.
+    /// When input was paused because the tenant's inbound bandwidth was exhausted; `distantFuture`
+    /// if it is not paused for that reason.
     var exhaustedSince = Instant.distantFuture
-    /// A timer of each is set: a connection has at most one.
+    /// Whether the input and output timers are set. A connection has at most one of each.
     var hasInputTimer = false
     var hasOutputTimer = false
 
-    /// Nothing has been limited.
+    /// Whether no bandwidth limit has been applied to the connection yet.
     var isUntouched: Bool {
         index < 0 && input.isUntouched && output.isUntouched && !hasInputTimer && !hasOutputTimer
             && exhaustedSince == .distantFuture
     }
 }
 
-/// Bytes per second of one connection, and those of its tenant.
+/// Bandwidth limits, in bytes per second, for a connection and for its tenant.
 ///
-/// In: packets are counted as they are handled; a connection that has used up its second is not
-/// read until there is some again. Out: messages are counted as they are written; then they wait in
-/// the session's queue, QoS 0 too. Acknowledgements are never held back. Nothing of it happens
-/// where no limit is set: flags say so (`refreshMeters`).
+/// Inbound packets are metered as they are handled. A connection that has used its budget for the
+/// second is not read until tokens are available again. Outbound messages are metered as they are
+/// written. Over the limit they wait in the session's queue, including QoS 0. Acknowledgements are
+/// never delayed. Without a limit nothing is metered; `refreshMeters` sets the flags that enable
+/// metering.
 extension Worker {
-    // MARK: In
+    // MARK: Inbound
 
     func meterInput(
         _ count: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -43,7 +45,8 @@ extension Worker {
         armInput(delay, session, index)
     }
 
-    /// How long until the connection, and its tenant, may go on.
+    /// Meters `count` bytes. Returns how long input must pause for the connection's limit and for
+    /// the tenant's limit.
     private func inputDelays(
         after count: Int, _ session: UnsafeMutablePointer<Session>
     ) -> (own: Duration, shared: Duration) {
@@ -77,8 +80,8 @@ extension Worker {
         if session.pointee.pause.isFor(.bandwidth) { inputDue(session, index) }
     }
 
-    /// Reads on if there is bandwidth again; ends a connection that the tenant's use has held too
-    /// long.
+    /// Resumes reading if bandwidth is available again. Closes the connection if the tenant's limit
+    /// has kept it paused for too long.
     func inputDue(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let (own, shared) = inputDelays(after: 0, session)
         let cold = coldState(session)
@@ -100,15 +103,17 @@ extension Worker {
         armInput(max(own, shared), session, index)
     }
 
-    // MARK: Out
+    // MARK: Outbound
 
-    /// Nothing more is written: the client has not taken what it has, or its bandwidth is used up.
+    /// Whether writing must stop, because the client has not read its pending output or its
+    /// bandwidth is exhausted.
     @inline(__always)
     func isOutputFull(_ session: UnsafeMutablePointer<Session>) -> Bool {
         !session.pointee.flags.isDisjoint(with: [.outputFull, .outputHeld])
     }
 
-    /// The same for QoS 1 and 2, of which a client that reads slowly gets the tenant's least.
+    /// Like `isOutputFull`, for QoS 1 and 2. A client that reads slowly is still sent the tenant's
+    /// minimum window (`sendWindowMin`).
     @inline(__always)
     func isOutputBlocked(_ session: UnsafeMutablePointer<Session>) -> Bool {
         isOutputFull(session) && !mayFillWindow(session)
@@ -120,7 +125,8 @@ extension Worker {
                 < tenants[session.pointee.tenant].pointee.settings.sendWindowMin
     }
 
-    /// QoS 0 waits where bandwidth is limited, and behind what waits already.
+    /// Under a bandwidth limit, QoS 0 is queued while output is throttled or other messages are
+    /// already queued.
     @inline(__always)
     func mustQueueQoS0(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.flags.contains(.metersOutput)
@@ -153,7 +159,7 @@ extension Worker {
         if session.pointee.flags.contains(.outputHeld) { outputDue(session, index) }
     }
 
-    /// Writes on if there is bandwidth again.
+    /// Resumes writing if bandwidth is available again.
     func outputDue(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let limit = tenants[session.pointee.tenant].pointee.settings.outboundBytesPerSecond
         let cold = coldState(session)
@@ -164,7 +170,7 @@ extension Worker {
         resumeOutput(session, index)
     }
 
-    /// There may be room again for what waits.
+    /// Sends queued messages after the output may have room again.
     func resumeOutput(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         sendQueued(session, index)
         if session.pointee.windows.isStored, !isOutputFull(session) {
@@ -172,10 +178,10 @@ extension Worker {
         }
     }
 
-    // MARK: Fan-out of the tenant
+    // MARK: Tenant fan-out limit
 
-    /// A message to a session that ends with its connection, of which the tenant has had its share
-    /// for this second: dropped and counted.
+    /// Meters a message to a transient session. If the tenant has exhausted its fan-out budget for
+    /// this second, drops and counts the message and returns true.
     func exceedsFanOut(
         _ message: borrowing Message, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {

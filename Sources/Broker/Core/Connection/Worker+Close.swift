@@ -3,19 +3,19 @@ import Inbox
 import MQTT
 import Policy
 
-/// Why a connection ended, as its port says.
+/// The reason why a connection ended, as reported by the port.
 package enum ConnectionEnd: Sendable {
     case peerClosed
     case failed(String)
     case byUs
     case inputLimit
-    /// The TLS or WebSocket layer has refused the client, or what it sent.
+    /// The TLS or WebSocket layer rejected the client or its data.
     case refused(EventCause)
 }
 
-/// The end of connections: DISCONNECT, a socket that broke, and what a session leaves behind.
+/// Closing connections: DISCONNECT, broken sockets, and session cleanup.
 extension Worker {
-    /// Ends a connection from our side, once what was written to it has been sent.
+    /// Closes a connection from the broker's side, after its pending output has been sent.
     func end(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ event: @autoclosure () -> Event,
         because cause: EventCause? = nil
@@ -30,8 +30,9 @@ extension Worker {
         port.close(session.pointee.connection, afterFlush: true)
     }
 
-    /// Ends a connection from our side: DISCONNECT with a reason in 5.0, then close once it is
-    /// sent; in 3.x just close. Before CONNACK, a CONNACK that says why.
+    /// Disconnects a client from the broker's side. An MQTT 5.0 client is sent DISCONNECT with a
+    /// reason before the connection closes. A 3.x connection is just closed. A client that has no
+    /// CONNACK yet is sent a CONNACK with the reason.
     func disconnect(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
         _ event: @autoclosure () -> Event, reason: String? = nil, serverReference: [UInt8]? = nil,
@@ -51,8 +52,8 @@ extension Worker {
         end(session, index, event(), because: cause)
     }
 
-    /// The CONNACK of a CONNECT that is under way and comes to nothing. Some codes of DISCONNECT
-    /// do not exist there: to the client the server is not available then.
+    /// Sends the CONNACK for a CONNECT in progress that is aborted. Some DISCONNECT reason codes
+    /// are not valid in CONNACK; those are sent as `serverUnavailable`.
     private func refuseUnfinished(
         _ session: UnsafeMutablePointer<Session>, _ reasonCode: ReasonCode, reason: String?
     ) {
@@ -63,7 +64,7 @@ extension Worker {
         writeConnack(session, session.pointee.windows.version, code, reason: reason)
     }
 
-    /// DISCONNECT of the client.
+    /// Handles DISCONNECT from the client.
     func handleDisconnect(
         _ packet: DisconnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -74,7 +75,8 @@ extension Worker {
                     .disconnect(.protocolViolation(statement: "session expiry raised from 0")))
                 return
             }
-            // A tenant may let every session end with its connection: this one does.
+            // Ignore the interval if the session is transient. A tenant may force all of its
+            // sessions to end with their connection.
             if let cold = session.pointee.cold, cold.expirySeconds > 0 {
                 let settings = tenants[session.pointee.tenant].pointee.settings
                 cold.expiryOverride = min(seconds, settings.mqtt5SessionSecondsMax)
@@ -86,14 +88,15 @@ extension Worker {
     private func disconnectByClient(
         _ packet: DisconnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        // Only 0x00 discards the will: with 0x04 and with every error it is published.
+        // Only reason code 0x00 discards the will. With 0x04 or any error code, the will is
+        // published.
         if packet.reasonCode == .normalDisconnection {
             session.pointee.flags.insert(.willDiscarded)
         }
         end(session, index, .disconnect(.byClient(withoutDisconnect: false)))
     }
 
-    /// The port has closed the connection; its cell is freed.
+    /// Called when the port has closed the connection. Frees the session's cell.
     package func closed(_ index: Int32, _ reason: ConnectionEnd) {
         let session = sessions[pointer: index]
         if session.pointee.phase != .closing {
@@ -135,20 +138,22 @@ extension Worker {
             let cause = EventCause("the packet is too large", packetSizeOption(session))
             report(event.kind, session, because: cause) { event }
         case .peerClosed, .failed, .byUs:
-            // A socket that the client resets is no refusal.
+            // A connection reset by the client is routine, not a rejection.
             let isRoutine = event.kind == .clientChannelError || isHealthCheck(session, event)
             report(event.kind, session, isRoutine: isRoutine) { event }
         }
     }
 
-    /// A connection that was opened and then closed, reset or abandoned without an MQTT byte.
+    /// Whether the connection was opened and then closed, reset or abandoned without sending any
+    /// MQTT byte.
     private func isHealthCheck(_ session: UnsafeMutablePointer<Session>, _ event: Event) -> Bool {
         guard session.pointee.phase == .awaitsConnect, session.pointee.cold?.hasSentBytes != true
         else { return false }
         return [.channelError, .connectTimeout, .byServer].contains(event.kind)
     }
 
-    /// Takes the session off this worker: routes, stored session, ownership, quotas.
+    /// Removes the session from this worker: drops its routes, detaches its persistent session, and
+    /// releases its client id and quotas.
     private func leave(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
@@ -181,8 +186,9 @@ extension Worker {
         session.pointee.transition(.closed)
     }
 
-    /// Tells the inbox that the connection has gone. Until it knows, the client id is not free: the
-    /// next connection would find the session, and the will, as if nothing had been said.
+    /// Notifies the inbox that the connection has closed. The client id is not released until the
+    /// inbox has applied this. Otherwise the next connection would find the session and the will in
+    /// their state from before the disconnect.
     private func detach(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let name = sessionName(session)
         let stored = session.pointee.cold?.stored
@@ -218,8 +224,9 @@ extension Worker {
         if !isAccepted { departed(task, isDone: false) }
     }
 
-    /// Tried until the inbox has answered, or nobody would ever publish the will and let the
-    /// session expire. If it had known already, the owner epoch tells it.
+    /// Handles the result of a detach. The detach is retried until the inbox responds, because
+    /// otherwise the will would never be published and the session would never expire. The inbox
+    /// recognizes a duplicate by its owner epoch.
     func departed(_ task: DepartureTask, isDone: Bool) {
         if isDone || !isRetried(.departure(task)) { freeClientID(of: task.owner) }
     }
@@ -233,8 +240,9 @@ extension Worker {
 
     private func detachReason(_ session: UnsafeMutablePointer<Session>) -> DetachReason {
         if session.pointee.flags.contains(.willDiscarded) { return .discardWill }
-        // Without CONNACK there was no connection that could be lost. But a stored session's
-        // delayed will stands for the one that the attach has cancelled, until the next cancels it.
+        // Before CONNACK no connection was established, so none was lost and the will is discarded.
+        // The exception is a persistent session's delayed will. It replaces the will that this
+        // attach cancelled, until the next attach cancels it in turn.
         let isDelayed = session.pointee.cold?.will.map { $0.delayInterval > 0 } ?? false
         if session.pointee.phase == .attaching, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
@@ -251,12 +259,14 @@ extension Worker {
         return .connectionLost
     }
 
-    /// Seconds for which the will waits because this node sends its client away; 0 if it does not.
+    /// The number of seconds to postpone the will because this node is shutting down or draining; 0
+    /// if the will is not postponed.
     private func willPostponement(_ session: UnsafeMutablePointer<Session>) -> UInt16 {
         guard let cold = session.pointee.cold, cold.isSentAway, cold.will != nil,
             tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
         else { return 0 }
-        // Such a client cannot be recognised when it returns, and a late will would then be wrong.
+        // A client with an assigned id cannot be recognized when it reconnects, so a postponed will
+        // could be published after its return.
         if cold.hasAssignedID, !session.pointee.windows.isStored { return 0 }
         let bounds = WorkerLimits.postponedWillSeconds
         guard session.pointee.keepAlive > 0 else { return bounds.upperBound }
@@ -264,7 +274,7 @@ extension Worker {
         return min(max(seconds, bounds.lowerBound), bounds.upperBound)
     }
 
-    /// A will that its owner may no longer publish.
+    /// Reports and drops a will that its client is no longer authorized to publish.
     private func refuseWill(_ will: WillMessage, _ session: UnsafeMutablePointer<Session>) {
         let topic = String(decoding: will.topic, as: UTF8.self)
         let qos = Int(will.qos.rawValue)
@@ -288,7 +298,7 @@ extension Worker {
         }
     }
 
-    /// Clients whose queue overflowed under the policy that ends them.
+    /// Disconnects clients whose queue overflowed under a policy that disconnects slow consumers.
     func endSlowConsumers() {
         guard !slowConsumers.isEmpty else { return }
         for ref in slowConsumers {

@@ -4,13 +4,15 @@ import KV
 import MQTT
 import Policy
 
-/// From CONNECT to CONNACK: identity, rules of the tenant, ownership of the client id, session.
+/// From CONNECT to CONNACK: authentication, tenant checks, ownership of the client id, and the
+/// session.
 ///
 /// ```
-///  handleConnect -> authenticate (asynchronous) -> admit -> claim (inbox leader)
-///     -> attach, if anything is or shall be stored -> finishConnect
+///   handleConnect -> authenticate (asynchronous) -> admit -> claim (inbox leader)
+///      -> attach, if anything is stored or will be -> finishConnect
 /// ```
-/// Every refusal happens before the next step begins, and has no effect.
+/// A step that rejects the client does so before the next step begins, so a rejection has no side
+/// effects.
 extension Worker {
     func handleConnect(
         _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -35,7 +37,8 @@ extension Worker {
         authenticate(packet, session, index)
     }
 
-    /// 3.1 wants an id; 3.1.1 allows none only with a clean session [MQTT-3.1.3-8]; 5.0 always.
+    /// MQTT 3.1 requires a client id. 3.1.1 allows an empty one only with a clean session
+    /// [MQTT-3.1.3-8]. 5.0 always allows an empty one.
     private func hasUsableClientID(_ packet: ConnectPacket) -> Bool {
         if !packet.clientID.isEmpty { return true }
         switch packet.version {
@@ -45,7 +48,7 @@ extension Worker {
         }
     }
 
-    /// Ends a CONNECT with a CONNACK that says why.
+    /// Rejects a CONNECT with a CONNACK that gives the reason, and closes the connection.
     func refuseConnect(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, _ reasonCode: ReasonCode,
         _ event: Event, reason: String? = nil, because cause: EventCause? = nil
@@ -54,7 +57,7 @@ extension Worker {
         end(session, index, event, because: cause ?? reason.map { EventCause($0) })
     }
 
-    /// The identity is known: checks everything that the tenant's settings say of a CONNECT.
+    /// Checks the CONNECT of an authenticated client against its tenant's settings.
     func admit(
         _ principal: Principal, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -92,7 +95,8 @@ extension Worker {
         let settings = tenants[tenant].pointee.settings
         if let refusal = refusal(of: packet, settings, session) {
             if refusal.isUnsayable, packet.version != .v5 {
-                // No return code of 3.x says anything about a will, or a size [MQTT-3.2.2-6].
+                // MQTT 3.x has no return code for a rejected will or an oversized packet
+                // [MQTT-3.2.2-6].
                 end(session, index, refusal.event, because: refusal.cause)
                 return
             }
@@ -119,7 +123,8 @@ extension Worker {
         return username.elementsEqual("\(principal.tenant.text)/\(principal.user)".utf8)
     }
 
-    /// Says once per tenant and worker that a `/` in a user name has isolated a client.
+    /// Reports, once per tenant and worker, that a `/` in a user name has placed a client in a
+    /// separate tenant.
     private func reportDerivedTenant(
         _ principal: Principal, _ packet: ConnectPacket, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -133,7 +138,7 @@ extension Worker {
         }
     }
 
-    /// The client may connect, as far as its rules go.
+    /// Continues a CONNECT after the access rules have allowed the client to connect.
     func admitted(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let packet = session.pointee.cold?.connect else { return }
         if let resource = tenants.takeConnection(session, now: now) {
@@ -148,19 +153,20 @@ extension Worker {
         claim(session, index)
     }
 
-    /// An id for a client that has none: 22 characters of the alphabet that every server takes.
+    /// Generates an id for a client that sent none: 22 characters from the alphabet that every
+    /// server accepts.
     private func makeClientID() -> [UInt8] {
         let alphabet = Array(
             "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
         return Array("apus-".utf8) + (0..<17).map { _ in alphabet[random.below(alphabet.count)] }
     }
 
-    /// Why a CONNECT is refused.
+    /// The reason why a CONNECT is rejected.
     private struct ConnectRefusal {
         var code: ReasonCode
         var event: Event
         var cause: EventCause
-        /// 3.x has no word for it.
+        /// Whether MQTT 3.x has no return code for this rejection.
         var isUnsayable = false
     }
 
@@ -186,7 +192,7 @@ extension Worker {
                 code: .clientIdentifierNotValid, event: .channel(.identifierRejected),
                 cause: EventCause("the client identifier is too long", "MaxClientIdBytes"))
         }
-        // They would reach logs, terminals and labels.
+        // Control characters would end up in logs, terminals and labels.
         if packet.clientID.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
             return ConnectRefusal(
                 code: .clientIdentifierNotValid, event: .channel(.identifierRejected),
@@ -243,7 +249,8 @@ extension Worker {
         payload.withRawSpan { TextScan.check($0, ByteRange(whole: $0), .payload) == .valid }
     }
 
-    /// What the connection will run by: the client's wishes within the tenant's bounds.
+    /// Negotiates the connection's parameters: the values that the client requested, within the
+    /// tenant's limits.
     private func agree(
         on packet: ConnectPacket, _ settings: TenantSettings,
         _ session: UnsafeMutablePointer<Session>
@@ -270,7 +277,7 @@ extension Worker {
         }
     }
 
-    /// A will to a reserved topic is dropped; the client is let in without it.
+    /// Drops a will whose topic is reserved. The client is still accepted, without a will.
     private func keptWill(
         _ will: WillMessage?, _ session: UnsafeMutablePointer<Session>
     ) -> WillMessage? {
@@ -289,9 +296,9 @@ extension Worker {
         return min(max(wanted, least), settings.mqtt5SessionSecondsMax)
     }
 
-    // MARK: Ownership and stored session
+    // MARK: Ownership and persistent session
 
-    /// Asks the leader of the client id's inbox range for the ownership.
+    /// Requests ownership of the client id from the leader of its inbox range.
     func claim(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
@@ -319,8 +326,8 @@ extension Worker {
         case .ok: break
         case .notAuthorised: return claimRefused(session, index)
         case .repeated:
-            // An earlier sending of the same question: it waits for the present owner to leave, and
-            // its answer came here instead of the later one's.
+            // The query was resent, and the earlier copy is waiting for the current owner to leave.
+            // This response arrived in place of the real one, so claim again.
             claim(session, index)
             return
         case .superseded, .malformed, .staleOwner, .noSession, .quotaExceeded,
@@ -341,8 +348,9 @@ extension Worker {
         }
     }
 
-    /// Another user holds the client id. Its connection may have just ended without the inbox
-    /// knowing yet, so the claim is repeated for a moment before the client is refused.
+    /// Handles a claim for a client id that another user holds. That user's connection may have
+    /// just closed without the inbox knowing yet, so the claim is retried briefly before the client
+    /// is rejected.
     private func claimRefused(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let cold = coldState(session)
         if cold.claimRetries < WorkerLimits.claimRetriesMax {
@@ -396,7 +404,7 @@ extension Worker {
                     sessionPresent: sessionPresent, hasWill: cold.will != nil))
         }
         sessions.dropColdStateIfUnused(session)
-        // They may have changed since CONNECT came.
+        // The tenant's settings may have changed since CONNECT arrived.
         bringUpToDate(session, index)
         resumeInput(session, from: .controlPacket)
         if let eviction = cold.eviction, eviction.epoch == session.pointee.ownerEpoch,
@@ -417,7 +425,7 @@ extension Worker {
         if settings.receiveMaximum > 0 {
             properties.receiveMaximum = UInt16(clamping: settings.receiveMaximum)
         } else if session.pointee.windows.isStored {
-            // Its outbox holds no more QoS 2 publishes than that.
+            // A persistent session's outbox holds at most this many QoS 2 publishes.
             properties.receiveMaximum = UInt16(InboxLimits.outboxEntriesMax)
         }
         properties.maximumQoS = QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce

@@ -2,10 +2,10 @@ import Base
 import MQTT
 import Policy
 
-/// Packets that wait before they are handled: see `LargePacketGate` and `PacketOrder`.
+/// Delays the handling of packets that must wait. See `LargePacketGate` and `PacketOrder`.
 extension Worker {
-    /// Whether a large packet may be read on, or handled once it is complete. If not, the
-    /// connection is paused.
+    /// Whether the worker may keep reading a large packet, or handle it once it is complete. If
+    /// not, the connection is paused.
     @inline(never)
     func admitLargePacket(
         size: Int, received: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -26,7 +26,7 @@ extension Worker {
         return true
     }
 
-    /// Resumes the connections whose wait is over; called at the end of each turn.
+    /// Resumes the connections that no longer need to wait. Called at the end of each turn.
     func reviewInputGates() {
         if packetOrder.hasWaiting { resumeOrderedInput() }
         if !largePackets.isEmpty || now >= largePackets.nextReview { reviewLargePackets() }

@@ -2,13 +2,13 @@ import Base
 import MQTT
 import Policy
 
-/// Everything that is written to a client.
+/// All output to clients.
 extension Worker {
 
-    /// The port is about to write to the connection by itself.
+    /// Commits pending output before the port writes to the connection directly.
     package func settleOutput(_ index: Int32) { output.settle(sessions[pointer: index]) }
 
-    /// Output of a connection fell to the low watermark.
+    /// Called when a connection's pending output has fallen to the low watermark.
     package func outputDrained(_ index: Int32) {
         let session = sessions[pointer: index]
         guard session.pointee.flags.contains(.outputFull) else { return }
@@ -21,9 +21,10 @@ extension Worker {
 
     // MARK: Control packets
 
-    /// Sends a control packet, written by `write` into the scratch writer.
+    /// Sends a control packet that `write` encodes into the scratch writer.
     ///
-    /// Returns false if nothing was written: the packet does not fit what the client takes.
+    /// Returns false if nothing was written because the packet exceeds the client's maximum packet
+    /// size.
     @discardableResult
     func send<Outcome>(
         _ session: UnsafeMutablePointer<Session>, _ write: (inout ByteWriter) -> Outcome
@@ -33,7 +34,7 @@ extension Worker {
         return true
     }
 
-    /// Sends a PUBACK, PUBREC, PUBREL or PUBCOMP without properties: the hot form.
+    /// Fast path that sends a PUBACK, PUBREC, PUBREL or PUBCOMP without properties.
     @inline(__always)
     func sendAcknowledgement(
         _ type: PacketType, _ session: UnsafeMutablePointer<Session>, packetID: UInt16,
@@ -46,7 +47,8 @@ extension Worker {
         metrics.packetsOut &+= 1
     }
 
-    /// Several of them, all for success. `packetID` gives each as it stands in a packet.
+    /// Sends `count` success acknowledgements. `packetID` returns each packet id in network byte
+    /// order.
     @inline(__always)
     func sendAcknowledgements(
         _ type: PacketType, _ count: Int, _ session: UnsafeMutablePointer<Session>,

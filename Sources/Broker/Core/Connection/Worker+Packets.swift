@@ -3,8 +3,9 @@ import MQTT
 import Policy
 
 extension Worker {
-    /// Bytes of a connection, in order: handles every whole packet and returns how many bytes were
-    /// consumed. Stops early when a packet has to be waited for; the rest comes again.
+    /// Handles every complete packet in a connection's input, in order, and returns the number of
+    /// bytes consumed. Stops early if a packet has to wait. The remaining bytes are passed in again
+    /// later.
     package func receive(
         _ index: Int32, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
@@ -19,8 +20,8 @@ extension Worker {
         return consumed
     }
 
-    /// Who asks and asks and never reads the answers is not read either, until it has: nothing else
-    /// bounds answers.
+    /// Stops reading from a client whose unsent output exceeds `outputHeldMax`. This is the only
+    /// bound on queued responses. `outputDrained` resumes reading.
     private func holdIfOutputBacklogged(_ session: UnsafeMutablePointer<Session>) {
         guard output.isAbove(WorkerLimits.outputHeldMax, session),
             session.pointee.phase == .live, !session.pointee.pause.isPaused,
@@ -73,15 +74,16 @@ extension Worker {
             }
         }
         if session.pointee.pause.isFor(.authorization), session.pointee.phase != .closing {
-            // The last packet comes again once the authoriser has answered.
+            // Leave the last packet unconsumed. It is handled again once the authorizer has
+            // responded.
             metrics.packetsIn &-= 1
             return last
         }
-        // What follows the end of a session is not read: a closing connection consumes it all.
+        // A closing connection consumes all remaining input without parsing it.
         return session.pointee.phase == .closing ? bytes.count : offset
     }
 
-    /// Whether a complete packet stays in the input for now; the connection is paused then.
+    /// Whether a complete packet must stay in the input for now. If so, the connection is paused.
     @inline(__always)
     private func mustWait(
         _ header: FixedHeader, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -116,14 +118,14 @@ extension Worker {
         }
     }
 
-    /// The option behind `packetSizeLimit`.
+    /// The name of the option that sets `packetSizeLimit`.
     func packetSizeOption(_ session: UnsafeMutablePointer<Session>) -> String {
         session.pointee.phase == .live
             ? "MaxUserPayloadBytes=\(session.pointee.agreed.packetBytesMax)"
             : "limits.bytesBeforeConnect"
     }
 
-    /// Whether input waits because of something that the worker has under way.
+    /// Whether the connection's input is paused because of work that this worker has in progress.
     package func isHeld(_ index: Int32) -> Bool {
         sessions[pointer: index].pointee.pause.isPaused
     }
@@ -158,7 +160,8 @@ extension Worker {
         }
     }
 
-    /// Bytes that are no correct CONNECT, but look like one of 5.0, are answered in its form.
+    /// If an invalid CONNECT looks like MQTT 5.0, sets the session's version so that the response
+    /// uses the 5.0 format.
     private func recordVersion(
         _ bytes: RawSpan, _ offset: Int, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -202,11 +205,12 @@ extension Worker {
             handleDisconnect(packet, session, index)
         case .auth:
             let packet = try AuthPacket.decode(header, bytes, options)
-            // Its rights may become others.
+            // Re-authentication may change the client's permissions.
             run.end()
             handleAuth(packet, session, index)
         case .connect, .connack, .suback, .unsuback, .pingresp:
-            // A second CONNECT is a protocol error [MQTT-3.1.0-2]; the others only a server sends.
+            // A second CONNECT is a protocol error [MQTT-3.1.0-2]. Only a server sends the other
+            // types.
             throw .packetTypeUnexpected
         }
     }
@@ -229,8 +233,9 @@ extension Worker {
         }
     }
 
-    /// Answers a packet that cannot be accepted, by the rules of its phase and version, and ends
-    /// the connection: CONNACK before, DISCONNECT (5.0) after it, or nothing.
+    /// Rejects an invalid packet and closes the connection. Depending on phase and protocol
+    /// version, the response is a CONNACK while connecting, a DISCONNECT (5.0) once connected, or
+    /// nothing.
     func refuse(
         _ fault: DecodeFault, _ session: UnsafeMutablePointer<Session>, _ index: Int32,
         _ text: (kind: FaultyText.Kind, value: String)? = nil, size: Int = 0
@@ -240,12 +245,12 @@ extension Worker {
         let statement = "\(fault.what) \(fault.statement(in: session.pointee.windows.version))"
         switch session.pointee.phase {
         case .awaitsConnect:
-            // Only what looked like a CONNECT gets an answer [MQTT-4.13.1-1]. One whose fields go
-            // on behind its end gets none: its length is wrong, and nothing in the stream has a
-            // place that is known.
+            // Only a packet that looks like a CONNECT gets a response [MQTT-4.13.1-1]. A CONNECT
+            // whose fields extend past its end gets none: its length is wrong, so no position in
+            // the stream can be trusted.
             switch fault.scope {
             case .version:
-                // The version is unknown, so both forms that could be understood are the 3.x one.
+                // The version is unknown, so respond in the 3.x format.
                 if fault == .protocolVersionUnsupported {
                     writeConnack(session, .v311, .unsupportedProtocolVersion)
                 }
@@ -268,7 +273,7 @@ extension Worker {
         }
     }
 
-    /// Names the limit behind a fault; nil where the event says everything.
+    /// Names the limit that caused a fault. Returns nil if the event needs no further explanation.
     private func cause(
         of fault: DecodeFault, size: Int, _ session: UnsafeMutablePointer<Session>
     ) -> EventCause? {
@@ -287,7 +292,7 @@ extension Worker {
         }
     }
 
-    /// A CONNECT that is refused for one of its texts has an event of its own.
+    /// A CONNECT that is rejected for an invalid string field has a specific event for that field.
     private func channelEvent(_ text: FaultyText.Kind?, _ statement: String) -> ChannelEvent {
         switch text {
         case .clientID: .malformedClientIdentifier

@@ -3,26 +3,28 @@ import Inbox
 import MQTT
 import Policy
 
-/// One client id, one connection: the inbox's leader asks the old owner to go, and the old owner
-/// says when it has gone. Who owns a client id is decided in `OwnerTable`.
+/// Session takeover, which ensures one connection per client id. The inbox leader asks the old
+/// owner to disconnect, and the old owner reports when it has done so. `OwnerTable` decides who
+/// owns a client id.
 extension Worker {
-    /// What a leader asked for, until the connection has been read.
+    /// A leader's eviction request, kept until the connection's pending input has been read.
     struct Eviction {
         var message: OwnerEvictMessage
         var leader: WorkerAddress
-        /// The connection goes then, read or not.
+        /// The deadline at which the connection is evicted even if its input is unread.
         var latest: Instant
         var turnsLeft = WorkerLimits.evictionTurns
     }
 
-    /// Another connection takes the client id, or an administrator ended the session.
+    /// Handles an eviction request: another connection has claimed the client id, or an
+    /// administrator has terminated the session.
     func receiveEvict(_ bytes: RawSpan, from leader: WorkerAddress) {
         guard let message = bytes.withUnsafeBytes({ OwnerEvictMessage.decode($0) }) else {
             metrics.damagedFrames &+= 1
             return
         }
         if message.reason == .slowConsumer || message.reason == .queueFull {
-            // At once: the next push could follow a gap.
+            // Evict immediately, because the next push could follow a gap in the messages.
             return withSession(sessionRef(ofToken: message.connectionToken)) { session, index in
                 evict(session, index, message.reason)
             }
@@ -32,9 +34,10 @@ extension Worker {
                 message: message, leader: leader, latest: now + WorkerLimits.evictionWithin))
     }
 
-    /// A client that says DISCONNECT and connects again at once may do so faster than its old
-    /// connection is read. Its will would be published, so nobody is evicted at once, and the
-    /// turns begin anew when we go on reading what we had held back.
+    /// Applies the evictions that are due. A client may send DISCONNECT and reconnect before its
+    /// old connection has been read. Evicting it immediately would publish its will, so each
+    /// eviction waits `evictionTurns` turns. The count restarts when the broker resumes input that
+    /// it had paused.
     func carryOutEvictions() {
         guard !evictions.isEmpty else { return }
         for index in evictions.indices {
@@ -47,7 +50,8 @@ extension Worker {
         for eviction in due { carryOut(eviction.message, from: eviction.leader) }
     }
 
-    /// Its connection waits for us, say for retained messages, and may have said more by now.
+    /// Whether the broker has paused the connection, for example for a retained-message replay, so
+    /// that it may have unread packets.
     func isHeldBack(_ eviction: Eviction) -> Bool {
         guard now < eviction.latest,
             let session = find(sessionRef(ofToken: eviction.message.connectionToken))
@@ -55,7 +59,8 @@ extension Worker {
         return session.pointee.phase == .live && session.pointee.pause.isPaused
     }
 
-    /// When the oldest of them goes, if it is held back: they lie as they came.
+    /// The deadline of the oldest eviction, which applies if its connection stays paused.
+    /// `evictions` is in arrival order.
     var nextEviction: Instant { evictions.first?.latest ?? .distantFuture }
 
     private func carryOut(_ message: OwnerEvictMessage, from leader: WorkerAddress) {
@@ -65,14 +70,15 @@ extension Worker {
         if let session,
             session.pointee.phase == .claiming || session.pointee.phase == .attaching && isOwner
         {
-            // Others are in line behind it: that it owns the client id, or its session, is still on
-            // the way. It gets its CONNACK, and then the word that another has taken over
-            // (`finishConnect`): else nobody would ever have the session whom others follow.
+            // This connection is still claiming or attaching, and a newer one wants the same client
+            // id. Defer the eviction until after CONNACK (`finishConnect`). Otherwise, under
+            // constant reconnects, no connection would finish connecting.
             session.pointee.cold?.eviction = (message.ownerEpoch, message.reason)
         } else if let session, isOwner {
             evict(session, ref.index, message.reason)
         } else if departing[message.connectionToken] == nil {
-            // Gone already: say so, in case the first release was lost.
+            // The connection has already closed. Send the release again, in case the first one was
+            // lost.
             release(message.session, message.ownerEpoch, at: leader)
         }
     }
@@ -92,15 +98,17 @@ extension Worker {
                 because: EventCause("taken over: another connection uses the same client id"))
         case .slowConsumer, .queueFull: disconnectSlowConsumer(reason, session, index)
         case .terminated:
-            // It is detached all the same: its attach may have been carried out behind that end.
+            // The session is still detached as usual, because its attach may have been applied
+            // after the termination.
             disconnect(
                 session, index, .administrativeAction,
                 .disconnect(.kicked(kicker: "administrator")))
         }
     }
 
-    /// The connection has gone and its inbox knows. Another may have the client id as soon as no
-    /// message of this one is being retained, or routed by others: a newer one would overtake it.
+    /// Releases the client id of a closed connection whose inbox has been notified. The release
+    /// waits while any message of the connection is being retained or is waiting for routes from
+    /// other nodes. Otherwise a message from the next connection could overtake it.
     func freeClientID(of owner: OwnerAnnounceMessage) {
         let publisher = MessageRecord.publisherHash(
             tenant: owner.session.tenant, clientID: owner.session.clientID)

@@ -1,11 +1,11 @@
 import Base
 import Policy
 
-/// Disconnects clients that have stopped reading: the setting `WriteTimeoutSeconds`.
+/// Disconnects clients that have stopped reading, according to the `WriteTimeoutSeconds` setting.
 extension Worker {
     package var hasConnections: Bool { sessions.count > 0 }
 
-    /// Visits one slice of the connections. To be called about once a second.
+    /// Checks one slice of the connections. Call this about once a second.
     package func checkWrites() {
         for cell in output.nextCellsToWatch(of: sessions.cellCount) {
             guard let session = sessions.session(at: cell), session.pointee.phase == .live else {

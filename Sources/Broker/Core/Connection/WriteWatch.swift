@@ -1,9 +1,9 @@
 import Base
 
-/// Finds connections whose peer takes none of their output.
+/// Detects connections whose peer reads none of their output.
 ///
-/// Owned by one worker. A sweep visits the connections in slices; one that has unsent output is
-/// watched until the next visit shows progress. At most one entry per connection.
+/// Owned by one worker. A sweep visits the connections in slices. A connection with unsent output
+/// is watched until a later visit shows progress. Holds at most one entry per connection.
 struct WriteWatch {
     /// Connections visited per call of `Worker.checkWrites`.
     static let visitsMax = 8_192
@@ -16,11 +16,11 @@ struct WriteWatch {
         var since: Instant
     }
 
-    /// By the generation of the session.
+    /// Keyed by session generation.
     private var watched: [UInt32: Watched] = [:]
     private var cursor = 0
 
-    /// The next cells to visit, of `count` in all.
+    /// The next session indices to visit, out of `count` in total.
     mutating func nextSlice(of count: Int) -> Range<Int> {
         let start = cursor < count ? cursor : 0
         cursor = min(start + Self.visitsMax, count)

@@ -1,20 +1,24 @@
 import Base
 
-/// Deliveries between workers that have to be acknowledged, in order, per place and direction.
+/// Tracks the deliveries between workers that need an acknowledgement, in order, per worker address
+/// and direction.
 ///
-/// Frames to a place arrive in the order of sending, so a count is all that an acknowledgement
-/// needs. Owned by a worker; bounded by the publishes that may be tracked.
+/// Frames to a worker arrive in sending order, so an acknowledgement only needs to carry a count.
+/// Owned by one worker; bounded by the number of publishes that can be tracked.
 package struct AwaitedDeliveries {
     private struct Direction {
         let address: WorkerAddress
-        /// Sent and not acknowledged, oldest first, from `head` on.
+        /// The deliveries that are sent but not acknowledged, oldest first, starting at index
+        /// `head`.
         var sent: [TrackerRef] = []
         var head = 0
-        /// Received and not yet acknowledged by us.
+        /// The number of deliveries that this worker has received and not yet acknowledged.
         var received: UInt32 = 0
-        /// Number of the oldest that was not acknowledged, counted from the first one sent.
+        /// The sequence number of the oldest unacknowledged delivery, counted from the first one
+        /// sent.
         var first: UInt64 = 0
-        /// By number: what goes back to its group if the place never acknowledges it.
+        /// The messages to return to their shared groups if the other worker never acknowledges
+        /// them, keyed by sequence number.
         var returns: [UInt64: GroupReturn] = [:]
 
         var waitingCount: Int { sent.count - head }
@@ -30,14 +34,14 @@ package struct AwaitedDeliveries {
         return directions.count - 1
     }
 
-    /// The tracker of `count` deliveries, each of which is acknowledged.
+    /// Records `count` deliveries that belong to one tracker. Each is acknowledged individually.
     package mutating func append(_ tracker: TrackerRef, to address: WorkerAddress, _ count: Int = 1)
     {
         let position = position(of: address)
         for _ in 0..<count { directions[position].sent.append(tracker) }
     }
 
-    /// One delivery to a member of a shared group.
+    /// Records one delivery to a member of a shared group.
     mutating func append(
         _ tracker: TrackerRef, to address: WorkerAddress, returning message: GroupReturn
     ) {
@@ -47,7 +51,7 @@ package struct AwaitedDeliveries {
         directions[position].sent.append(tracker)
     }
 
-    /// What goes back to its group if the oldest delivery is never acknowledged.
+    /// The message to return to its shared group if the oldest delivery is never acknowledged.
     mutating func firstReturn(from address: WorkerAddress) -> GroupReturn? {
         let position = position(of: address)
         return directions[position].returns[directions[position].first]
@@ -73,7 +77,8 @@ package struct AwaitedDeliveries {
         return directions[position].sent[directions[position].head]
     }
 
-    /// Everything that the workers of a node have not acknowledged; they are owed nothing either.
+    /// Removes and returns all deliveries that the workers of a node have not acknowledged. Also
+    /// discards the acknowledgements pending for those workers.
     package mutating func removeAll(from node: NodeID) -> [LostDelivery] {
         var all: [LostDelivery] = []
         for position in directions.indices where directions[position].address.node == node {
@@ -92,14 +97,16 @@ package struct AwaitedDeliveries {
         directions[position(of: address)].received += UInt32(count)
     }
 
-    /// What a place is owed, once; nil for nothing.
+    /// Takes the number of deliveries from `address` that need an acknowledgement, and resets it.
+    /// Returns nil if there are none.
     package mutating func takeReceived(from address: WorkerAddress) -> UInt32? {
         let position = position(of: address)
         defer { directions[position].received = 0 }
         return directions[position].received == 0 ? nil : directions[position].received
     }
 
-    /// Calls `body` for each place that is owed an acknowledgement.
+    /// Calls `body` for each worker with deliveries that need an acknowledgement, and resets its
+    /// count.
     package mutating func forEachReceived(_ body: (WorkerAddress, UInt32) -> Void) {
         for position in directions.indices where directions[position].received > 0 {
             body(directions[position].address, directions[position].received)
@@ -108,9 +115,9 @@ package struct AwaitedDeliveries {
     }
 }
 
-/// A delivery that nobody acknowledges any more.
+/// A delivery that will never be acknowledged.
 package struct LostDelivery {
     package let tracker: TrackerRef
-    /// What another member of the group may have.
+    /// The message, if it may be redelivered to another member of its shared group.
     let message: GroupReturn?
 }

@@ -1,14 +1,15 @@
-/// Limits of messages with many receivers; tests and simulator choose smaller ones.
+/// Limits for messages with many receivers. Tests and the simulator use smaller values.
 package struct FanOutLimits: Sendable {
-    /// A message with more receivers on a loop reaches them in slices.
+    /// A message with more receivers than this on one loop is delivered in slices.
     package var receiversAtOnce = 1_024
-    /// Receivers that such messages reach in one turn. Each costs a write to its socket, about five
-    /// microseconds, and whoever comes meanwhile waits for two turns.
+    /// The number of receivers that sliced messages reach in one turn. Each costs a socket write of
+    /// about five microseconds, and input that arrives in the meantime waits for two turns.
     package var slice = 256
-    /// Bytes of such messages, and of the lists of their receivers, that may wait.
+    /// The maximum total size of waiting sliced messages and their receiver lists.
     package var bytesMax = 64 << 20
-    /// Deliveries that the input of one turn should cause at most: a few milliseconds. After a turn
-    /// with more, each connection has a smaller part.
+    /// The target maximum number of deliveries caused by the input of one turn, which is a few
+    /// milliseconds of work. After a turn that exceeds it, each connection gets a smaller input
+    /// quota.
     package var turnDeliveries = 32_768
 
     package init() {}

@@ -2,24 +2,25 @@ import Base
 import KV
 import Policy
 
-/// Who hears that a message has reached the last of its receivers on this worker.
+/// What to notify when a message has reached the last of its receivers on this worker.
 enum FanOutEnd {
     case nobody
     case publish(TrackerRef)
-    /// The worker that sent it, by the number that it was told.
+    /// The worker that sent the message, and the number under which that worker was told the
+    /// delivery is deferred.
     case worker(WorkerAddress, number: UInt32)
 }
 
-/// A message on its way to many receivers of this worker.
+/// A message that is being delivered to many receivers on this worker.
 final class FanOutTask {
-    /// One reference is the task's.
+    /// The task holds one reference.
     let record: SharedBlock
     let tenant: TenantSlot
     let receivers: FanOutReceivers
     var end = FanOutEnd.nobody
     /// Set once a receiver with a nearly full queue delays `end`.
     var delayed: DelayedAcknowledgement?
-    /// Bytes that count for it.
+    /// The bytes that this task counts towards `FanOutLimits.bytesMax`.
     let byteCount: Int
 
     init(record: SharedBlock, tenant: TenantSlot, receivers: FanOutReceivers, byteCount: Int) {
@@ -33,23 +34,25 @@ final class FanOutTask {
     deinit { record.release() }
 }
 
-/// The messages of one topic that are delivered in slices, and those that wait behind them: so a
-/// topic keeps its order.
+/// The queue of one topic's messages that are delivered in slices, and of later messages that must
+/// wait for them. It preserves the order of messages within the topic.
 ///
 /// ```
-///  tasks:  [ train: same receivers, delivered together ][ waiting ... ]
-///  receivers of the train:  ######position..............
+///   tasks:  [ current batch: same receivers, delivered together ][ waiting ... ]
+///   receivers of the batch:  ######position..............
 /// ```
-/// A slice takes every message of the train to the next receivers, so that one write takes them
-/// all. Owned by one worker; the worker bounds the bytes of all lanes together.
+/// A slice delivers every message of the batch to the next few receivers, so that one socket write
+/// per receiver sends them all. Owned by one worker, which bounds the total bytes of all its
+/// fan-out queues.
 final class FanOutQueue {
     let key: UInt64
     private(set) var tasks: [FanOutTask] = []
-    /// Messages at the front that travel together; 0 before the first slice.
+    /// The number of messages at the front that form the current batch. It is 0 before the first
+    /// slice.
     private(set) var trainCount = 0
-    /// The next receiver of the train.
+    /// The index of the batch's next receiver.
     var position = 0
-    /// Publishers that are not read until the lane is short again.
+    /// Publishers whose input is paused until the queue is short again.
     var held: [SessionRef] = []
 
     init(key: UInt64) { self.key = key }
@@ -58,7 +61,8 @@ final class FanOutQueue {
 
     func append(_ task: FanOutTask) { tasks.append(task) }
 
-    /// Makes the first messages with the same receivers a train, if there is none.
+    /// Starts a batch from the leading messages that have the same receivers, unless a batch is
+    /// already in progress.
     func formTrain(messagesMax: Int, bytesMax: Int) {
         guard trainCount == 0, let first = tasks.first else { return }
         position = 0
@@ -72,7 +76,7 @@ final class FanOutQueue {
         }
     }
 
-    /// The train has reached its last receiver.
+    /// Removes and returns the batch after it has reached its last receiver.
     func takeTrain() -> [FanOutTask] {
         let done = Array(tasks.prefix(trainCount))
         tasks.removeFirst(trainCount)
@@ -82,14 +86,14 @@ final class FanOutQueue {
     }
 }
 
-/// All lanes of a worker, whose turns go round.
+/// All fan-out queues of a worker. They are served round-robin.
 struct FanOutQueues {
     private var lanes: [FanOutQueue] = []
     private var byKey: [UInt64: FanOutQueue] = [:]
-    /// Of all messages and their receivers; at most `FanOutLimits.bytesMax`, but for one
-    /// message of QoS 1 or 2.
+    /// The total size of all messages and their receiver lists. It exceeds `FanOutLimits.bytesMax`
+    /// by at most one QoS 1 or 2 message.
     private(set) var byteCount = 0
-    /// The message that was taken in last.
+    /// The most recently appended message.
     private(set) var newest: FanOutTask?
 
     var count: Int { lanes.count }
@@ -110,7 +114,7 @@ struct FanOutQueues {
         return lane
     }
 
-    /// The lane whose turn it is goes to the end of the round.
+    /// Returns the next queue to serve and moves it to the end of the round-robin order.
     mutating func next() -> FanOutQueue? {
         guard let lane = lanes.first else { return nil }
         lanes.removeFirst()

@@ -2,23 +2,25 @@ import Base
 import Dist
 import MQTT
 
-/// The receivers of a message as they were when it came, for one that is delivered in slices.
+/// A snapshot of a message's receivers at the time it arrived, for a message that is delivered in
+/// slices.
 ///
-/// A copy, so that a slice does not care what became of the subscriptions since: whoever came
-/// later is not in it, who has gone is known by its generation, nobody stands in it twice. Twelve
-/// bytes each; messages that found the same receivers share one. Owned by one worker.
+/// Because it is a copy, later subscription changes do not disturb the slices: later subscribers
+/// are not included, closed sessions are detected by their generation, and no receiver appears
+/// twice. Each receiver takes twelve bytes. Messages with the same receivers share one snapshot.
+/// Owned by one worker.
 final class FanOutReceivers {
-    /// By which filters they were found.
+    /// The tokens of the filters that matched these receivers.
     let tokens: [UInt64]
     let count: Int
     private let subscribers: UnsafeMutablePointer<Subscriber>
     private let generations: UnsafeMutablePointer<UInt32>
-    /// Receivers with several identifiers, by position.
+    /// The subscription identifiers of receivers that have more than one, keyed by position.
     private(set) var manyIdentifiers: [Int: SubscriptionIDs] = [:]
-    /// UNSUBSCRIBEs that the worker had seen.
+    /// The number of UNSUBSCRIBEs that the worker had handled when the snapshot was taken.
     let unsubscriptions: UInt64
 
-    /// Exactly `count` receivers are added next.
+    /// The caller must then `set` exactly `count` receivers.
     init(tokens: UnsafeBufferPointer<UInt64>, count: Int, unsubscriptions: UInt64) {
         self.tokens = Array(tokens)
         self.count = count
@@ -39,7 +41,8 @@ final class FanOutReceivers {
         (subscribers[position], generations[position])
     }
 
-    /// `identifiers`, where there are several, belong to this value from now on.
+    /// Stores one receiver. Takes ownership of `identifiers`, which is given if the receiver has
+    /// more than one.
     func set(
         _ position: Int, _ subscriber: Subscriber, generation: UInt32,
         identifiers: SubscriptionIDs? = nil
@@ -53,7 +56,7 @@ final class FanOutReceivers {
         UnsafeBufferPointer(start: subscribers + range.lowerBound, count: range.count)
     }
 
-    /// Whether these are the receivers of one filter, none more and none less.
+    /// Whether this snapshot holds exactly the given receivers of one filter.
     func isSame(
         _ others: UnsafeBufferPointer<Subscriber>, _ tokens: UnsafeBufferPointer<UInt64>,
         unsubscriptions: UInt64, _ generation: (Int32) -> UInt32

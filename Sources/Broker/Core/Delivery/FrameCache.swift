@@ -1,20 +1,22 @@
 import Base
 import MQTT
 
-/// One encoded PUBLISH for all receivers of a fan-out that get the same bytes.
+/// Caches the encoded PUBLISH packets of one fan-out, so that receivers that get the same bytes
+/// share one encoding.
 ///
-/// Receivers differ in version, QoS and retain flag only, as long as they have no subscription
-/// identifier and no alias; the packet id is patched into each copy. Owned by a worker, emptied
-/// for each message.
+/// Without a subscription identifier or topic alias, a receiver's packet depends only on protocol
+/// version, QoS and retain flag. The packet ID is patched into each copy. Owned by one worker and
+/// cleared for each message.
 package struct FrameCache: ~Copyable {
-    /// Where a variant's bytes are.
+    /// The location of a variant's bytes in `bytes`.
     package struct Frame {
         package var offset: Int32 = -1
         package var count: Int32 = 0
         package var packetIDOffset: Int32 = 0
     }
 
-    /// Version (5 or below), QoS and retain: 2 * 3 * 2, in sixteen places.
+    /// Version (5 or earlier), QoS and retain flag give 2 * 3 * 2 variants, stored in sixteen
+    /// slots.
     private static let variantCount = 16
 
     private let frames: UnsafeMutablePointer<Frame>
@@ -59,13 +61,13 @@ package struct FrameCache: ~Copyable {
     }
 }
 
-/// Where the bytes of a variant are for now: in the packet that the message came in, or in the
-/// frame cache until it encodes another.
+/// A temporary pointer to a variant's bytes. They are either in the packet in which the message
+/// arrived, or in the frame cache, where they stay valid until it encodes another variant.
 struct PlacedFrame {
     var bytes: UnsafeRawPointer?
     var count = 0
     var packetIDOffset = 0
-    /// -1: none yet.
+    /// -1 if no variant has been set yet.
     var variant = -1
 
     @inline(__always)

@@ -1,20 +1,21 @@
 import Base
 import MQTT
 
-/// Receivers of one message that are named by several filters, each session once.
+/// Deduplicates the receivers of a message that matches several filters, so that each session
+/// appears once.
 ///
-/// A session's cell carries the number of the merge that it was last seen in and its position
-/// here, so that nothing is searched. Owned by a worker and used for one message at a time.
+/// Each session stores the number of the last merge that included it and its position in this
+/// table, so no search is needed. Owned by one worker and used for one message at a time.
 package struct MergeTable: ~Copyable {
-    /// One session: the best of its subscriptions.
+    /// One session, with the options of its matching subscriptions merged.
     package struct Entry: BitwiseCopyable {
         package var session: Int32
         package var maximumQoS: QoS
         package var retainAsPublished: Bool
         package var identifierCount: UInt16
         package var identifiers: (UInt32, UInt32)
-        /// Positions in `more` of the identifiers behind the second: a chain in order of arrival,
-        /// -1 where there is none.
+        /// The first and last positions in `more` of the third and later identifiers, which form a
+        /// linked list in insertion order. -1 if there are none.
         package var firstMore: Int32
         package var lastMore: Int32
     }
@@ -50,7 +51,7 @@ package struct MergeTable: ~Copyable {
         var entry = entries[Int(position)]
         entry.maximumQoS = max(entry.maximumQoS, options.maximumQoS)
         entry.retainAsPublished = entry.retainAsPublished || options.retainAsPublished
-        // A message carries no more, so no more are gathered.
+        // A message cannot carry more than `countMax` identifiers, so further ones are dropped.
         if identifier != 0, Int(entry.identifierCount) < SubscriptionIDs.countMax {
             append(identifier, to: &entry)
         }
@@ -74,7 +75,7 @@ package struct MergeTable: ~Copyable {
         entry.identifierCount += 1
     }
 
-    /// The identifiers of an entry; the caller frees the value.
+    /// The subscription identifiers of an entry. The caller must free the result.
     package func subscriptionIDs(_ entry: Entry) -> SubscriptionIDs {
         if entry.identifierCount < 2 { return SubscriptionIDs(one: entry.identifiers.0) }
         var all = [entry.identifiers.0, entry.identifiers.1]

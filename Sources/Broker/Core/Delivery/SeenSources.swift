@@ -1,20 +1,23 @@
 import KV
 
-/// How far this worker's online sessions have come with the messages of each outbox.
+/// Deduplicates outbox messages for this worker's online sessions by tracking the newest sequence
+/// seen from each outbox.
 ///
-/// The leader of a publisher's range may die between sending a message to its receivers and
-/// writing down that it did; the next one sends it again. Stored sessions know a repeat by their
-/// inboxes, the others by this: QoS 2 arrives once.
+/// The leader of a publisher's range may fail after sending a message to its receivers but before
+/// recording that it did. The next leader then sends the message again. Persistent sessions detect
+/// the duplicate in their inboxes, and other sessions rely on this type, so QoS 2 messages arrive
+/// once.
 ///
-/// An outbox's messages are fanned out one after the other, and mail from worker to worker keeps
-/// its order. So what comes behind a newer message was here before, or nobody here had subscribed
-/// then: whoever has since must not get it behind what was published after it.
+/// An outbox's messages are fanned out one at a time, and mail between two workers stays in order.
+/// So a message that arrives after a newer one is either a duplicate, or had no subscriber on this
+/// worker the first time. A client that has subscribed since must not get it after messages that
+/// were published later.
 ///
-/// Two generations of sources, each up to a limit: when the young one is full it becomes the old
-/// one, and the old one is forgotten. A repeat comes within seconds.
+/// Outboxes are tracked in two generations of limited size. When the young generation is full, it
+/// replaces the old one. That is enough because a duplicate arrives within seconds.
 package struct SeenSources {
-    /// By identity: the newest message. Each life of an outbox has another origin, and numbers
-    /// anew.
+    /// The newest message, keyed by outbox identity. Each incarnation of an outbox has a different
+    /// origin and restarts its sequence numbers.
     private typealias Marks = [UInt64: (origin: UInt64, sequence: UInt64)]
 
     private let generationMax: Int
@@ -23,7 +26,8 @@ package struct SeenSources {
 
     package init(generationMax: Int) { self.generationMax = generationMax }
 
-    /// Whether a message is newer than all before it; from now on it is not.
+    /// Returns whether a message is newer than all earlier ones from its outbox, and if so records
+    /// it as seen.
     package mutating func take(_ source: OutboxSource) -> Bool {
         if let newest = young[source.identity] ?? old[source.identity],
             source.origin == newest.origin, source.sequence <= newest.sequence

@@ -2,21 +2,24 @@ import Base
 import MQTT
 import Policy
 
-/// How one receiver gets a message.
+/// The options with which one receiver gets a message.
 struct Delivery {
     var qos: QoS
     var retain: Bool
     var subscriptionIDs: SubscriptionIDs
     var dup = false
-    /// A retained message for a new subscription: no publisher waits for it.
+    /// Whether this is a retained message for a new subscription. No publisher waits for such a
+    /// message.
     var isReplay = false
-    /// Given for a stored session's entry, whose packet id follows from its sequence.
+    /// Supplied by the caller for an entry of a persistent session, whose packet id is derived from
+    /// its sequence.
     var packetID: UInt16 = 0
 }
 
-/// From a message to the bytes of a client's PUBLISH.
+/// Encodes messages as PUBLISH packets and writes them to clients.
 extension Worker {
-    /// A live message for a transient session of this worker: sent, queued, or dropped by policy.
+    /// Delivers a live message to a transient session of this worker. The message is sent, queued,
+    /// or dropped by policy.
     func deliver(
         _ message: inout Message, _ options: Delivery, to index: Int32
     ) {
@@ -58,8 +61,9 @@ extension Worker {
         }
     }
 
-    /// QoS 0 for a client that does not take what it was sent is dropped; all of it while the
-    /// client is not read, or that might never end.
+    /// Drops a QoS 0 message if the client has too much unread output, and returns true if it did.
+    /// While the client's input is paused for unread output, every QoS 0 message is dropped;
+    /// otherwise the pause might never end.
     func isTooSlow(
         _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -72,13 +76,14 @@ extension Worker {
         return true
     }
 
-    /// Writes a PUBLISH. False if it was dropped: expired, or larger than the client takes.
+    /// Writes a PUBLISH. Returns false if the message was dropped because it has expired or exceeds
+    /// the client's maximum packet size.
     func write(
         _ message: inout Message, _ options: Delivery,
         to session: UnsafeMutablePointer<Session>
     ) -> Bool {
         let expiry = message.remainingSeconds(messageTime)
-        // QoS 2 that was sent before does not expire [MQTT-4.3.3-7].
+        // A QoS 2 message that has already been sent does not expire [MQTT-4.3.3-7].
         if expiry == 0, !options.dup || options.qos != .exactlyOnce {
             drop(.expired, message, session)
             return false
@@ -102,7 +107,7 @@ extension Worker {
         return true
     }
 
-    /// The shared frame of the receiver's variant, copied, with its own packet id.
+    /// Copies the shared frame of the receiver's variant to its output and fills in its packet id.
     @inline(__always)
     func writeCopy(
         _ message: borrowing Message, _ options: Delivery, _ variant: Int, _ expiry: UInt32?,
@@ -125,7 +130,8 @@ extension Worker {
         return true
     }
 
-    /// Where a variant's bytes are: those that the message came in, or a frame encoded for all.
+    /// Returns the bytes of a variant: the packet as it was received, or a frame that is encoded
+    /// once for all receivers.
     @inline(__always)
     func locateFrame(
         _ variant: Int, _ message: borrowing Message, _ options: Delivery, _ expiry: UInt32?,
@@ -186,7 +192,8 @@ extension Worker {
         encoding.totalSize <= Int(session.pointee.packetSizeMax) && encoding.isEncodable
     }
 
-    /// A frame of the receiver's own, encoded into its output; a large payload by reference.
+    /// Encodes a frame for this receiver alone, directly into its output. A large payload is sent
+    /// by reference.
     private func writeOwn(
         _ message: inout Message, _ options: Delivery, _ expiry: UInt32?,
         _ version: ProtocolVersion, _ session: UnsafeMutablePointer<Session>
@@ -199,7 +206,8 @@ extension Worker {
             var encoding = publishEncoding(
                 message, options, expiry, version, alias: alias, subscriptionIDs: identifiers)
             if alias.isNew, !fits(encoding, session) {
-                // Its bytes may be those that are too many: a smaller message will give it.
+                // The alias property may be what exceeds the limit. Send without it; a later,
+                // smaller message can establish the alias.
                 session.pointee.cold?.outboundAliases?.removeNewest()
                 encoding = publishEncoding(
                     message, options, expiry, version, alias: .none, subscriptionIDs: identifiers)
@@ -229,7 +237,7 @@ extension Worker {
         }
     }
 
-    /// Two length bytes of a topic that only an alias names.
+    /// The two length bytes of an empty topic, used when an alias identifies the topic.
     static var emptyTopic: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: AliasConstants.emptyTopic, count: 2)
     }
@@ -262,7 +270,8 @@ extension Worker {
 
     // MARK: Queue of a transient session
 
-    /// Puts a message into a transient session's queue, or drops by the tenant's policy.
+    /// Appends a message to a transient session's queue. If the queue is full, applies the tenant's
+    /// slow consumer policy.
     private func enqueue(
         _ message: inout Message, _ options: Delivery,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -290,7 +299,7 @@ extension Worker {
             case .disconnect, .backpressure, .hold:
                 recordOverflow(session, index, isOldest: false)
                 drop(.overflow, message, session)
-                // Later: receivers are being walked through.
+                // Disconnect later, because the caller is iterating over the receivers.
                 slowConsumers.append(ref(session, index))
                 return
             }
@@ -305,7 +314,8 @@ extension Worker {
         if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session, index) }
     }
 
-    /// QoS 0 cannot slow its publisher, so it is dropped where QoS 1 and 2 would begin to.
+    /// QoS 0 cannot apply backpressure to its publisher, so it is dropped at the queue size at
+    /// which QoS 1 and 2 start to apply backpressure.
     private func isFullForQoS0(_ session: UnsafeMutablePointer<Session>, adding size: Int) -> Bool {
         let tenant = tenants[session.pointee.tenant]
         return isQueueFull(session, adding: size)
@@ -314,7 +324,8 @@ extension Worker {
                     > tenant.pointee.settings.cleanSessionBacklogBytes
     }
 
-    /// Drops the oldest messages of a queue until a new one has room; none if it never will.
+    /// Drops the oldest queued messages until a new one of `size` bytes fits. Drops none if it can
+    /// never fit.
     private func dropOldest(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, adding size: Int
     ) {
@@ -340,7 +351,7 @@ extension Worker {
                 > settings.pointee.settings.sessionQueueBytesMax
     }
 
-    /// A message from the queue: window and socket have room.
+    /// Sends a message taken from the queue. The send window and the socket must have room.
     func deliverQueued(
         _ queued: QueuedMessage, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -367,8 +378,8 @@ extension Worker {
 
     // MARK: Dropping
 
-    /// The one way in which a message towards a client is dropped: counted by tenant and reason,
-    /// with an event for those who listen.
+    /// The only way to drop a message that is addressed to a client. Counts the drop by tenant and
+    /// reason, and emits an event if a sink wants it.
     func drop(
         _ reason: DropReason, _ message: borrowing Message,
         _ session: UnsafeMutablePointer<Session>,
@@ -380,7 +391,8 @@ extension Worker {
         let kind: EventKind =
             qos == .atMostOnce
             ? .qos0Dropped : qos == .atLeastOnce ? .qos1Dropped : .qos2Dropped
-        // A mosquitto ACL grants wide subscriptions and filters them here: that is no loss.
+        // A mosquitto ACL allows broad subscriptions and filters their messages at delivery, so
+        // such a drop is routine.
         let isRoutine = reason == .noSubPermission && dropsDeniedPublish(session)
         events.drop(
             reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash,

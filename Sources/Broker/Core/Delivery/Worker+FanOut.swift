@@ -5,8 +5,9 @@ import KV
 import MQTT
 import Policy
 
-/// From a plan to its receivers, by place and never by subscriber: own sessions directly, another
-/// worker by one frame of the turn's mail, stored sessions by one command per range.
+/// Fans out a message according to its route plan. The work is grouped by destination, never by
+/// subscriber: local sessions get the message directly, each other worker gets one frame in this
+/// turn's mail, and persistent sessions get one command per range.
 extension Worker {
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
         recordDisted(message, plan)
@@ -52,21 +53,23 @@ extension Worker {
         if let delayed = takeDelayedAcknowledgement() { seal(delayed, .publish(track(&groups))) }
         if groups.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
-            // The groups' inboxes may be in different ranges, and a client may be in several.
+            // The groups' inboxes may be in different ranges, and one client may be a member of
+            // several groups.
             task.holdsLane = groups.tracker != nil && plan.hasSeveralUnorderedGroups
             if !task.holdsLane { outboxFannedOut(task) }
         }
     }
 
-    /// Whether own sessions have not had the message from another node's hands.
+    /// Returns false if local sessions have already received this outbox message from another node.
     private func isNew(_ origin: PublishOrigin) -> Bool {
         guard case .outbox(let task) = origin else { return true }
         return seenSources.take(task.source)
     }
 
-    // MARK: Own sessions
+    // MARK: Local sessions
 
-    /// Sessions of this worker, by the tokens of their filters: at once, or many in slices.
+    /// Delivers to the sessions of this worker that subscribe to the filters in `tokens`. Delivery
+    /// is immediate, or in slices if there are many receivers.
     @discardableResult
     func deliverOwn(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
@@ -89,7 +92,7 @@ extension Worker {
         return .now
     }
 
-    /// `isFanOut` is set: whether there are more receivers than one.
+    /// The caller must have set `isFanOut` to whether there is more than one receiver.
     @inline(__always)
     func deliverAll(
         _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
@@ -103,8 +106,8 @@ extension Worker {
         }
     }
 
-    /// The receivers of a message that nothing sets apart have its frame copied, one after the
-    /// other; the others go the long way.
+    /// Copies the message's frame to each receiver that needs no individual handling. The other
+    /// receivers take the general delivery path.
     private func deliverCopies(
         _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
     ) {
@@ -120,7 +123,7 @@ extension Worker {
                 subscriber.subscriptionID == 0
             else {
                 deliver(&message, to: subscriber)
-                // It may have moved the frames.
+                // `deliver` may have moved the cached frames in memory.
                 frame.variant = -1
                 continue
             }
@@ -161,8 +164,9 @@ extension Worker {
         deliver(&message, delivery, to: subscriber.session)
     }
 
-    /// Several filters match: a session that has more than one of them gets one copy, with the
-    /// highest QoS and all identifiers [MQTT-3.3.4-2] to [MQTT-3.3.4-4].
+    /// Delivers a message that matches several filters. A session that subscribes to more than one
+    /// of them gets one copy, with the highest QoS and all subscription identifiers [MQTT-3.3.4-2]
+    /// to [MQTT-3.3.4-4].
     private func deliverMerged(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
@@ -199,8 +203,8 @@ extension Worker {
     // MARK: Other workers
 
     /// ```
-    ///  delivery:      flags u8 (`DeliveryFlags`) | tokens u16 | token u64 ... | record
-    ///  deliveryDone:  count u32: so many acknowledged deliveries, in the order of sending
+    ///   delivery:      flags u8 (`DeliveryFlags`) | tokens u16 | token u64 ... | record
+    ///   deliveryDone:  count u32: acknowledges that many deliveries, in the order sent
     /// ```
     private func send(
         _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
@@ -212,7 +216,8 @@ extension Worker {
         let end = first + Int(address.tokenCount)
         while first < end {
             let next = min(end, first + Int(UInt16.max))
-            // All frames of a message have one source: only the first is known by it.
+            // All frames of a message have the same outbox source, so only the first frame carries
+            // it and is deduplicated by it.
             sendTokens(
                 &message, UnsafeBufferPointer(rebasing: tokens[first..<next]), to: address.address,
                 isFirst: first == Int(address.firstToken), &groups)
@@ -237,8 +242,8 @@ extension Worker {
         }
     }
 
-    /// One frame of mail for `count` messages; `write` appends what follows the tokens.
-    /// `message`: what a shared group gets back if the place's node dies first.
+    /// Sends one mail frame for `count` messages. `write` appends the bytes that follow the tokens.
+    /// `message` is returned to its shared group if the destination node dies before acknowledging.
     @inline(__always)
     func sendDelivery(
         _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress, flags: DeliveryFlags,
@@ -264,7 +269,8 @@ extension Worker {
         }
     }
 
-    /// QoS 0 that a worker which does not keep up has no room for.
+    /// Counts and reports a message that is dropped before it reaches its receivers, such as QoS 0
+    /// for a worker that is not keeping up.
     func dropBeforeReceivers(
         _ reason: DropReason, _ message: borrowing Message, _ count: Int
     ) {
@@ -281,7 +287,8 @@ extension Worker {
         }
     }
 
-    /// The tenant of filters in this worker's table; nil if none of them has a subscriber left.
+    /// Returns the tenant of these filters in this worker's filter table, or nil if none of them
+    /// has a subscriber left.
     func tenant(ofTokens tokens: UnsafeBufferPointer<UInt64>) -> TenantSlot? {
         for token in tokens {
             if let tenant = filters.tenant(of: FilterToken(token)) {
@@ -328,7 +335,7 @@ extension Worker {
         }
     }
 
-    /// What this process has written needs no check.
+    /// Validates a record from another node. A record that this process wrote needs no validation.
     func checkRecord(_ bytes: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         if sender.node != address.node, !Message.isRecord(bytes) { throw ByteShortage() }
     }
@@ -381,7 +388,8 @@ extension Worker {
         }
     }
 
-    /// End of turn: tells each sender how many of its deliveries are in their sessions' queues.
+    /// Called at the end of the turn. Reports to each sender how many of its deliveries have
+    /// reached their sessions' queues.
     func sendDeliveryDone() {
         awaited.forEachReceived { position, count in
             sendBuffer.send(.deliveryDone, to: position) { $0.append(bigEndian: count) }
@@ -400,9 +408,10 @@ extension Worker {
         }
     }
 
-    // MARK: Counting down
+    // MARK: Tracking responses
 
-    /// One more group of receivers that will answer, `count` times.
+    /// Makes the publish wait for `count` more responses from a receiver group. Creates the tracker
+    /// on first use.
     func track(_ groups: inout GroupCount, _ count: Int = 1) -> TrackerRef {
         if let tracker = groups.tracker {
             trackers.addLegs(count, to: tracker)
@@ -417,29 +426,31 @@ extension Worker {
         if let done = trackers.finishLeg(of: tracker) { finish(done.origin, done.outcome) }
     }
 
-    /// A group could not take the message for good: no acknowledgement of success may follow.
+    /// Records that a receiver group failed to store the message. The publish must not be
+    /// acknowledged as successful.
     func fanOutLegFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
         trackers.recordFailure(outcome, of: tracker)
         fanOutLegDone(tracker)
     }
 }
 
-/// How the body of `MessageKind.delivery` is read.
+/// Flags that describe the body of a `MessageKind.delivery` frame.
 struct DeliveryFlags: OptionSet {
     let rawValue: UInt8
     static let acknowledge = DeliveryFlags(rawValue: 1)
-    /// To one member of a shared group: see Worker+Share.
+    /// The delivery is for one member of a shared group; see Worker+Share.
     static let groupMember = DeliveryFlags(rawValue: 2)
-    /// Several messages: see Worker+Burst.
+    /// The delivery holds a batch of messages; see Worker+Burst.
     static let batch = DeliveryFlags(rawValue: 4)
-    /// An `OutboxSource` stands before the record.
+    /// An `OutboxSource` precedes the record.
     static let hasSource = DeliveryFlags(rawValue: 8)
 }
 
-/// Whether a publish waits for groups of receivers, and its tracker once one of them has to answer.
+/// The fan-out state of a publish: whether it waits for its receiver groups, and its tracker once a
+/// response is pending.
 struct GroupCount {
     let origin: PublishOrigin
-    /// QoS 1 and 2: every group answers.
+    /// True for QoS 1 and 2: every receiver group must respond.
     var waits: Bool
     var tracker: TrackerRef?
 

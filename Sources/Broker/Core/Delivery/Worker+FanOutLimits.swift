@@ -2,12 +2,14 @@ import Base
 import MQTT
 import Policy
 
-/// How far one message of a tenant may spread, and how many bytes per second all of them.
+/// A tenant's fan-out limits: how many receivers one message may have, and how many bytes per
+/// second all messages may produce.
 ///
-/// Receivers beyond a limit do not get the message: that is counted under `fanoutLimit` and told
-/// once per message. Its publisher hears of success, as it does of receivers that are full.
+/// Receivers beyond a limit do not get the message. The drops are counted under `fanoutLimit` and
+/// reported once per message. The publisher still gets a successful acknowledgement, as it does for
+/// receivers that are full.
 extension Worker {
-    /// Leaves as many stored receivers as the tenant's limits allow.
+    /// Truncates `receivers` to the number of persistent sessions that the tenant's limits allow.
     func limitFanOut(_ receivers: inout [StoredReceiver], _ message: borrowing Message) {
         let settings = tenants[message.tenant]
         let most = settings.pointee.settings.persistentFanoutMax
@@ -32,7 +34,7 @@ extension Worker {
         }
     }
 
-    /// How many of the shared groups that match are served.
+    /// Returns how many of the `count` matching shared groups get the message.
     func servedGroups(_ count: Int, _ message: borrowing Message) -> Int {
         let most = tenants[message.tenant].pointee.settings.groupFanoutMax
         guard count > most else { return count }
@@ -43,7 +45,8 @@ extension Worker {
         return most
     }
 
-    /// A copy for a stored session, of which the tenant has had its share for this second.
+    /// Meters a copy for a persistent session. If the tenant has exhausted its fan-out budget for
+    /// this second, counts the drop and returns true.
     func exceedsStoredFanOut(_ size: Int, _ message: borrowing Message) -> Bool {
         if take(.totalPersistentFanOutBytesPerSeconds, size, message.tenant) { return false }
         let tenant = message.tenant

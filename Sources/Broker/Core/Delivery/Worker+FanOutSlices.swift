@@ -4,23 +4,26 @@ import KV
 import MQTT
 import Policy
 
-/// Messages with more receivers on this worker than one go of deliveries may have.
+/// Sliced delivery of messages that have too many receivers on this worker to be delivered in one
+/// step.
 ///
 /// ```
-///  deliverOwn ── few receivers ──────────────────────> delivered at once
-///      └──────── more than `receiversAtOnce`, or one of
-///                the topic has not reached all of its own ──> lane of the topic
-///  endTurn: each lane in its turn gets a part of the slice; PUBACK, or the word to the
-///           sending worker, after the last one
+///   deliverOwn ── few receivers ──────────────────────> delivered immediately
+///       └──────── more than `receiversAtOnce`, or an earlier
+///                 message of the topic is unfinished ──> fan-out queue of the topic
+///   endTurn: the queues share the slice in round-robin order; the PUBACK, or the
+///            acknowledgement to the sending worker, follows the last receiver
 /// ```
-/// Each receiver costs a write to its socket at the end of the turn, so the slice bounds what all
-/// others wait for. Only the topic keeps an order; messages of other topics pass. A publisher that
-/// is far ahead of its receivers is not read meanwhile. Beyond the bytes that may wait, QoS 0 is
-/// dropped and counted; QoS 1 and 2 make the oldest lane finish at once.
+/// Each receiver costs one socket write at the end of the turn, so the slice size bounds the delay
+/// for all other clients. Order is kept only within a topic; messages of other topics can overtake.
+/// A publisher that is far ahead of its receivers is paused. If the queued bytes exceed their
+/// limit, QoS 0 is dropped and counted, while QoS 1 and 2 force the oldest queue to finish
+/// immediately.
 extension Worker {
-    // MARK: Taking in
+    // MARK: Queueing
 
-    /// Receivers of one filter: false if they are to get the message now.
+    /// Queues the message for the subscribers of one filter if necessary. Returns `now` if the
+    /// caller must deliver it immediately.
     @inline(never)
     func defers(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>,
@@ -45,7 +48,8 @@ extension Worker {
         return take(&message, key, receivers, sharing: false)
     }
 
-    /// Receivers of several filters, each once in the merge table.
+    /// Like `defers`, for the subscribers of several filters. The merge table holds each of them
+    /// once.
     @inline(never)
     func defersMerged(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
@@ -72,7 +76,7 @@ extension Worker {
         return take(&message, key, receivers, sharing: false)
     }
 
-    /// Different topics of one key would only wait for each other.
+    /// A hash collision is harmless: the colliding topics only wait for each other.
     private func laneKey(_ message: borrowing Message) -> UInt64 {
         hash.hash(message.topicName, salt: UInt64(UInt32(bitPattern: message.tenant.index)))
     }
@@ -102,7 +106,7 @@ extension Worker {
         return .later
     }
 
-    /// The publisher whose packets are being read is far ahead of its receivers.
+    /// Pauses the publisher whose packets are being read, because it is far ahead of its receivers.
     private func holdReader(_ lane: FanOutQueue) {
         guard let reading = input.reading else { return }
         let session = sessions[pointer: reading]
@@ -112,12 +116,14 @@ extension Worker {
         if !lane.held.contains(publisher) { lane.held.append(publisher) }
     }
 
-    /// The message that was taken in last is acknowledged after its last receiver.
+    /// Sets how the most recently queued message is acknowledged after it reaches its last
+    /// receiver.
     func endNewestFanOut(_ end: FanOutEnd) { fanOuts.newest?.end = end }
 
     // MARK: Slices
 
-    /// One slice of each lane whose turn it is. True if there is more.
+    /// Delivers one slice, shared among the fan-out queues in round-robin order. Returns true if
+    /// work remains.
     func advanceFanOuts() -> Bool {
         guard !fanOuts.isEmpty else { return false }
         var left = options.fanOut.slice
@@ -132,7 +138,8 @@ extension Worker {
         return !fanOuts.isEmpty
     }
 
-    /// Takes the train of a lane to its next receivers; how many those were.
+    /// Delivers the current batch of a fan-out queue to its next receivers. Returns the number of
+    /// those receivers.
     @discardableResult
     private func advance(_ lane: FanOutQueue, upTo most: Int) -> Int {
         lane.formTrain(
@@ -207,7 +214,7 @@ extension Worker {
         deliver(&message, delivery, to: subscriber.session)
     }
 
-    /// Whether the receiver is still the session that it was, and still subscribes.
+    /// Whether the receiver is still the same session and is still subscribed.
     private func isThere(
         _ position: Int, _ receivers: FanOutReceivers, _ mayHaveLeft: Bool
     ) -> Bool {
@@ -224,13 +231,14 @@ extension Worker {
 
     // MARK: Between workers
 
-    /// A delivery of another worker that is acknowledged out of its order: what came before it is
-    /// acknowledged first, because the sender counts.
+    /// Defers the acknowledgement of another worker's delivery, so that it can be sent out of
+    /// order. Earlier deliveries are acknowledged first, because the sender matches
+    /// acknowledgements by counting.
     ///
     /// ```
-    ///  deliveryDeferred:  number u32: the next delivery that waits for an acknowledgement gets it
-    ///                     by this number
-    ///  deliveryFinished:  number u32
+    ///   deliveryDeferred:  number u32: the oldest unacknowledged delivery will be
+    ///                      acknowledged by this number
+    ///   deliveryFinished:  number u32
     /// ```
     func deferResponse(to sender: WorkerAddress) -> FanOutEnd {
         if let count = awaited.takeReceived(from: sender) {
@@ -266,17 +274,17 @@ extension Worker {
     }
 }
 
-/// What becomes of a message for sessions of this worker.
+/// How a message for sessions of this worker is handled.
 enum FanOutVerdict {
-    /// It is for them to get it at once.
+    /// The message is delivered immediately.
     case now
-    /// It was taken in and reaches them in slices.
+    /// The message was queued and is delivered in slices.
     case later
-    /// There was no room for it.
+    /// The message was dropped because the fan-out queues are full.
     case dropped
 }
 
-/// A delivery that another worker acknowledges by number.
+/// A delivery that another worker acknowledges by number, out of order.
 struct DeferredDelivery: Hashable {
     var address: WorkerAddress
     var number: UInt32

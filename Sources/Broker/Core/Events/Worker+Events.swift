@@ -4,12 +4,12 @@ import Inbox
 import MQTT
 import Policy
 
-/// Events: those of every message, which are counted always and built only for tenants that are
-/// being debugged, and those of a session's life.
+/// Per-message events and session life cycle events. Per-message events are always counted, but
+/// their records are built only for tenants in debug mode.
 extension Worker {
     // MARK: Messages
 
-    /// A message was written to its receiver.
+    /// Records that a message was written to its receiver.
     @inline(__always)
     func recordPushed(
         _ message: borrowing Message, _ options: Delivery,
@@ -44,7 +44,7 @@ extension Worker {
         }
     }
 
-    /// Builds an event that was counted already.
+    /// Builds the record of an event that has already been counted.
     private func describe(
         _ kind: EventKind, _ session: UnsafeMutablePointer<Session>, _ event: () -> Event
     ) {
@@ -62,7 +62,7 @@ extension Worker {
         }
     }
 
-    /// The client has a QoS 1 or 2 message, or has refused it.
+    /// Records that the client has confirmed or rejected a QoS 1 or 2 message.
     func recordConfirmed(
         _ type: PacketType, _ packetID: UInt16, isRefused: Bool,
         _ session: UnsafeMutablePointer<Session>
@@ -78,14 +78,14 @@ extension Worker {
         }
     }
 
-    /// PUBREC came.
+    /// Records that a PUBREC was received.
     func recordReceived(_ packetID: UInt16, _ session: UnsafeMutablePointer<Session>) {
         events.count(.qos2Received, session.pointee.tenant)
         guard tenants.isAnyDebugged else { return }
         describe(.qos2Received, session) { .push(.qos2Received(packetID: Int(packetID))) }
     }
 
-    /// A message has its receivers.
+    /// Records that a message's receivers have been determined.
     @inline(__always)
     func recordDisted(_ message: borrowing Message, _ plan: RoutePlan) {
         if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
@@ -102,7 +102,8 @@ extension Worker {
         }
     }
 
-    /// A group of receivers has a message: sessions of this worker, or inboxes of one range.
+    /// Records that a receiver group has a message. A receiver group is the sessions of this worker
+    /// or the inboxes of one range.
     @inline(__always)
     func recordDelivered(_ tenant: TenantSlot, _ count: Int) {
         events.count(.delivered, tenant)
@@ -116,7 +117,8 @@ extension Worker {
         }
     }
 
-    /// Why a publish failed with `code` after it had passed the checks of its connection.
+    /// The cause of a publish that failed with `code` after it had passed the checks of its
+    /// connection.
     func publishFailureCause(_ code: ReasonCode) -> EventCause {
         guard code == .quotaExceeded else {
             return overload.pressure == .over ? .shortOfMemory : DropReason.storeError.cause
@@ -128,13 +130,13 @@ extension Worker {
             "TotalRetainMessageSpaceBytes")
     }
 
-    /// A negative PUBACK or PUBREC has left.
+    /// Records that a negative PUBACK or PUBREC was sent.
     @inline(never)
     private func recordRefused(
         _ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>
     ) {
         let code = entry.reasonCode
-        // `refusePublish` has logged these, with their topic.
+        // `refusePublish` has already logged these codes, together with the topic.
         let isLogged = [.notAuthorized, .topicNameInvalid, .payloadFormatInvalid].contains(code)
         let cause =
             code == .packetIdentifierInUse
@@ -144,8 +146,8 @@ extension Worker {
         }
     }
 
-    /// Remembers what a publish was about until its acknowledgement leaves; only for tenants that
-    /// are debugged, at most the receive maximum.
+    /// Remembers the topic and size of a publish until it is acknowledged. Applies only to tenants
+    /// in debug mode. The receive maximum bounds the number of entries.
     func recordOpened(
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
         _ session: UnsafeMutablePointer<Session>
@@ -157,7 +159,7 @@ extension Worker {
         )
     }
 
-    /// PUBACK or PUBREC has left.
+    /// Records that a PUBACK or PUBREC was sent.
     @inline(__always)
     func recordAcknowledged(
         _ entry: InboundWindow.Entry, _ session: UnsafeMutablePointer<Session>
@@ -186,8 +188,9 @@ extension Worker {
         }
     }
 
-    /// One of the receiver's filters that match a topic, as it was subscribed to; empty where the
-    /// filters are known to an inbox alone. Searched, so only for events that are wanted.
+    /// Returns one of the receiver's filters that matches the topic, as the client subscribed to
+    /// it. Returns an empty string if only the inbox knows the filters. This is a linear search, so
+    /// call it only for events that a sink wants.
     func matchedFilter(
         _ topic: UnsafeRawBufferPointer, _ session: UnsafeMutablePointer<Session>
     ) -> String {
@@ -204,7 +207,7 @@ extension Worker {
         return ""
     }
 
-    // MARK: The life of a session
+    // MARK: Session life cycle
 
     func recordStarted(_ session: UnsafeMutablePointer<Session>) {
         let isStored = session.pointee.windows.isStored
@@ -213,7 +216,8 @@ extension Worker {
         }
     }
 
-    /// A live connection ends: what is lost with it is counted and told.
+    /// Called when an established connection ends. Counts and reports everything that is lost with
+    /// it.
     func recordLeaving(_ session: UnsafeMutablePointer<Session>) {
         dropAcknowledgements(session)
         guard !session.pointee.windows.isStored else { return }
@@ -235,7 +239,7 @@ extension Worker {
         }
     }
 
-    /// Publishes of the client whose PUBACK or PUBREC will never leave.
+    /// Reports the client's publishes whose PUBACK or PUBREC will never be sent.
     private func dropAcknowledgements(_ session: UnsafeMutablePointer<Session>) {
         for position in 0..<session.pointee.windows.inbound.waitingCount {
             let entry = session.pointee.windows.inbound.waiting(at: position)
@@ -253,11 +257,11 @@ extension Worker {
         }
     }
 
-    /// Messages of a transient session that were sent, and of which nobody will learn whether they
-    /// arrived.
+    /// Reports the messages that were sent to a transient session and whose receipt will never be
+    /// confirmed.
     private func reportUnconfirmed(_ session: UnsafeMutablePointer<Session>) {
         let open = session.pointee.windows.outbound.base..<session.pointee.windows.outbound.next
-        // A client that has sent a normal DISCONNECT has decided to go without them.
+        // A client that sent a normal DISCONNECT has chosen to abandon these messages.
         let isRoutine = session.pointee.flags.contains(.willDiscarded)
         for sequence in open {
             let packetID = Int(OutboundWindow.packetID(of: sequence))
@@ -281,7 +285,7 @@ extension Worker {
 
     // MARK: Slow clients
 
-    /// A client does not take what it is sent: told once, until it has caught up.
+    /// Reports a slow consumer. The report is not repeated until the client has caught up.
     func recordSlow(_ session: UnsafeMutablePointer<Session>) {
         guard !session.pointee.flags.contains(.slow) else { return }
         session.pointee.flags.insert(.slow)
@@ -292,7 +296,8 @@ extension Worker {
         }
     }
 
-    /// One message of a full queue was dropped; the sum is told at the end of the turn.
+    /// Counts one message dropped because of a full queue. The total is reported at the end of the
+    /// turn.
     func recordOverflow(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, isOldest: Bool
     ) {
@@ -307,7 +312,7 @@ extension Worker {
                 guard let cold = session.pointee.cold else { return }
                 let (count, isOldest) = cold.overflow
                 cold.overflow = (0, false)
-                // `drop` has logged each of these messages.
+                // `drop` has already logged each of these messages.
                 report(.overflowed, session, isRoutine: true) {
                     .session(.overflowed(isOldest: isOldest, dropCount: count))
                 }
@@ -315,7 +320,7 @@ extension Worker {
         }
     }
 
-    /// The client's socket takes nothing more for now.
+    /// Records that the client's socket accepts no more output for now.
     func recordStalled(_ session: UnsafeMutablePointer<Session>) {
         session.pointee.flags.insert(.outputFull)
         let bytes = output.unsentCount(session)
@@ -329,14 +334,15 @@ extension Worker {
         }
     }
 
-    /// Room above the usual output limits: one large message does not make a client a slow one.
+    /// Extra bytes allowed above the usual output limits, so that one large message does not make a
+    /// client a slow consumer.
     func outputAllowance(_ session: UnsafeMutablePointer<Session>) -> Int {
         Int(session.pointee.cold?.outputAllowance ?? 0)
     }
 
     // MARK: Routes
 
-    /// The outcome of one filter of a SUBSCRIBE or UNSUBSCRIBE.
+    /// Reports the outcome of one filter of a SUBSCRIBE or UNSUBSCRIBE.
     func reportRoute(
         _ task: SubscribeTask, _ position: Int, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -360,9 +366,9 @@ extension Worker {
         }
     }
 
-    // MARK: The node
+    // MARK: Node events
 
-    /// Settings that were changed; told by one worker of the node.
+    /// Reports changed tenant settings. Only the first worker of the node does this.
     func reportChangedSettings() {
         guard address.worker == WorkerIndex(0) else { return }
         for change in tenants.takeSettingChanges() {
@@ -377,7 +383,7 @@ extension Worker {
 }
 
 extension QoS {
-    /// The event of a message with this QoS that was written to its receiver.
+    /// The event kind for a message with this QoS that was written to its receiver.
     @inline(__always)
     var pushed: EventKind {
         switch self {

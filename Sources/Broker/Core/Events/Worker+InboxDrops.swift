@@ -2,9 +2,10 @@ import Base
 import Inbox
 import Policy
 
-/// What inboxes dropped, by their word: counted and told here.
+/// Counts and logs the message drops that inboxes report.
 extension Worker {
-    /// An inbox dropped queued messages by its bounds: counted by tenant and reason.
+    /// Handles an inbox's report that it has dropped queued messages. Counts them by tenant and
+    /// reason.
     func receiveDropped(_ body: RawSpan) {
         guard let dropped = body.withUnsafeBytes({ InboxDroppedMessage.decode($0) }),
             let name = dropped.session.tenant.withRawSpan({ TenantName(bytes: $0) }),
@@ -47,7 +48,8 @@ extension Worker {
         }
     }
 
-    /// Reports an event of the session, and with `reason` its dropped messages if there are any.
+    /// Reports a session event. If `reason` is set, also counts the dropped messages, if there are
+    /// any.
     private func report(
         _ sessionEvent: SessionEvent, _ dropped: InboxDroppedMessage, _ tenant: TenantSlot,
         dropping reason: DropReason?, because cause: EventCause? = nil

@@ -2,12 +2,12 @@ import Base
 import MQTT
 import Policy
 
-/// Builds event records: who is concerned, why, and under which limit.
+/// Builds event records: the client concerned, the cause, and the limit that applied.
 extension Worker {
-    /// Events and drops of this worker so far, by tenant.
+    /// This worker's event and drop counts so far, by tenant.
     package var eventTotals: EventTotals { events.totals(of: tenants) }
 
-    /// Counts an event of a session and builds it if a sink wants it.
+    /// Counts an event of a session, and builds its record if a sink wants it.
     @inline(__always)
     func report(
         _ kind: EventKind, _ session: UnsafeMutablePointer<Session>,
@@ -34,7 +34,7 @@ extension Worker {
             clientID: String(decoding: session.pointee.clientID, as: UTF8.self),
             peer: PeerName.text(session.pointee.peerAddress, session.pointee.peerPort))
         subject.listener = port.listenerName(session.pointee.listener)
-        // A client that has not been admitted has only the names that it claims.
+        // Before a client is admitted, only the unverified names from its CONNECT are known.
         if subject.clientID.isEmpty, let cold = session.pointee.cold {
             subject.clientID = String(decoding: cold.connect?.clientID ?? [], as: UTF8.self)
             subject.user = String(decoding: cold.connect?.username ?? [], as: UTF8.self)
@@ -68,13 +68,14 @@ extension Worker {
         return record
     }
 
-    /// A session's name in events.
+    /// The identifier of a session in events: `user/clientID`.
     func sessionID(_ session: UnsafeMutablePointer<Session>) -> String {
         String(decoding: session.pointee.principal, as: UTF8.self) + "/"
             + String(decoding: session.pointee.clientID, as: UTF8.self)
     }
 
-    /// The events of this turn, each with its explanation and the values of the options it names.
+    /// Returns this turn's events, each with its cause and the values of the options that the cause
+    /// names.
     package func takeEvents() -> [EventRecord] { events.takeRecords(limits, tenants) }
 
 }

@@ -1,18 +1,18 @@
 import Base
 
-/// What a node is about to run on, as read at start. What could not be read is nil.
+/// The resources of the host, read at startup. A value that could not be read is nil.
 package struct HostResources: Equatable, Sendable {
-    /// Files and sockets that the process may have open, after raising what may be raised.
+    /// The process's limit on open files and sockets, after raising it as far as permitted.
     package var descriptorLimit: UInt64
-    /// The kernel's bound for a listener's queue (net.core.somaxconn).
+    /// The kernel's limit on a listener's backlog (net.core.somaxconn).
     package var listenQueueMax: Int?
-    /// Bytes that all TCP sockets of the machine may hold (the last of net.ipv4.tcp_mem).
+    /// The bytes that all TCP sockets on the host may use (the last value of net.ipv4.tcp_mem).
     package var socketMemory: UInt64?
-    /// Bytes of the machine, or of the control group if that has fewer.
+    /// The host's memory in bytes, or the control group's limit if that is lower.
     package var memory: UInt64?
-    /// Bytes free where the data directory lies.
+    /// The free bytes on the file system of the data directory.
     package var diskFree: UInt64?
-    /// What the kernel reads the time from.
+    /// The kernel's clock source.
     package var clockSource: String?
     package var wallTime: WallTime
 

@@ -1,10 +1,10 @@
 import Base
 import Policy
 
-/// What one listener admits; 0 is no limit.
+/// The connection limits of one listener. 0 means no limit.
 package struct ListenerLimits: Equatable, Sendable {
     package var connections = 0
-    /// New connections per second: the listener pauses above it.
+    /// New connections per second. Above this rate the listener pauses accepting.
     package var connectRate = 0
     package var connectionsPerAddress = 0
     package var connectRatePerAddress = 0
@@ -19,17 +19,17 @@ package struct ListenerLimits: Equatable, Sendable {
     }
 }
 
-/// Who comes in by one listener, counted for all loops together.
+/// Enforces one listener's connection limits. Shared by all loops.
 ///
-/// A connection counts from the moment its address is known until its descriptor is free again.
-/// The table of addresses exists only where they have a limit.
+/// A connection counts from the moment its address is known until its descriptor is closed. The
+/// address table exists only if a per-address limit is set.
 package final class ListenerGate: Sendable {
-    /// What a new connection is told.
+    /// The admission decision for a new connection.
     package enum Verdict: Sendable {
         case admitted
-        /// Counted, but to be refused once it says CONNECT.
+        /// The connection is counted, but must be rejected when it sends CONNECT.
         case tooFast
-        /// Not counted; closed at once.
+        /// The connection is not counted and is closed immediately.
         case listenerFull
         case addressFull
     }
@@ -45,11 +45,11 @@ package final class ListenerGate: Sendable {
         addresses = counts ? SharedAddressTable(seed: seed) : nil
     }
 
-    /// Whether a caller must say at `leave` whose the connection was.
+    /// Whether the caller must pass the connection's peer address to `leave`.
     package var countsAddresses: Bool { addresses != nil }
     package var connections: Int { Int(count.load(0)) }
 
-    /// Clients of Unix sockets have no address.
+    /// Decides whether to admit a new connection. `peer` is nil for Unix socket clients.
     package func enter(_ peer: IPAddress?, now: Instant) -> Verdict {
         let before = count.add(0, 1)
         if limits.connections > 0, before >= UInt64(limits.connections) {
@@ -74,7 +74,7 @@ package final class ListenerGate: Sendable {
         if let addresses, let peer { addresses.disconnect(peer) }
     }
 
-    /// A connection has come: how long no other may, for the sake of the rate.
+    /// Counts a new connection against the connect rate. Returns how long to pause accepting.
     package func pauseAfterConnect(now: Instant) -> Duration {
         connects.force(1, TokenRate(perSecond: limits.connectRate), now: now)
     }

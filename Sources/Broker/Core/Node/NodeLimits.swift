@@ -1,35 +1,39 @@
 import Base
 import Policy
 
-/// What the whole node admits, as the configuration says now; 0 is no limit where one may be off.
+/// The node-wide limits from the current configuration. For limits that can be disabled, 0 means no
+/// limit.
 package struct NodeLimits: Equatable, Sendable {
-    /// Clients: connections behind a CONNECT that was let in.
+    /// The maximum number of clients, that is, connections whose CONNECT was accepted.
     package var connections = 0
-    /// Connections that may have a descriptor, clients or not yet.
+    /// The number of descriptors available for connections, including those that are not clients
+    /// yet.
     package var descriptors = Int.max
     /// New connections per second.
     package var connectRate = 0
-    /// Bytes of the process; 0 only where the machine does not say what it has.
+    /// The process's memory limit in bytes. It is 0 only if the host does not report its memory
+    /// size.
     package var memory = 0
-    /// Share of `memory`, in per cent, from which clients feel it.
+    /// The percentage of `memory` from which memory pressure affects clients.
     package var memoryHighPercent = 80
-    /// Length of a turn from which the loop is late. Longer here than in the configuration: who
-    /// does not ask for it is not to be refused on a machine that stands still for a second.
+    /// The turn duration from which a loop counts as late. This default is longer than the
+    /// configuration's, so that a caller that has not set the limit sees no rejections when the
+    /// host stalls for a second.
     package var loopLag = Duration.seconds(60)
-    /// Bytes of the largest CONNECT.
+    /// The maximum size of a CONNECT packet in bytes.
     package var bytesBeforeConnect = 131_072
-    /// Free bytes on the disk that stored messages must leave.
+    /// The disk space in bytes that stored messages must leave free.
     package var diskReserve = 0
     /// Budget in bytes for the messages queued for persistent sessions and shared groups; nil if
     /// the node derives it from its disk or memory.
     package var queuedBytesMax: Int?
-    /// Clients of the node told to leave per second when it stops.
+    /// The number of clients disconnected per second when the node stops.
     package var disconnectRate = 5_000
 
     package init() {}
 
-    /// `memory`: what there is, for when the configuration leaves it to the node.
-    /// `descriptorLimit`: files and sockets that the process may have open.
+    /// `memory` is the available memory, used if the configuration sets no limit. `descriptorLimit`
+    /// is the process's limit on open files and sockets.
     package init(
         _ configuration: Configuration, memory available: Int?, descriptorLimit: UInt64
     ) {
@@ -46,23 +50,24 @@ package struct NodeLimits: Equatable, Sendable {
         disconnectRate = configuration.shutdown.disconnectRate
     }
 
-    /// Connections of the node from which new ones are closed right after accept: what has not
-    /// sent its CONNECT yet may exceed the limit by an eighth.
+    /// The connection count from which new connections are closed right after accept. Connections
+    /// that have not sent CONNECT yet may exceed the client limit by an eighth.
     package var acceptedMax: Int {
         min(descriptors, connections == 0 ? .max : connections + connections / 8 + 64)
     }
 
-    /// Descriptors that clients leave to the store, its log, links and HTTP: a node that cannot
-    /// open the next file of its log ends.
+    /// The descriptors reserved for the store, its log, links and HTTP. A node that cannot open its
+    /// next log file exits.
     package static let descriptorReserve = 1_024
 
-    /// What a limit of the process leaves for clients: at least half of it.
+    /// The descriptors available to clients under the process limit `limit`: at least half of it.
     package static func descriptors(of limit: UInt64) -> Int {
         let limit = Int(clamping: limit)
         return limit - min(descriptorReserve, limit / 2)
     }
 
-    /// In bursts of a tenth of a second, so that clients do not come back in one wave.
+    /// The disconnect rate, with a burst of a tenth of a second so that clients do not all
+    /// reconnect at once.
     var drainRate: TokenRate {
         TokenRate(perSecond: disconnectRate, burst: disconnectRate / 10)
     }

@@ -1,18 +1,20 @@
 import Base
 import Policy
 
-/// How short of memory the node is.
+/// The node's memory pressure level.
 package enum MemoryPressure: UInt64, Comparable, Sendable {
     case none
-    /// Above the configured share: new clients are refused, publishers slowed.
+    /// Usage is above the configured percentage: new clients are rejected and publishers are
+    /// slowed.
     case high
-    /// Above all of it: publishes are refused, and who does not read is disconnected.
+    /// Usage is above the limit: publishes are rejected, and clients that do not read are
+    /// disconnected.
     case over
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 
-    /// What `used` bytes mean under the limits. A pressure that holds ends a twentieth below
-    /// where it began, so that it does not come and go with each message.
+    /// The pressure level for `used` bytes. A level ends only when usage falls a twentieth of the
+    /// limit below its threshold, so that it does not flap with each message.
     package static func of(_ used: Int, _ limits: NodeLimits, before: Self) -> Self {
         guard limits.memory > 0 else { return .none }
         let high = limits.memory / 100 * limits.memoryHighPercent
@@ -24,8 +26,8 @@ package enum MemoryPressure: UInt64, Comparable, Sendable {
     }
 }
 
-/// What all loops of a node use together: clients, new connections, memory. Atomic numbers, read
-/// and changed once per connection or turn.
+/// The resource use that all loops of a node share: clients, new connections and memory. The values
+/// are atomics, accessed once per connection or turn.
 package final class NodeLoad: Sendable {
     private enum Cell: Int, CaseIterable {
         case accepted
@@ -42,14 +44,15 @@ package final class NodeLoad: Sendable {
     private let cells = AtomicCells(count: Cell.allCases.count)
     private let connects = SharedBucket()
     let leavers = SharedBucket()
-    /// Shared by the `LargePacketGate` of every loop: bytes reserved, and connections that wait.
+    /// Shared by the `LargePacketGate` of every loop: the bytes reserved, and the number of waiting
+    /// connections.
     let largePacketCells = AtomicCells(count: 2)
 
     package init() {}
 
     // MARK: Connections
 
-    /// Counts a connection; false if it is one too many.
+    /// Counts a new connection. Returns false if it exceeds the limit.
     package func accept(_ limits: NodeLimits) -> Bool {
         let before = cells.add(Cell.accepted.rawValue, 1)
         guard before >= UInt64(limits.acceptedMax) else { return true }
@@ -59,12 +62,12 @@ package final class NodeLoad: Sendable {
 
     package func leave() { cells.subtract(Cell.accepted.rawValue, 1) }
 
-    /// A connection has come: how long no other may, for the sake of the rate.
+    /// Counts a new connection against the connect rate. Returns how long to pause accepting.
     package func pauseAfterConnect(_ limits: NodeLimits, now: Instant) -> Duration {
         connects.force(1, TokenRate(perSecond: limits.connectRate), now: now)
     }
 
-    /// A client wants in: false if there are as many as there may be.
+    /// Counts a new client. Returns false if the node's client limit is reached.
     func takeSeat(_ limits: NodeLimits) -> Bool {
         let before = cells.add(Cell.clients.rawValue, 1)
         guard limits.connections > 0, before >= UInt64(limits.connections) else { return true }
@@ -74,26 +77,29 @@ package final class NodeLoad: Sendable {
 
     func giveBackSeat() { cells.subtract(Cell.clients.rawValue, 1) }
 
-    /// Clients of the node, and connections with those that are none yet or are ending.
+    /// The number of clients on the node. `connections` also includes connections that are not
+    /// clients yet or are closing.
     package var clients: Int { Int(cells.load(Cell.clients.rawValue)) }
     package var connections: Int { Int(cells.load(Cell.accepted.rawValue)) }
 
     // MARK: Disk
 
-    /// Whether nothing more may be stored for clients that are away: here, or by so many others
-    /// that ranges could lose their majorities.
+    /// Whether the node must stop storing messages for offline clients. True if its own disk is
+    /// full, or if so many other nodes' disks are full that ranges could lose their quorums.
     package var isDiskFull: Bool { isOwnDiskFull || cells.load(Cell.othersFull.rawValue) != 0 }
 
-    /// What was measured here, and what the others are told: they must not hear their own news.
+    /// Whether this node's own disk is full. Only this value is reported to other nodes, so that
+    /// their own state is not echoed back to them.
     package var isOwnDiskFull: Bool { cells.load(Cell.diskFull.rawValue) != 0 }
 
-    /// Whether so many other disks are full that it matters here: `PeerDirectory.haveFullDisks`.
+    /// Records whether enough other nodes' disks are full to affect this node. See
+    /// `PeerDirectory.haveFullDisks`.
     package func recordOthers(areFull: Bool) {
         cells.publish(Cell.othersFull.rawValue, areFull ? 1 : 0)
     }
 
-    /// Takes a measurement of free space. Returns whether the disk was full before. What holds ends
-    /// an eighth above where it began.
+    /// Records a measurement of free space and returns whether the disk was full before. A full
+    /// disk counts as full until free space is an eighth above the reserve.
     package func measuredDisk(free: UInt64, _ limits: NodeLimits) -> Bool {
         let before = isOwnDiskFull
         let reserve = UInt64(limits.diskReserve)
@@ -104,23 +110,24 @@ package final class NodeLoad: Sendable {
 
     // MARK: Queued messages
 
-    /// A queue may hold this many times the room that is left.
+    /// A queue may hold this many times the remaining room.
     private static let backlogFactor = 4
 
-    /// Takes a measurement of the data disk.
+    /// Records a measurement of the data disk.
     package func recordDiskSpace(_ space: Directory.Space) {
         cells.publish(Cell.diskFree.rawValue, space.available)
         cells.publish(Cell.diskTotal.rawValue, space.total)
     }
 
-    /// The queues of persistent sessions and groups have grown, or shrunk, by so many bytes.
+    /// Records that the queues of persistent sessions and groups have grown by `change` bytes,
+    /// which may be negative.
     package func addQueuedBytes(_ change: Int) {
         if change != 0 {
             _ = cells.add(Cell.queuedBytes.rawValue, UInt64(truncatingIfNeeded: change))
         }
     }
 
-    /// The largest backlog that may still grow.
+    /// The size in bytes up to which a backlog may still grow.
     ///
     /// It is proportional to the room left in the budget and above the disk's reserve. As room runs
     /// out, the largest backlogs stop growing first, and their sum stays below the budget.
@@ -137,20 +144,21 @@ package final class NodeLoad: Sendable {
 
     // MARK: Memory
 
-    /// What the kernel holds for a connection that is idle, and counts to the control group: TCP
-    /// socket 2368 bytes, inode 832, file and name 192 each (/proc/slabinfo), the poller's part.
+    /// The kernel memory of an idle connection, which is charged to the control group. It consists
+    /// of the TCP socket (2368 bytes), the inode (832), the file and its name (192 each), all from
+    /// /proc/slabinfo, and the poller's entry.
     package static let kernelBytesPerConnection = 4_096
 
-    /// The kernel's share of what the node uses.
+    /// The kernel's share of the node's memory use.
     package var kernelBytes: Int { connections * Self.kernelBytesPerConnection }
 
-    /// What the last measurement found.
+    /// The memory use in bytes at the last measurement.
     package var memory: Int { Int(cells.load(Cell.memory.rawValue)) }
     package var pressure: MemoryPressure {
         MemoryPressure(rawValue: cells.load(Cell.pressure.rawValue)) ?? .none
     }
 
-    /// Takes a measurement. Returns the pressure before.
+    /// Records a measurement of memory use and returns the previous pressure level.
     package func measured(_ used: Int, _ limits: NodeLimits) -> MemoryPressure {
         let before = pressure
         cells.publish(Cell.memory.rawValue, UInt64(max(0, used)))

@@ -1,15 +1,16 @@
 import Base
 import Policy
 
-/// What of a machine will hurt a node, with what to change: said at start, never a reason to
-/// refuse it.
+/// Checks the host for settings that will harm a node, and says what to change. Findings are
+/// reported at startup and never prevent it.
 package enum Preflight {
-    /// With fewer, the default limits of a shell or a container were not thought about.
+    /// A lower descriptor limit suggests that the default of a shell or container was left
+    /// unchanged.
     package static let descriptorsUsual = 65_536
     package static let memoryMin: UInt64 = 256 << 20
     package static let socketMemoryMin: UInt64 = 64 << 20
     package static let diskFreeMin: UInt64 = 1 << 30
-    /// The start of 2026: no clock of a machine that this runs on is earlier.
+    /// The start of 2026. A host clock that shows an earlier time is wrong.
     package static let wallTimeMin = WallTime(milliseconds: 1_767_225_600_000)
 
     /// One sentence for each thing that should be changed.

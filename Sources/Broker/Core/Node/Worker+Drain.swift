@@ -1,13 +1,14 @@
 import Base
 import Policy
 
-/// The slow end of a node that stops: every connection in good order, at the node's rate, and
-/// clients that understand it on their way to another node.
+/// Graceful shutdown of a node. Closes every connection in an orderly way at the node's drain rate,
+/// and redirects clients that support redirection to another node.
 ///
-/// A node that an operator has drained (`NodeRegistry.Node.isDrained`) does the same, and does not
-/// end.
+/// A node that an operator has drained (`NodeRegistry.Node.isDrained`) does the same but keeps
+/// running.
 extension Worker {
-    /// Ends every connection in good order, at the node's rate: SIGTERM.
+    /// Starts closing every connection in an orderly way, at the node's drain rate. Called on
+    /// SIGTERM.
     package func drain() {
         guard !isDraining else { return }
         draining.beginShutdown(redirectingTo: otherServers())
@@ -17,7 +18,8 @@ extension Worker {
     /// Whether the process is shutting down.
     package var isDraining: Bool { draining.isStopping }
 
-    /// The roster has changed: an operator may have drained this node, or undone that.
+    /// Called when the node registry changes: an operator may have drained this node or returned it
+    /// to service.
     func followDrain() {
         let isWanted = host.isClustered && host.nodeRegistry[address.node]?.isDrained == true
         draining.setOutOfService(isWanted, now: now)
@@ -28,16 +30,17 @@ extension Worker {
         return options.peerDirectory.servers(besides: address.node, drained: Set(drained))
     }
 
-    /// Where else a client is served; nil if it would not understand, or no node says where it is.
+    /// Returns the Server Reference for redirecting a client. Returns nil if the client does not
+    /// use MQTT 5.0 or no other node advertises an address.
     private func serverReference(for session: UnsafeMutablePointer<Session>, turn: Int) -> String? {
         let reference = draining.serverReference(turn: turn, now: now, findServers: otherServers)
         return session.pointee.windows.version == .v5 ? reference : nil
     }
 
-    /// Answers a CONNECT while the node is out of service.
+    /// Rejects or redirects a CONNECT while the node is out of service.
     func turnAway(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let reason = "the node is drained"
-        // Not by its index: refused clients use the same one, one after the other.
+        // Do not rotate by session index: successive rejected clients reuse the same index.
         let turn = Int(metrics.connectsShed & 0xFFFF)
         guard let reference = serverReference(for: session, turn: turn) else {
             return refuseEntry(.serverUnavailable, EventCause(reason), session, index)
@@ -50,14 +53,15 @@ extension Worker {
             .disconnect(.serverRedirected(isPermanent: false, serverReference: reference)))
     }
 
-    /// Ends as many connections as the rate allows now.
+    /// Closes as many connections as the drain rate currently allows.
     func drainSome() {
         while let index = draining.nextSession(in: sessions, overload, now: now) {
             sendAway(sessions[pointer: index], index)
         }
     }
 
-    /// A client is told where else it is served, if nodes say where that is [MQTT5 4.11].
+    /// Disconnects a client, with a Server Reference if other nodes advertise their addresses
+    /// [MQTT5 4.11].
     private func sendAway(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         session.pointee.cold?.isSentAway = true
         guard session.pointee.phase == .live,
@@ -73,7 +77,7 @@ extension Worker {
             serverReference: Array(reference.utf8))
     }
 
-    /// What keeps a draining worker, in words for the log.
+    /// Describes, for the log, what a draining worker is still waiting for.
     package var drainObstacle: String {
         let ranges = client.debtors.prefix(4).map { "\($0.store) range \($0.number)" }
         let groups =
@@ -84,8 +88,8 @@ extension Worker {
             + groups
     }
 
-    /// Draining, and every connection has ended, nothing is waited for, and what members of shared
-    /// groups left unacknowledged is in the groups' inboxes.
+    /// Whether draining is complete: every connection has closed, no operation is pending, and the
+    /// messages that members of shared groups left unacknowledged are back in the groups' inboxes.
     package var isDrained: Bool {
         isDraining && sessions.count == 0 && operations.count == 0 && groupReturns.isEmpty
     }

@@ -3,42 +3,45 @@ import Dist
 import MQTT
 import Policy
 
-/// What a worker does when the node has too much to do: memory, loop lag, number of clients.
+/// Overload protection: how a worker reacts to memory pressure, loop lag and the connection limit.
 ///
 /// ```
-///  memory high   new clients refused, publishers read ten times a second
-///  memory over   besides: QoS 0 dropped, QoS 1 and 2 refused, who does not read disconnected
-///  loop late     new clients refused, QoS 0 dropped
+///   memory high   new clients rejected, publishers read ten times a second
+///   memory over   also: QoS 0 dropped, QoS 1 and 2 rejected, slow readers disconnected
+///   loop late     new clients rejected, QoS 0 dropped
 /// ```
-/// While none of it holds, a publish costs one look at `isShedding`.
+/// Without overload, the cost for a publish is one check of `isShedding`.
 extension Worker {
     // MARK: State
 
-    /// The last turn took so many nanoseconds.
+    /// Records that the last turn took `length` nanoseconds.
     package func recordTurn(_ length: UInt64) {
         guard overload.isTooLong(turn: length) else { return }
         metrics.lateTurns &+= 1
         if let event = overload.recordLateTurn(length, now: now) { report(event) }
     }
 
-    /// A measurement of the node's memory, on the one loop that takes it.
+    /// Records a measurement of the node's memory use. Called only on the loop that takes the
+    /// measurement.
     package func recordMemory(_ used: Int) {
         if let event = overload.recordMemory(used) { report(event) }
     }
 
-    /// Free space on the disk that keeps the node's data.
+    /// Records the free space on the disk that holds the node's data.
     package func recordDisk(free: UInt64) {
         if let event = overload.recordDisk(free: free) { report(event) }
     }
 
-    /// A message that would be stored while the disk has no room to spare. True if it was refused,
-    /// before anything was done with it. Where nobody can be told, stored sessions go without it.
+    /// Checks a message that may have to be stored while the disk is full. Returns true if the
+    /// message was rejected, in which case it has had no effect. If no publisher can be notified,
+    /// the message is not rejected, and persistent sessions may miss it.
     func refusesToStore(
         _ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin
     ) -> Bool {
         switch origin {
         case .session, .batch, .admin:
-            // Retained while there was room: too late to refuse it. A deletion can be repeated.
+            // The message was retained while there was still space, so it is too late to reject it.
+            // A deletion can be rejected, because it is safe to repeat.
             if message.retainVersion != 0, !message.payload.isEmpty { return false }
             if plan.stored.isEmpty, !isForGroupInbox(&message, plan) { return false }
             finish(origin, .refused(.quotaExceeded))
@@ -47,17 +50,19 @@ extension Worker {
         }
     }
 
-    /// The last room on the disk is not for QoS 0. What goes to connected sessions only needs none.
+    /// Whether the message is dropped while the disk is full: the remaining space is not used for
+    /// QoS 0. A message that goes only to connected sessions needs no disk space.
     func isSpared(_ message: borrowing Message, _ groups: GroupCount) -> Bool {
         message.qos == .atMostOnce && isLogged(message, groups)
     }
 
-    /// Something that concerns the node.
+    /// Reports an event that concerns the whole node.
     package func report(_ event: NodeEvent) { events.report(event, at: wallTime) }
 
     // MARK: New clients
 
-    /// Whether a CONNECT may go on; refuses it if not. Asked before anything costs.
+    /// Returns whether a CONNECT may proceed, and rejects it otherwise. Called before any expensive
+    /// work.
     func mayEnter(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         if isDraining {
             refuseEntry(.serverUnavailable, EventCause("the node is stopping"), session, index)
@@ -92,7 +97,8 @@ extension Worker {
         return false
     }
 
-    /// Asked once it is known whether there is a stored session.
+    /// Rejects a client without a persistent session under memory pressure. Called once it is known
+    /// whether such a session exists.
     func mayStay(
         _ hasSession: Bool, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -117,7 +123,7 @@ extension Worker {
 
     // MARK: Publishes
 
-    /// Called while `isShedding`. True if the PUBLISH goes no further.
+    /// Called while `isShedding`. Returns true if the PUBLISH was dropped or rejected.
     func shed(
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -158,14 +164,14 @@ extension Worker {
         completePublish(serial, .implementationSpecificError, session, index)
     }
 
-    /// Reads no more of a publisher until the next look at the memory.
+    /// Pauses a publisher's input until the next memory check.
     private func slow(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard !session.pointee.pause.isFor(.memoryPressure) else { return }
         pauseInput(session, for: .memoryPressure)
         overload.slow(ref(session, index), &timers, now: now)
     }
 
-    // MARK: While memory is short
+    // MARK: Under memory pressure
 
     func overloadTimerFired() {
         for publisher in overload.timerFired() {
@@ -175,7 +181,7 @@ extension Worker {
         if overload.pressure != .none { overload.armTimer(&timers, now: now) }
     }
 
-    /// Clients that do not take what was written to them are what can be given up.
+    /// Frees memory by disconnecting clients that do not read their output.
     private func shedSlowReaders() {
         var left = WorkerLimits.shedPerLook
         for index in 0..<sessions.cellCount where left > 0 {

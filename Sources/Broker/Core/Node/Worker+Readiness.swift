@@ -3,18 +3,18 @@ import KV
 
 /// Whether this worker can serve clients, and what it is still waiting for.
 extension Worker {
-    /// Every range that is homed here has a leader, and this node knows all routes.
+    /// Whether every range homed on this worker has a leader and this node knows all routes.
     package var isReady: Bool {
         host.isReady && now < routeLease.expiresAt
             && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
     }
 
-    /// What is missing for that first, in words for the log.
+    /// The first thing that `isReady` is waiting for, as text for the log.
     package var obstacle: String? {
         leaderless.first.map { "a leader of \($0)" } ?? obstacles.first
     }
 
-    /// What is missing beside leaders of ranges, in words for people.
+    /// What `isReady` is waiting for, other than range leaders, as human-readable text.
     package var obstacles: [String] {
         var obstacles: [String] = []
         if isRecovering { obstacles.append("range recovery to finish") }
@@ -23,7 +23,7 @@ extension Worker {
         return obstacles
     }
 
-    /// Ranges that nobody leads, and stores with keys that no range is known for.
+    /// The names of ranges without a leader, and of stores in which some keys have no known range.
     var leaderless: [String] {
         StoreKind.allCases.flatMap { store -> [String] in
             let unled = client.map[store].filter {

@@ -5,83 +5,89 @@ import KV
 import MQTT
 import Policy
 
-/// Something this worker has asked of a range and waits for: what to do with the answer.
+/// A command or query that this worker has sent to a range, with the context needed to handle the
+/// response.
 ///
-/// Kept in the worker's slab under the token that the range client carries. A class reference is
-/// held only on the control path; what belongs to a connection is named by `SessionRef` and found
-/// gone if the connection is.
+/// Stored in the worker's slab under the token that the range client carries. A class reference is
+/// held only on the control path. A connection is identified by a `SessionRef`, which no longer
+/// resolves once the connection has closed.
 enum Operation {
     case claim(SessionRef, SessionName)
     case attach(SessionRef)
     case detach
-    /// A session took leave; its client id is free once the inbox knows.
+    /// Detaches a closed connection from its session. The client id is released once the inbox has
+    /// applied the command.
     case departure(DepartureTask)
-    /// Entries of a stored session's SUBSCRIBE or UNSUBSCRIBE reached its inbox.
+    /// Records entries of a persistent session's SUBSCRIBE or UNSUBSCRIBE in its inbox.
     case storedSubscription(SubscribeTask, [Int], TenantSlot)
-    /// A dist route of one filter of a task holds everywhere, or is gone.
+    /// Adds or removes the dist route for one filter of the task. Completes when the change is in
+    /// effect everywhere.
     case route(SubscribeTask, entry: Int)
-    /// A route is removed after its last session has gone: nobody waits, and it is not to make
-    /// every operation larger.
+    /// Removes a route after its last session has gone. No client waits for the result. The case is
+    /// indirect so that its payload does not enlarge every `Operation`.
     indirect case routeRemoval(FilterTable.Vacated)
-    /// The route changes of an inbox's intents, carried out for a session that may be gone.
+    /// Applies the route changes of an inbox's intents. The session may no longer exist.
     case intentRoute(IntentTask)
     case intentsCompleted(IntentTask)
-    /// Which routes match some topics.
+    /// Queries the routes that match a batch of topics.
     case match(TopicBatch)
-    /// A message for stored sessions of one range.
+    /// Inserts a message into the queues of persistent sessions in one range.
     case insert(InsertTask)
-    /// Acknowledgements of a stored session: the sequences whose PUBREC is committed then, and what
-    /// leaves its queue.
+    /// Commits acknowledgements of a persistent session. `received` lists the sequences whose
+    /// PUBREC this command commits. `FinishedEntries` describes the entries that it removes from
+    /// the queue.
     case acknowledge(SessionRef, received: [UInt64], FinishedEntries)
     case outboxPut(SessionRef, serial: UInt32)
     case outboxDone(OutboxTask)
     case pubrel(SessionRef, packetID: UInt16)
-    /// The end of an exchange that its client has forgotten: nothing is answered.
+    /// Releases a QoS 2 exchange that the client has forgotten. No packet is sent in response.
     case resumedRelease(SessionRef)
-    /// What became of a QoS 2 publish in a session's outbox.
+    /// Queries the outcome of a QoS 2 publish in a session's outbox.
     case outboxOutcome(SessionRef, serial: UInt32)
-    /// How far a queue has been consumed, for delayed acknowledgements and for a group's order.
+    /// Queries how far a queue has been consumed. Used for delayed acknowledgements and to keep a
+    /// shared group's messages in order.
     case queueProgress(StoredQueueDelays)
     case groupProgress(GroupDiversion)
-    /// Whether the queue of a paused publisher delays others.
+    /// Queries whether a paused publisher's own queue is delaying other publishers.
     case ownQueueProgress(SessionRef)
-    /// A command that an inbox leader on this worker wants in its log.
+    /// Proposes a command that an inbox leader on this worker wants appended to its log.
     indirect case leaderCommand(LeaderCommandMessage)
-    /// A query whose answer does not matter.
+    /// A query whose response is ignored.
     case unanswered
-    /// Other bounds of a stored session's queue.
+    /// Changes the limits of a persistent session's queue.
     case limits
     case retain(RetainTask)
     case retainedMatch(ReplayTask)
-    /// A session becomes a member of a shared group, or leaves it.
+    /// Adds a session to a shared group. `groupLeave` removes it.
     case groupJoin(SubscribeTask, entry: Int)
     case groupLeave(GroupMembership)
-    /// A member commits itself to a QoS 2 message.
+    /// Commits a leased QoS 2 message to one member of a shared group.
     case groupTake(GroupLease)
     case groupAcknowledge(GroupMembership, [AcknowledgeCommand.Entry])
-    /// More of a resumed session's subscriptions.
+    /// Fetches the next page of a resumed session's subscriptions.
     case sessionSubscriptions(SessionRef, skip: Int)
-    /// A request of the query door.
+    /// Part of an admin request.
     case admin(AdminTask)
-    /// A change of who belongs to the cluster.
+    /// A change of cluster membership.
     case nodeRegistry(NodeRegistryTask)
 }
 
-/// Whose publish it is, and so who is told its outcome.
+/// The source of a publish, which is notified of its outcome.
 enum PublishOrigin {
-    /// QoS 0, or nobody waits.
+    /// A QoS 0 publish, or any publish whose outcome is not awaited.
     case none
     case session(SessionRef, serial: UInt32)
-    /// Several at once, with serials that follow each other.
+    /// A batch of `count` publishes with consecutive serials.
     case batch(SessionRef, serial: UInt32, count: UInt32)
-    /// An entry of an outbox: its end is committed in the publisher's inbox.
+    /// An outbox entry. Its completion is committed in the publisher's inbox.
     case outbox(OutboxTask)
-    /// A message on its way back to its group.
+    /// A message that is being returned to its shared group.
     case group(GroupReturn)
-    /// A request of the query door, by its ticket.
+    /// An admin request, identified by its ticket.
     case admin(UInt64)
 
-    /// The message is stored already: to pass it on frees as much room as it takes.
+    /// Whether the message is already stored, so that forwarding it frees as much space as it
+    /// takes.
     var isStored: Bool {
         switch self {
         case .outbox, .group: true
@@ -90,15 +96,15 @@ enum PublishOrigin {
     }
 }
 
-/// An entry of an outbox that this worker fans out.
+/// An outbox entry that this worker is fanning out.
 final class OutboxTask {
     let publisher: SessionName
     let source: OutboxSource
-    /// The message, for trying again.
+    /// The message, kept for retries.
     var ready: OutboxReadyMessage?
-    /// A full queue has refused the message.
+    /// Whether a full queue rejected the message.
     var isQueueFull = false
-    /// The publisher's next message starts only when this one has ended.
+    /// Whether the publisher's next message must wait until this one has completed.
     var holdsLane = false
     init(publisher: SessionName, source: OutboxSource) {
         self.publisher = publisher
@@ -106,7 +112,7 @@ final class OutboxTask {
     }
 }
 
-/// The leave of a connection that has gone, until its inbox knows of it.
+/// The detach command of a closed connection, kept until its inbox has applied it.
 final class DepartureTask {
     let owner: OwnerAnnounceMessage
     let command: DetachCommand
@@ -116,18 +122,18 @@ final class DepartureTask {
     }
 }
 
-/// A message on its way into stored sessions of one range.
+/// A message that is being inserted into the queues of persistent sessions in one range.
 final class InsertTask {
     let tracker: TrackerRef?
     let tenant: TenantSlot
     let receivers: ReceiverNames
-    /// The retained message that it replays.
+    /// Set if the insert replays a retained message.
     var replay: ReplayedCopy?
-    /// The lease that it fulfils.
+    /// Set if the insert transfers a leased message from a shared group to a member's inbox.
     var lease: GroupLease?
-    /// What its group gets if the member's session has ended.
+    /// The message to return to the shared group if the member's session has ended.
     var returning: GroupReturn?
-    /// Counts this insert until it is answered.
+    /// The diversion round that counts this insert until its response arrives.
     var diversionRound: GroupDiversion.Round?
     init(tracker: TrackerRef?, tenant: TenantSlot, receivers: ReceiverNames) {
         self.tracker = tracker
@@ -136,17 +142,17 @@ final class InsertTask {
     }
 }
 
-/// A retained message under commitment; it is matched afterwards.
+/// A retained message that is being committed. It is matched against subscriptions afterwards.
 final class RetainTask {
     let record: SharedBlock
     let origin: PublishOrigin
     let queue: RetainQueueKey
     let topicHash: UInt64
     let tenant: TenantSlot
-    /// Counted for it until its range has.
+    /// Tenant quota reserved for the message until its range has accounted for it.
     var reservedTopics = 0
     var reservedBytes = 0
-    /// Of what there is no more: it may only replace.
+    /// The exhausted tenant resource, if any. The message may then only replace an existing one.
     var exhausted: ResourceType?
 
     init(
@@ -169,18 +175,18 @@ final class RetainTask {
     }
 }
 
-/// How a publish ended.
+/// The final result of a publish.
 enum PublishOutcome {
     case success
     case noMatchingSubscribers
-    /// Nothing was done with it.
+    /// The publish was rejected and had no effect.
     case refused(ReasonCode)
-    /// A full queue has refused it. Subscribers with room have it.
+    /// A full queue rejected the message. Subscribers whose queues had room received it.
     case queueFull
-    /// It was proposed and nobody can say what became of it: no acknowledgement may follow.
+    /// The publish was proposed, but its result is unknown. It must not be acknowledged.
     case unknown
 
-    /// What is said in an acknowledgement; `unknown` has none.
+    /// The reason code for the acknowledgement. An `unknown` outcome is never acknowledged.
     var reasonCode: ReasonCode {
         switch self {
         case .success: .success
@@ -192,17 +198,17 @@ enum PublishOutcome {
     }
 }
 
-/// A publish whose groups of receivers have not all answered.
+/// Tracks a publish until all of its receiver groups have responded.
 struct PublishTracker {
     var origin: PublishOrigin
-    /// Groups that are still to answer.
+    /// The number of responses that are still outstanding.
     var remaining: UInt32
-    /// Success, unless a group failed.
+    /// `success`, unless a receiver group has failed.
     var outcome: PublishOutcome
     var generation: UInt32
 }
 
-/// A tracker by slab index and generation.
+/// Identifies a `PublishTracker` by slab index and generation.
 package struct TrackerRef: Equatable, BitwiseCopyable {
     package var index: Int32
     package var generation: UInt32

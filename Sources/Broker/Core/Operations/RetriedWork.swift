@@ -1,37 +1,37 @@
 import Dist
 import Inbox
 
-/// What a range did not take, or was not ready for: tried again a little later.
+/// Work that a range rejected or was not ready for, and that is retried after a short delay.
 enum RetriedWork {
-    // Of shared groups.
+    // Shared groups.
     case returns(GroupReturnQueue)
     case leave(GroupMembership)
     case take(GroupLease)
     case farewell(GroupCreditMessage)
     case transfer(GroupLease, UInt64)
-    /// Once for a member, after as many retries as `pause` says.
+    /// At most one per member. Runs after `pause` retry intervals.
     case refusedTransfers(SessionRef, pause: Int)
     case acknowledge(GroupMembership)
-    /// Filters of a stored session that somebody else is changing.
+    /// Filters of a persistent session that another request is changing.
     case subscription(SubscribeTask, [Int])
-    /// The same for the query door.
+    /// Like `subscription`, for an admin request.
     case storedChange(AdminStoredChange)
     case intents(IntentReadyMessage)
     case routeRemoval(FilterTable.Vacated)
     case departure(DepartureTask)
-    /// Retained messages of a range that did not answer.
+    /// A retained-message replay whose range did not respond.
     case replay(ReplayTask)
-    /// Publishes of a crowded outbox, answered after as many retries as `pause` says.
+    /// A publish into a congested outbox. It is acknowledged after `pause` retry intervals.
     case outboxPut(SessionRef, serial: UInt32, pause: Int)
-    /// Its range is to know that a message of an outbox is fanned out.
+    /// Reports to the outbox's range that a message has been fanned out.
     case outboxDone(OutboxTask)
     /// A queue stalls until this command is committed.
     case leaderCommand(LeaderCommandMessage)
-    /// The roster is to say that others have this node's votes.
+    /// Records in the node registry that other nodes have taken over this node's votes.
     case nodeLeft
 
-    /// Whether it is tried again however much waits: publishers were told that it is safe, or the
-    /// node would never end.
+    /// Whether the work is retried even beyond `retriesMax`. This applies if publishers were told
+    /// that their messages are safe, or if the node could otherwise never stop.
     var isPromised: Bool {
         if case .returns = self { return true }
         if case .nodeLeft = self { return true }

@@ -4,10 +4,10 @@ import KV
 import MQTT
 import Policy
 
-/// Asking ranges and taking their answers.
+/// Sends commands and queries to ranges and handles their responses.
 extension Worker {
-    /// Proposes a command; `operation` is carried out with its result. False if it was refused:
-    /// nothing happened then, and `operation` is forgotten.
+    /// Proposes a command. `operation` is completed with its result. Returns false if the proposal
+    /// was rejected; it then has no effect and `operation` is discarded.
     @discardableResult
     func propose(
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation,
@@ -16,7 +16,8 @@ extension Worker {
         submit(operation) { client.propose(store, key: key, token: $0, now: now, write) }
     }
 
-    /// Proposes a message for stored sessions. `mayExceedLimits`: its publisher will be paused.
+    /// Proposes a message for persistent sessions. `mayExceedLimits` means that its publisher will
+    /// be paused.
     func propose(
         _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false
     ) -> Bool {
@@ -29,7 +30,7 @@ extension Worker {
         }
     }
 
-    /// Asks the range of `key`.
+    /// Sends a query to the range that contains `key`.
     @discardableResult
     func ask(
         _ store: StoreKind, _ key: [UInt8], _ operation: Operation, _ query: [UInt8]
@@ -48,11 +49,11 @@ extension Worker {
         return false
     }
 
-    /// Carries out what the answers of this turn lead to.
+    /// Handles the responses that have arrived in this turn.
     func drainCompletions() {
         while !operations.completions.isEmpty {
-            // An answer's consequences may add completions only through the client's next call,
-            // never to this list.
+            // Handling a response never adds to this list. New completions appear only in the range
+            // client's next call.
             let completions = operations.completions
             completions.forEach { completion, result in
                 complete(operations.take(for: completion), completion, result)
@@ -116,7 +117,8 @@ extension Worker {
         case .intentsCompleted(let task): intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated): if !isDone { removeRouteLater(vacated) }
         case .outboxDone(let task):
-            // What was proposed still reaches its range.
+            // Retry only if the command was not proposed. A proposed command still reaches its
+            // range.
             if completion.status == .unavailable { retryLater(.outboxDone(task)) }
             if isDone, task.isQueueFull {
                 outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
@@ -127,7 +129,7 @@ extension Worker {
 
     private func claimAnswered(_ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?) {
         guard let session = find(ref) else {
-            // The client has gone while it waited: the id is free again.
+            // The client disconnected while it waited, so release the client id.
             if let response, response.status == .ok { release(name, response.ownerEpoch) }
             return
         }
@@ -158,7 +160,7 @@ extension Worker {
         _ completion: Completion, _ status: InboxStatus?,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        // It was refused, or never proposed: there is nothing to detach.
+        // The attach was rejected or never proposed, so there is nothing to detach.
         if completion.status != .unknown { session.pointee.flags.remove(.attached) }
         guard status == .quotaExceeded else {
             connectFailed(session, index, "attach: \(status.map { "\($0)" } ?? "no response")")

@@ -5,7 +5,8 @@ import Inbox
 extension Worker {
     func retryLater(_ work: RetriedWork) { _ = isRetried(work) }
 
-    /// Whether it is tried again: if as much waits as may, it is forgotten.
+    /// Schedules a retry and returns true. If `retriesMax` retries are already pending, drops work
+    /// that is not `isPromised` and returns false.
     func isRetried(_ work: RetriedWork) -> Bool {
         if operations.retryLater(work, &timers, now: now) { return true }
         metrics.retriesLost &+= 1

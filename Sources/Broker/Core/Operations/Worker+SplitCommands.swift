@@ -2,8 +2,8 @@ import Base
 import Inbox
 import KV
 
-/// A range of sessions is cut while messages for several of them are on their way: each part gets
-/// its receivers, and the publisher waits for all parts.
+/// Splits an insert command when its inbox range splits while the command is in flight. Each new
+/// range gets a command with its own receivers, and the publisher waits for all of them.
 extension Worker: CommandSplitter {
     package func cut(
         _ command: RawSpan, token: UInt64?, into parts: [KeyBounds]

@@ -4,7 +4,8 @@ import Inbox
 import KV
 import MQTT
 
-/// One stored session that receives a message, by all of its filters that match.
+/// A persistent session that receives a message, with the options of all its matching filters
+/// merged.
 struct StoredReceiver {
     var clientID: UnsafeRawBufferPointer
     var incarnation: UInt64
@@ -13,10 +14,11 @@ struct StoredReceiver {
     var subscriptionIDs: [UInt32]
 }
 
-/// The stored sessions of a plan, each once: a plan lists a session's filters together.
+/// Iterates over the persistent sessions of a route plan, returning each once. Relies on the plan
+/// listing a session's filters consecutively.
 struct StoredReceivers {
     private let plan: RoutePlan
-    /// Publisher of the message: No Local receivers that are itself are left out.
+    /// The hash of the message's publisher. The publisher's own No Local subscriptions are skipped.
     private let publisherHash: UInt64
     private let tenant: [UInt8]
     private var position = 0
@@ -47,7 +49,7 @@ struct StoredReceivers {
         _ route: PlanStored, _ clientID: UnsafeRawBufferPointer,
         into receiver: inout StoredReceiver?
     ) {
-        // Routes of an older life of the session are on their way out.
+        // Ignore routes of an earlier incarnation of the session; they are being removed.
         if let known = receiver?.incarnation, known != route.incarnation {
             guard known < route.incarnation else { return }
             receiver = nil
@@ -74,14 +76,15 @@ struct StoredReceivers {
     }
 }
 
-/// The insert commands of one message, one per inbox range (more beyond the command's limit).
+/// Builds the insert commands of one message: one per inbox range, or more if a range has more
+/// receivers than one command may hold.
 ///
-/// One for a worker: its commands keep their buffers from message to message.
+/// Each worker has one instance, and the commands' buffers are reused from message to message.
 final class InsertBatches {
-    /// A command in the making.
+    /// An insert command that is being built.
     final class Batch {
         fileprivate(set) var range: RangeID
-        /// The first receiver's: it routes the command.
+        /// The bucket of the first receiver. The command is routed by it.
         fileprivate(set) var bucket: UInt16
         var encoder: InsertEncoder
         var receivers = ReceiverNames()
@@ -97,13 +100,13 @@ final class InsertBatches {
     private var source: OutboxSource?
     private var expiry: UInt32?
     private var terms: InsertTerms?
-    /// Those of this message, then those kept for the next one.
+    /// The batches of the current message, followed by spare ones kept for reuse.
     private var batches: [Batch] = []
     private var openCount = 0
-    /// Whether one of them has grown beyond what is kept.
+    /// Whether a batch has grown too large to keep for reuse.
     private var isLarge = false
 
-    /// Starts with a message; what was made for the one before is forgotten.
+    /// Starts a new message and discards the commands of the previous one.
     func begin(tenant: [UInt8], source: OutboxSource?, expiry: UInt32?, terms: InsertTerms) {
         self.terms = terms
         self.tenant = tenant
@@ -115,7 +118,8 @@ final class InsertBatches {
         isLarge = false
     }
 
-    /// Receivers whose range is not known yet share a command, which will be refused.
+    /// Adds a receiver to its range's command. Receivers whose range is not known yet share one
+    /// command, which will be rejected.
     func add(
         _ receiver: StoredReceiver, _ options: Inbox.DeliveryOptions,
         _ message: borrowing Message, by client: RangeClient
@@ -133,7 +137,7 @@ final class InsertBatches {
         batch.receivers.append(receiver.clientID)
     }
 
-    /// Hands out the finished commands.
+    /// Finishes each command and passes it to `body`.
     func forEach(_ body: (Batch) -> Void) {
         for index in 0..<openCount {
             let batch = batches[index]
@@ -169,11 +173,11 @@ final class InsertBatches {
     }
 }
 
-/// The client ids of a command's receivers, in its order: one allocation for one receiver, two for
-/// thousands.
+/// The client IDs of a command's receivers, in command order. Uses one allocation for a single
+/// receiver and two for any larger number.
 struct ReceiverNames {
     private var bytes: [UInt8] = []
-    /// Where the second and later ones begin.
+    /// The offsets in `bytes` of the second and later client IDs.
     private var starts: [Int32] = []
     private(set) var count = 0
 
@@ -183,7 +187,7 @@ struct ReceiverNames {
         count += 1
     }
 
-    /// Some of them, by their places.
+    /// The client IDs at the given indices.
     func chosen(_ positions: [Int]) -> ReceiverNames {
         var names = ReceiverNames()
         for position in positions { self[position].withUnsafeBytes { names.append($0) } }

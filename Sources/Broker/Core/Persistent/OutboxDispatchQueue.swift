@@ -1,30 +1,32 @@
 import Inbox
 
-/// One source whose messages are fanned out here, one after the other.
+/// The queue of one outbox's messages, which this worker fans out one at a time.
 ///
 /// ```
-///  add ──> queue ──start──> under way ──fannedOut──> unfinished ──> ended, or given up
-///            ^                  │                        │
-///            └───── putBack ────┴────────────────────────┘  refused by a range
+///   add ──> queue ──start──> in flight ──fannedOut──> unfinished ──> completed or abandoned
+///             ^                  │                        │
+///             └───── putBack ────┴────────────────────────┘  rejected by a range
 /// ```
-/// A message that was refused goes back to its place, and nothing begins before it is tried again.
-/// What began meanwhile keeps its turn. Receivers that have had the message drop the repeat.
+/// A rejected message returns to its position in the queue, and no other message starts until it
+/// has been retried. A message that started in the meantime carries on. Receivers that already have
+/// the message drop the duplicate.
 package struct OutboxDispatchQueue {
-    /// Life of the outbox; another one begins anew.
+    /// Identifies this incarnation of the outbox. A new incarnation starts over.
     let origin: UInt64
-    /// Highest sequence that was taken in.
+    /// The highest sequence that was added.
     private(set) var lastSequence: UInt64 = 0
-    /// Taken in and not ended.
+    /// Sequences that were added and have not completed.
     var unfinished: Set<UInt64> = []
-    /// Ended, but not all of its receivers have said that they have it; or given up.
+    /// Sequences that were abandoned, or that completed without confirmation from every receiver.
     var unknown: Set<UInt64> = []
-    /// Ended because a full queue refused them, until the inbox has recorded that.
+    /// Sequences that a full queue rejected. They are kept until the inbox has recorded that
+    /// outcome.
     var queueFull: Set<UInt64> = []
-    /// In the order of their sequences; at most the inbox's window.
+    /// Sorted by sequence; bounded by the inbox's window.
     private var queue: [OutboxReadyMessage] = []
-    /// Sequence of the message that is on its way to its proposals.
+    /// The sequence of the message that has started but whose commands are not all proposed yet.
     private var inFlight: UInt64?
-    /// A message was refused, and its time to be tried again has not come.
+    /// Whether a message was rejected and its retry is not due yet.
     private var isPaused = false
 
     package init(origin: UInt64) { self.origin = origin }
@@ -45,16 +47,16 @@ package struct OutboxDispatchQueue {
         queue.insert(ready, at: before.map { $0 + 1 } ?? 0)
     }
 
-    /// `next` goes on its way.
+    /// Starts the fan-out of `next`.
     package mutating func start() { inFlight = queue.removeFirst().source.sequence }
 
-    /// Everything about a message is proposed.
+    /// Records that all commands for a message have been proposed.
     package mutating func fannedOut(_ sequence: UInt64) {
         if inFlight == sequence { inFlight = nil }
     }
 
-    /// A range has refused a message. True if the lane is to be resumed after a while; false if it
-    /// will be anyway.
+    /// Requeues a message that a range has rejected. Returns true if the caller must schedule
+    /// `resume`, and false if that is already scheduled.
     package mutating func putBack(_ ready: OutboxReadyMessage) -> Bool {
         fannedOut(ready.source.sequence)
         enqueue(ready)
@@ -64,7 +66,7 @@ package struct OutboxDispatchQueue {
 
     package mutating func resume() { isPaused = false }
 
-    /// Whoever leads the outbox's range may ask for it again.
+    /// Abandons a message. The leader of the outbox's range may request its fan-out again.
     mutating func giveUp(_ sequence: UInt64) {
         unfinished.remove(sequence)
         unknown.insert(sequence)
@@ -76,17 +78,17 @@ package struct OutboxDispatchQueue {
     }
 }
 
-/// The lanes of all sources whose outboxes are fanned out by one worker, by their identities.
+/// The dispatch queues of all outboxes that one worker fans out, keyed by outbox identity.
 ///
-/// Sources with nothing under way are forgotten when there are too many: a repeat of theirs would
-/// then reach online sessions twice, which QoS 2 towards them filters by packet id only within a
-/// connection. The limit makes that a matter of millions of publishers.
+/// Idle queues are evicted when there are too many. A duplicate from an evicted outbox would then
+/// reach online sessions twice, because QoS 2 delivery deduplicates by packet ID only within a
+/// connection. With the limit in use, that takes millions of publishers.
 package struct OutboxDispatchQueues {
     private var lanes: [UInt64: OutboxDispatchQueue] = [:]
-    /// So many are kept, whether they are idle or not.
+    /// Up to this many queues are kept, whether they are idle or not.
     private let keptMax: Int
-    /// With how many the idle ones go next: twice what was left, so that busy ones are not looked
-    /// through for each message.
+    /// The count at which idle queues are next evicted. It is twice the number left by the last
+    /// eviction, so that busy queues are not scanned for every message.
     private var forgetsAt: Int
 
     package init(keptMax: Int) {

@@ -1,15 +1,15 @@
-/// What a stored session's queue holds as its owner knows it, about: replays of retained
-/// messages take half of the queue, so that live ones find room.
+/// The owner's estimate of the depth of a persistent session's queue. It limits retained-message
+/// replays to half of the queue, so that live messages still find room.
 ///
 /// ```
-///  found by the connection, replayed, or pushed live    one more
-///  gone from the queue, finished or not                 one less
-///  replayed, but the queue was full                     stays until others have gone
+///   in the queue at connect, replayed, or pushed live    counts up
+///   removed from the queue, completed or not             counts down
+///   replayed, but the queue was full                     counted until others are removed
 /// ```
 package struct QueueDepthEstimate {
     package private(set) var messages: Int
     package private(set) var bytes: Int
-    /// Of `messages`, replayed ones that found no room.
+    /// How many of `messages` are replayed messages that were rejected by a full queue.
     private var refused = 0
 
     package init(messages: Int, bytes: Int) {
@@ -22,7 +22,7 @@ package struct QueueDepthEstimate {
         bytes += size
     }
 
-    /// The inbox has taken messages from the queue that the client had finished.
+    /// Records that the inbox has removed messages that the client had completed.
     package mutating func finish(_ finished: FinishedEntries) {
         bytes -= finished.bytes
         let paid = min(refused, finished.messages)
@@ -31,16 +31,17 @@ package struct QueueDepthEstimate {
         settle()
     }
 
-    /// Entries have gone from the queue unseen.
+    /// Records that `count` entries were removed from the queue without being delivered.
     package mutating func forget(_ count: Int) {
         bytes -= messages == 0 ? 0 : bytes / messages * min(count, messages)
         messages -= count
         settle()
     }
 
-    /// A replayed message did not get into the queue. If that is full, the next has a chance when
-    /// the client has finished some, `rest` after the first: all would be lost if each made room
-    /// for another at once.
+    /// Records that a replayed message was not queued. If the queue was full, the message stays
+    /// counted, so the next replay waits until the client has completed some messages (`rest` of
+    /// them after the first rejection). If each rejection made room for another replay at once, all
+    /// of them would be lost.
     package mutating func refuse(_ size: Int, isFull: Bool, rest: Int = 1) {
         bytes -= size
         if isFull {
@@ -53,7 +54,7 @@ package struct QueueDepthEstimate {
         settle()
     }
 
-    /// If nothing is left that the client could finish, nothing is owed.
+    /// Resets the estimate to zero if no message is left that the client could complete.
     private mutating func settle() {
         bytes = max(bytes, 0)
         guard messages <= refused else { return }
@@ -61,7 +62,7 @@ package struct QueueDepthEstimate {
     }
 }
 
-/// Entries of a queue that the client has finished and the inbox has not heard of yet.
+/// Queue entries that the client has completed but that have not been reported to the inbox yet.
 package struct FinishedEntries {
     package var messages = 0
     package var bytes = 0

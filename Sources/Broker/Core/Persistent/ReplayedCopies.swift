@@ -1,26 +1,28 @@
-/// Retained messages on their way through a stored session's queue because it subscribed, by topic.
+/// Tracks, by topic, the retained messages that are being replayed through a persistent session's
+/// queue after a SUBSCRIBE.
 ///
-/// A newer message of the topic may enter the queue before the copy of the retained one does: then
-/// the copy is not sent, so that the client ends with what holds.
+/// A newer message on the topic may enter the queue before the replayed copy does. The copy is then
+/// not sent, so that the client ends up with the latest value.
 ///
 /// ```
-///  page read: version 4 ---- copy proposed ----------------> queue: [5 live] [4 copy]
-///           version 5 retained ---- live copy proposed ---->
+///   page read: version 4 ---- copy proposed ----------------> queue: [5 live] [4 copy]
+///            version 5 retained ---- live copy proposed ---->
 /// ```
-/// Owned by the connection's `StoredState`; about as many topics as its `replayDebt`. Copies that
-/// the inbox has dropped are counted until nothing is owed.
+/// Owned by the connection's `StoredState`. It holds about as many topics as that state's queue
+/// depth estimate has messages. Copies that the inbox has dropped stay counted until the estimate
+/// reaches zero.
 package struct ReplayedCopies {
-    /// Copies of one topic.
+    /// The replayed copies of one topic.
     private struct Topic {
-        /// The newest that was replayed.
+        /// The newest version that was replayed.
         var version: UInt64
-        /// The newest that came live since; 0 for none.
+        /// The newest version delivered live since then; 0 if none.
         var live: UInt64 = 0
-        /// Those in the queue, or on their way to it.
+        /// The number of copies that are in the queue or being inserted.
         var copies = 0
-        /// How many of them were read before that version.
+        /// How many of those copies are older than `version`.
         var older = 0
-        /// One of that version has been sent.
+        /// Whether a copy of `version` has been sent.
         var isSent = false
     }
 
@@ -30,7 +32,7 @@ package struct ReplayedCopies {
 
     package var isEmpty: Bool { topics.isEmpty }
 
-    /// A copy is on its way into the queue; `topic` is the topic's hash.
+    /// Records that a copy is being inserted into the queue. `topic` is the topic's hash.
     package mutating func begin(_ topic: UInt64, version: UInt64) {
         var known = topics[topic] ?? Topic(version: version)
         if version > known.version {
@@ -42,17 +44,19 @@ package struct ReplayedCopies {
         topics[topic] = known
     }
 
-    /// A retained message has been sent live.
+    /// Records that a retained message has been delivered live.
     package mutating func recordLive(_ topic: UInt64, version: UInt64) {
         guard let known = topics[topic] else { return }
         topics[topic]?.live = max(known.live, version)
     }
 
-    /// Whether copies of a topic are on their way and none has been sent: the same message, if it
-    /// comes live before them, is no repeat. They are, then, or are overtaken by a newer one.
+    /// Whether copies of a topic are pending and none has been sent. If the same message then
+    /// arrives live before them, it is not a duplicate. The copies are the duplicates, or are
+    /// superseded by a newer message.
     package func isAwaited(_ topic: UInt64) -> Bool { topics[topic].map { !$0.isSent } ?? false }
 
-    /// A copy is to be sent; returns whether the message, or a newer one, has come live.
+    /// Called when a copy is about to be sent. Returns whether the same or a newer message has
+    /// already been delivered live.
     package mutating func end(_ topic: UInt64) -> Bool {
         guard let known = topics[topic] else { return false }
         let isOvertaken = known.live >= known.version
@@ -69,7 +73,7 @@ package struct ReplayedCopies {
         return isOvertaken
     }
 
-    /// A copy did not get into the queue.
+    /// Records that a copy was not queued.
     package mutating func cancel(_ topic: UInt64) {
         guard let known = topics[topic] else { return }
         if known.copies == 1 {

@@ -1,58 +1,64 @@
 import Base
 import Inbox
 
-/// The owner's view of a stored session's queue.
+/// The state of a persistent session's queue as seen by the connection that owns the session.
 final class StoredState {
     let incarnation: UInt64
-    /// Highest sequence that was pushed to us.
+    /// The highest sequence that the leader has pushed to this connection.
     var cursor: UInt64 = 0
     /// Highest sequence that was written to the client.
     var sentThrough: UInt64 = 0
-    /// Whoever asked last who owns the client id: a leader since then. Nil for the first one.
+    /// The worker that sent the latest owner resync request, and so leads the range. Nil if the
+    /// leader has not changed.
     var leader: WorkerAddress?
-    /// Totals since the credit was last restarted. What was on its way to the client at that time
-    /// is not the new leader's: `finished` begins below zero by as much.
+    /// Totals since the credit was last restarted. Messages in flight to the client at that time
+    /// were not pushed by the new leader, so the finished totals start below zero by that amount.
     private(set) var messagesPushed = 0
     private(set) var bytesPushed = 0
     var messagesFinished = 0
     var bytesFinished = 0
     var messagesGranted = 0
     var bytesGranted = 0
-    /// Bytes of entries that the client has not acknowledged, by sequence; at most the credit.
+    /// The sizes of the entries that the client has not acknowledged, keyed by sequence. Bounded by
+    /// the credit.
     var openSizes: [UInt64: Int] = [:]
-    /// PUBREC came and PUBREL has not left, in the order of PUBREC; and those of them that the
-    /// inbox has committed. At most the receive maximum.
+    /// The sequences whose PUBREC has arrived and whose PUBREL has not been sent, in PUBREC order.
+    /// `committed` holds those that the inbox has committed. Bounded by the Receive Maximum.
     var unreleased: [UInt64] = []
     var committed: Set<UInt64> = []
-    /// Packet ids of QoS 2 publishes that earlier connections left without PUBREL, and that the
-    /// client has not used on this one. At most `InboxLimits.inboundPacketIDsMax`.
+    /// The packet IDs of QoS 2 publishes that earlier connections left without PUBREL, and that the
+    /// client has not used on this connection. At most `InboxLimits.inboundPacketIDsMax`.
     var resumedIDs: Set<UInt16> = []
-    /// Acknowledgements of this turn, and what they take from the queue.
+    /// The acknowledgements collected in this turn. `finished` is the amount that they remove from
+    /// the queue.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     var finished = FinishedEntries()
-    /// Replays of retained messages leave the queue the rest of its room.
+    /// The estimated queue depth, which keeps retained-message replays from filling the queue.
     var depthEstimate: QueueDepthEstimate
-    /// Entries from here on came after the connection had found the queue.
+    /// The first sequence that was added to the queue after this connection attached.
     let firstLive: UInt64
     var replayed = ReplayedCopies()
-    /// Pushed and not sent: at most the credit, and unstored QoS 0 up to
-    /// `WorkerLimits.pushWaitingMessages` and `pushWaitingBytes`.
+    /// Entries that were pushed but not sent yet. Bounded by the credit, plus unstored QoS 0
+    /// messages up to `WorkerLimits.pushWaitingMessages` and `pushWaitingBytes`.
     private(set) var waiting: ArraySlice<PushMessage.Entry> = []
-    /// The unstored QoS 0 messages among them, and the bytes of their records.
+    /// The number of unstored QoS 0 messages in `waiting`. `unstoredBytes` is the size of their
+    /// records.
     private var unstoredCount = 0
     private var unstoredBytes = 0
     var outcomes = AwaitedOutcomes()
-    /// Entries of groups' inboxes that were put into its own, oldest first; each is acknowledged to
-    /// its group with the next message that the client finishes. At most its credit.
+    /// Entries that were transferred from group inboxes to the session's own inbox, oldest first.
+    /// Each is acknowledged to its group when the client next completes a message. Bounded by the
+    /// member's credit.
     var transferred: [(membership: GroupMembership, sequence: UInt64)] = []
-    /// Leases on such entries for which its own inbox had no room: the first is tried again and
-    /// again, the others after it. At most its credit.
+    /// Leases on group entries that could not be transferred because the session's inbox was full.
+    /// The first is retried until it succeeds, and the others follow it. Bounded by the member's
+    /// credit.
     var refused: [GroupLease] = []
-    /// Retries that are left out before the next try.
+    /// The number of retries to skip before the next attempt.
     var refusedPause = 0
-    /// In the worker's list of sessions with acknowledgements.
+    /// Whether this session is in the worker's list of those with acknowledgements to send.
     var isMarked = false
-    /// Bounds of the queue as the inbox knows them.
+    /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 
     init(_ result: AttachResult, limits: QueueLimits) {
@@ -63,10 +69,10 @@ final class StoredState {
         self.limits = limits
     }
 
-    /// The client has finished everything that was pushed.
+    /// Whether the client has completed everything that was pushed.
     var isIdle: Bool { waiting.isEmpty && openSizes.isEmpty }
 
-    /// So much waits that QoS 0 is not kept any more.
+    /// Whether so many unstored QoS 0 messages are waiting that further ones are dropped.
     var isWaitingFull: Bool {
         unstoredCount >= WorkerLimits.pushWaitingMessages
             || unstoredBytes >= WorkerLimits.pushWaitingBytes
@@ -79,7 +85,7 @@ final class StoredState {
 
     func removeFirstWaiting() {
         countUnstored(waiting[waiting.startIndex], -1)
-        // A slice keeps the elements that it has dropped.
+        // Free the record now, because a slice keeps its removed elements alive.
         waiting[waiting.startIndex].record = []
         waiting.removeFirst()
         if waiting.isEmpty { waiting = [] }
@@ -91,7 +97,7 @@ final class StoredState {
         unstoredBytes += sign * entry.record.count
     }
 
-    /// Another leader pushes from now on, and counts from zero.
+    /// Resets the totals for a new leader, which counts from zero.
     func restart() {
         messagesFinished -= messagesPushed
         bytesFinished -= bytesPushed
@@ -101,7 +107,8 @@ final class StoredState {
         bytesGranted = 0
     }
 
-    /// Counts what was pushed; false if we have had it from the leader before.
+    /// Counts a pushed entry. Returns false if it is a duplicate that the previous leader had
+    /// already pushed.
     func take(_ entry: PushMessage.Entry) -> Bool {
         messagesPushed += 1
         bytesPushed += entry.record.count
@@ -111,7 +118,8 @@ final class StoredState {
             bytesFinished += entry.record.count
             return false
         }
-        // Those between have given way to newer ones: the client will never finish them.
+        // The skipped entries were dropped in favour of newer ones, so the client will never
+        // complete them.
         if cursor != 0 {
             let missed = Int(clamping: entry.sequence - cursor - 1)
             depthEstimate.forget(missed)

@@ -3,11 +3,13 @@ import Inbox
 import MQTT
 import Policy
 
-/// A stored session is taken into ownership: its inbox is attached, and CONNACK says what it had.
+/// Attaches a connection to its persistent session's inbox. CONNACK then reports whether the
+/// session existed.
 ///
-/// Its queue lives in an inbox range. The range's leader pushes entries within the credit that we
-/// grant (`Worker+Push`); what the client acknowledges is committed there, one command per session
-/// and turn (`Worker+StoredAcknowledge`). A session that leaves is detached in `Worker+Close`.
+/// The session's queue is in an inbox range. The range's leader pushes entries within the credit
+/// that this worker grants (`Worker+Push`). The client's acknowledgements are committed to that
+/// range, in one command per session and turn (`Worker+StoredAcknowledge`). `Worker+Close` detaches
+/// the session when the connection closes.
 extension Worker {
     func attach(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, sentThrough: UInt64
@@ -79,8 +81,8 @@ extension Worker {
             cold.stored = StoredState(result, limits: cold.queueLimits)
         }
         if result.isStored, !session.pointee.windows.isStored {
-            // Without an expiry interval, but there is a session: it is resumed with all that it
-            // has, and ends with this connection [MQTT-3.1.2-5].
+            // The client set no expiry interval, but a persistent session exists. It is resumed
+            // with all of its state and ends with this connection [MQTT-3.1.2-5].
             session.pointee.windows = InflightWindows(
                 version: session.pointee.windows.version, isStored: true,
                 receiveMaximum: session.pointee.windows.receiveMaximum)

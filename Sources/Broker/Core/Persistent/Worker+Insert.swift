@@ -5,8 +5,8 @@ import KV
 import MQTT
 import Policy
 
-/// A message on its way into stored sessions: one command for each range that has some of them, and
-/// what became of it for each session.
+/// Inserts a message into the queues of persistent sessions, with one command for each range that
+/// holds some of them, and handles the result for each session.
 extension Worker {
     func store(
         _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
@@ -17,7 +17,7 @@ extension Worker {
             tenant: tenants.name(of: message.tenant), source: source,
             expiry: message.remainingSeconds(messageTime),
             terms: insertTerms(message.tenant, groups))
-        // Not copied: there are many of them.
+        // Use a pointer, to avoid copying the tenant's many settings.
         let tenant = tenants[message.tenant]
         for receiver in receivers {
             if tenant.pointee.settings.totalPersistentFanOutBytesPerSecond != 0,
@@ -41,7 +41,8 @@ extension Worker {
         }
     }
 
-    /// Whether stored sessions get it through the log, or else only those that are connected.
+    /// Whether the message reaches persistent sessions through the Raft log. If not, only connected
+    /// sessions receive it.
     func isLogged(_ message: borrowing Message, _ groups: GroupCount) -> Bool {
         groups.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
     }
@@ -55,7 +56,8 @@ extension Worker {
             receivers: batch.receivers)
         task.returning = returned
         guard propose(batch, task, mayExceedLimits: input.reading != nil) else {
-            // Not now: other groups of the same publish are still being counted.
+            // Fail the insert later, because other receiver groups of the same publish are still
+            // being counted.
             return refusedInserts.append(task)
         }
         task.diversionRound = round
@@ -63,7 +65,7 @@ extension Worker {
         pauseIfCrowded(batch)
     }
 
-    /// Messages that no range took: their publishers are told.
+    /// Fails the inserts that could not be proposed, and notifies their publishers.
     func failRefusedInserts() {
         while !refusedInserts.isEmpty {
             let refused = refusedInserts
@@ -72,7 +74,8 @@ extension Worker {
         }
     }
 
-    /// QoS 0: to the leader without the log; pushed if the session is online, or dropped there.
+    /// Sends a QoS 0 message to the range's leader, bypassing the log. The leader pushes it if the
+    /// session is online and drops it otherwise.
     private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
         let leader = InboxKeys.withRoutingKey(batch.bucket) { client.leader(.inbox, key: $0) }
         if let leader, isCrowded(leader) {
@@ -97,7 +100,7 @@ extension Worker {
         if let tracker = task.tracker { fanOutLegFailed(tracker, outcome) }
     }
 
-    /// A range has taken its receivers: stale routes go, drops are counted.
+    /// Handles a range's result for an insert command. Counts stale routes and dropped messages.
     func insertDone(
         _ task: InsertTask, _ status: CompletionStatus, _ result: InsertResult?
     ) {
@@ -127,7 +130,8 @@ extension Worker {
         }
     }
 
-    /// Counts what became of the message for each receiver; returns why it is not done, if so.
+    /// Counts the result for each receiver. Returns the outcome with which the publish fails, or
+    /// nil if it succeeded.
     private func countOutcomes(_ result: InsertResult, _ task: InsertTask) -> PublishOutcome? {
         var failure: PublishOutcome?
         var storedCount = 0
@@ -144,7 +148,8 @@ extension Worker {
                 if isGroup(task, index) {
                     countStored(.groupUnavailable, task, 1, receiver: index)
                 } else {
-                    // The session's own intents remove its routes: this one is only late.
+                    // The session's own intents will remove this route; that just has not happened
+                    // yet.
                     metrics.staleRoutes &+= 1
                 }
             case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget:
@@ -177,8 +182,8 @@ extension Worker {
         }
     }
 
-    /// What comes back to its group waits until its inbox has room, if it ever can have, and if no
-    /// more waits than may.
+    /// Whether a message that is being returned to its group waits for room in the group's inbox.
+    /// It waits only if it can ever fit and the waiting messages are within their byte limit.
     private func waitsForRoom(_ task: InsertTask) -> Bool {
         guard let tracker = task.tracker,
             case .group(let returned) = trackers[tracker].pointee.origin
@@ -192,8 +197,8 @@ extension Worker {
         task.receivers[receiver].first == 0
     }
 
-    /// A full queue is its client's doing; a full inbox of a group means that none of its members
-    /// takes anything.
+    /// The drop reason for a full queue. A session's full queue is caused by its client. A group's
+    /// full inbox means that none of its members is consuming.
     private func fullReason(_ task: InsertTask, _ receiver: Int) -> DropReason {
         isGroup(task, receiver) ? .groupUnavailable : .overflow
     }
@@ -222,7 +227,7 @@ extension Worker {
         }
     }
 
-    /// A range could not take a message for its receivers, or nobody knows whether it did.
+    /// Reports that a range rejected a message for its receivers, or that the outcome is unknown.
     private func reportUndelivered(_ task: InsertTask, _ outcome: PublishOutcome) {
         events.report(.deliverError, task.tenant) {
             record(task.tenant, []) {

@@ -4,17 +4,20 @@ import KV
 import MQTT
 import Policy
 
-/// Outboxes homed here: QoS 2 messages of stored publishers, wills, publishes of the API.
+/// Fans out the messages of outboxes whose home is this worker: QoS 2 messages of persistent
+/// publishers, wills, and publishes made through the API.
 ///
-/// Receivers tell repeats apart by the highest sequence they have had from a source, so a source's
-/// messages are fanned out strictly one after the other: the next one only when this one's inserts
-/// are proposed. What fails before that is tried again, and nothing overtakes it. An insert that is
-/// refused later may come behind newer ones: stored sessions know each message of the window.
+/// Receivers deduplicate by the highest sequence that they have seen from a source. A source's
+/// messages are therefore fanned out strictly in order: the next one starts only after the inserts
+/// of the current one are proposed. A message that fails before that point is retried, and no later
+/// message overtakes it. An insert that is rejected after that point may be retried behind newer
+/// ones, so persistent sessions track each message within the window individually.
 ///
-/// What has not begun when another node leads the outbox's range is that node's: done here as well,
-/// it would replace retained messages by older ones.
+/// If another node becomes leader of the outbox's range, messages that have not started here are
+/// left to that node. Fanning them out here as well could replace retained messages with older
+/// ones.
 extension Worker {
-    /// A message of an outbox homed here: fan it out, in its turn.
+    /// Queues a message of a local outbox for fan-out, in source order.
     func receiveOutboxReady(_ bytes: RawSpan) {
         guard let ready = bytes.withUnsafeBytes({ OutboxReadyMessage.decode($0) }) else {
             metrics.damagedFrames &+= 1
@@ -23,8 +26,8 @@ extension Worker {
         let source = ready.source
         var lane = outboxQueues[source.identity] ?? OutboxDispatchQueue(origin: source.origin)
         if lane.origin != source.origin { lane = OutboxDispatchQueue(origin: source.origin) }
-        // Asked for again: it is under way, or it is done and the word of that was lost, or nobody
-        // knows what became of it.
+        // The inbox has resent the message. Either its fan-out is in progress, or it is complete
+        // and the completion was lost, or its outcome is unknown.
         if source.sequence <= lane.lastSequence, lane.unknown.remove(source.sequence) == nil {
             if !lane.unfinished.contains(source.sequence) {
                 let task = OutboxTask(publisher: ready.publisher, source: source)
@@ -39,7 +42,7 @@ extension Worker {
         advanceOutbox(source.identity)
     }
 
-    /// Starts the next message of a source, if none is on its way.
+    /// Starts the next message of a source, unless one is already in progress.
     private func advanceOutbox(_ identity: UInt64) {
         guard let next = outboxQueues[identity]?.next else { return }
         guard isOutboxHome(next.publisher) else {
@@ -83,7 +86,7 @@ extension Worker {
         }
     }
 
-    /// Everything about the message is proposed: the source's next one may go.
+    /// Called when all inserts of the message are proposed. Starts the source's next message.
     func outboxFannedOut(_ task: OutboxTask) {
         let identity = task.source.identity
         guard outboxQueues[identity]?.origin == task.source.origin else { return }
@@ -91,7 +94,7 @@ extension Worker {
         advanceOutbox(identity)
     }
 
-    /// The end of a message of an outbox.
+    /// Handles the outcome of an outbox message.
     func finishOutbox(_ task: OutboxTask, _ outcome: PublishOutcome) {
         if task.holdsLane {
             outboxQueues[task.source.identity]?.fannedOut(task.source.sequence)
@@ -107,19 +110,20 @@ extension Worker {
             outboxFinished(task)
         case .refused: putBack(task)
         case .unknown:
-            // The inbox asks again after its time-out; receivers that have it drop the repeat.
+            // The inbox resends the message after its timeout. Receivers that already have it drop
+            // the duplicate.
             outboxQueues[task.source.identity]?.giveUp(task.source.sequence)
             metrics.outcomesUnknown &+= 1
         }
     }
 
-    /// Again, in its place among the messages of its source.
+    /// Schedules a retry of the message, at its original position among the messages of its source.
     private func putBack(_ task: OutboxTask) {
         let identity = task.source.identity
         guard let ready = task.ready, outboxQueues[identity]?.origin == task.source.origin,
             outboxQueues[identity]?.putBack(ready) == true
         else { return }
-        // One timer for all: each lane's own would try all of them again.
+        // Use one timer for all sources. Separate timers would each retry every source.
         if outboxRetries.isEmpty {
             _ = timers.schedule(
                 at: now + WorkerLimits.outboxRetryAfter, token: 0, kind: TimerKind.outbox.rawValue)
@@ -127,7 +131,8 @@ extension Worker {
         outboxRetries.append(identity)
     }
 
-    /// End of turn: starts the messages that have waited for the end of the one before.
+    /// Called at the end of the turn. Starts the messages that were waiting for their predecessor
+    /// to complete.
     func advanceFreedOutboxes() {
         guard !groupOrder.freedOutboxes.isEmpty else { return }
         let freed = groupOrder.freedOutboxes
@@ -144,7 +149,8 @@ extension Worker {
         }
     }
 
-    /// Until its range knows, the message takes a place in the window of the outbox.
+    /// Reports to the outbox's range that the message is complete. Until the range has applied
+    /// this, the message occupies a slot in the outbox's window.
     func outboxFinished(_ task: OutboxTask) {
         let command = OutboxDoneCommand(
             tenant: task.publisher.tenant,

@@ -2,8 +2,8 @@ import Base
 import Inbox
 import MQTT
 
-/// QoS 2 from a stored session: PUBLISH goes into its outbox, PUBREL frees its packet identifier.
-/// What an outbox sends on is in `Worker+SendBuffer`.
+/// QoS 2 publishes from a persistent session. PUBLISH stores the message in the session's outbox,
+/// and PUBREL frees its packet ID. `Worker+SendBuffer` fans the outbox's messages out.
 extension Worker {
     /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(
@@ -46,7 +46,8 @@ extension Worker {
         case .quotaExceeded: finishPublish(serial, .refused(.quotaExceeded), session, index)
         case .malformed, .staleOwner, .noSession, .notAuthorised, .superseded, .repeated,
             .notLeader, nil:
-            // Whether it is stored cannot be known: no acknowledgement, the client comes again.
+            // It is unknown whether the message was stored. Disconnect without an acknowledgement,
+            // so that the client reconnects and resends it.
             metrics.outcomesUnknown &+= 1
             disconnect(
                 session, index, .serverBusy,
@@ -54,8 +55,9 @@ extension Worker {
         }
     }
 
-    /// Says after so many retries that a publish is stored: meanwhile the client's own window holds
-    /// it back, and its outbox empties. At once if much waits already.
+    /// Acknowledges a stored publish after `pause` retry intervals. In the meantime the client's
+    /// own window slows it down and its outbox drains. Acknowledges at once if many retries are
+    /// already pending.
     func respondLater(_ serial: UInt32, pause: Int, _ ref: SessionRef) {
         if pause > 0, operations.hasRoomForOptionalRetry,
             isRetried(.outboxPut(ref, serial: serial, pause: pause - 1))
@@ -65,9 +67,9 @@ extension Worker {
         withSession(ref) { completePublish(serial, .success, $0, $1) }
     }
 
-    /// PUBREL of a stored session: its record of the packet id goes, and PUBCOMP follows. Said
-    /// before, it would let the client use the id again, and a crash would take the next message
-    /// for a repeat of this one.
+    /// Handles PUBREL for a persistent session: deletes the stored packet ID, and only then sends
+    /// PUBCOMP. An earlier PUBCOMP would let the client reuse the ID, and after a crash the next
+    /// message would be mistaken for a duplicate of this one.
     func releaseStored(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -94,11 +96,17 @@ extension Worker {
         }
     }
 
-    /// A client that comes back sends the QoS 2 messages again for which it has no PUBREC: their
-    /// packet ids alone tell, since many do not set DUP [MQTT-4.3.3-10]. With QoS 1 the id is a new
-    /// message's, of a client that has lost its state: nobody will release the old exchange, so it
-    /// ends here, in the inbox before anything new comes there under that id. False if there is
-    /// nothing more to do: the message waits for its outcome, or the connection has ended.
+    /// Handles a PUBLISH whose packet ID an earlier connection left unreleased. Returns false if
+    /// the caller has nothing more to do, because the message is waiting for its outcome or the
+    /// connection was closed.
+    ///
+    /// With QoS 2 it is a redelivery: a client that reconnects resends the messages for which it
+    /// has no PUBREC. They are recognized by packet ID alone, because many clients do not set DUP
+    /// [MQTT-4.3.3-10].
+    ///
+    /// With QoS 1 it is a new message from a client that has lost its state. That client will never
+    /// release the old exchange, so it is released here. The release reaches the inbox before any
+    /// new message with that ID.
     func settleResumed(
         _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -118,14 +126,15 @@ extension Worker {
         return false
     }
 
-    /// What does not count against the receive maximum of 5.0, which begins anew with each
-    /// connection: publishes of earlier ones that the client has not come back to.
+    /// The number of publishes from earlier connections that the client has not resumed. They do
+    /// not count against the MQTT 5.0 Receive Maximum, which starts afresh with each connection.
     func resumedCount(_ session: UnsafeMutablePointer<Session>) -> Int {
         guard !session.pointee.windows.pausesAtLimit else { return 0 }
         return session.pointee.cold?.stored?.resumedIDs.count ?? 0
     }
 
-    /// Its packet id may still be taken: the next message under it would pass for a repeat.
+    /// Disconnects the client, because the packet ID may still be stored and the next message with
+    /// that ID would be mistaken for a duplicate.
     func resumedReleaseFailed(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         metrics.outcomesUnknown &+= 1
         disconnect(
@@ -133,7 +142,8 @@ extension Worker {
             .disconnect(.inboxTransientError(reason: "packet id release")))
     }
 
-    /// The packet id is free, or nobody knows: then the client releases it once more, later.
+    /// Sends PUBCOMP if the packet ID was freed. If the outcome is unknown, disconnects the client,
+    /// which then resends PUBREL later.
     func released(
         _ packetID: UInt16, isDone: Bool, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32

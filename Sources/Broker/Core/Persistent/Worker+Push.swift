@@ -3,15 +3,16 @@ import Inbox
 import MQTT
 import Policy
 
-/// Pushes of a stored session's queue: the credit that we grant, and entries on their way to the
-/// client.
+/// Receives the entries that a leader pushes from a persistent session's queue, sends them to the
+/// client, and grants credit for more.
 extension Worker {
-    /// Grants the inbox leader room to push: everything pushed can be sent at once.
+    /// Grants the inbox leader credit to push, sized so that everything pushed can be sent at once.
     func grantCredit(_ session: UnsafeMutablePointer<Session>, restarts: Bool) {
         guard let message = credit(session, restarts: restarts) else { return }
         let key = InboxKeys.routingKey(message.session)
-        // One that is lost with the leader is granted again when the next one calls the roll. Who
-        // has done so already gets it, whoever was asked to attach: that one may lead no more.
+        // A grant that is lost with a leader is repeated during the next leader's owner resync. If
+        // a leader has already run a resync, send the grant there, because the worker that handled
+        // the attach may no longer be the leader.
         let leader = cluster.resyncLeader(at: key, client)
         _ = key.withRawSpan { key in
             client.send(.inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
@@ -20,8 +21,8 @@ extension Worker {
         }
     }
 
-    /// The credit as it is now; nil for a session that is not stored. If the leader knows of no
-    /// such session, the connection ends.
+    /// Builds the current credit message; nil for a session that is not persistent. If the leader
+    /// that receives it does not know the session, the connection is closed.
     func credit(
         _ session: UnsafeMutablePointer<Session>, restarts: Bool
     ) -> CreditMessage? {
@@ -40,8 +41,8 @@ extension Worker {
             bytesTotal: UInt64(stored.bytesGranted))
     }
 
-    /// How many messages may be on their way: as many as the client takes; of one that reads
-    /// slowly, the tenant's least.
+    /// The message credit: as many messages as the client accepts. A client that reads slowly gets
+    /// only the tenant's minimum send window.
     func creditMessages(_ session: UnsafeMutablePointer<Session>) -> Int {
         let earned = min(
             session.pointee.windows.pacer.windowBytes / WorkerLimits.pushCreditBytesPerMessage,
@@ -53,7 +54,8 @@ extension Worker {
         return min(most, tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
     }
 
-    /// How many bytes: not more than its bandwidth lets through in a second.
+    /// The byte credit. For a client with a bandwidth limit, it is at most one second of that
+    /// bandwidth.
     func creditBytes(_ session: UnsafeMutablePointer<Session>) -> Int {
         guard session.pointee.flags.contains(.metersOutput) else {
             let window = session.pointee.windows.pacer.windowBytes
@@ -64,7 +66,7 @@ extension Worker {
             ? WorkerLimits.pushCreditBytes : min(limit, WorkerLimits.pushCreditBytes)
     }
 
-    /// Entries of a stored session's queue, in sequence order.
+    /// Handles a push of entries from a persistent session's queue, in sequence order.
     func receivePush(_ bytes: RawSpan, from sender: WorkerAddress) {
         let message = bytes.withUnsafeBytes { PushMessage.decode($0) }
         guard let message else {
@@ -74,15 +76,15 @@ extension Worker {
         receive(message, nil, from: sender)
     }
 
-    /// An entry that the queues of several sessions share. Whoever takes it at once refers to the
-    /// same copy of its record.
+    /// Handles a push of one entry that the queues of several sessions share. Sessions that can
+    /// send it immediately share one copy of its record.
     func receiveSharedPush(_ bytes: RawSpan, from sender: WorkerAddress) {
         let messages = bytes.withUnsafeBytes { PushMessage.decodeShared($0) }
         guard let messages, let record = messages.first?.entries.first?.record else {
             metrics.damagedFrames &+= 1
             return
         }
-        // Smaller ones are copied into the output.
+        // Smaller records are copied into the output instead of being shared.
         let block: SharedBlock? =
             record.count < WorkerLimits.sharedPayloadMin
             ? nil : record.withUnsafeBytes { SharedBlock.copy(of: $0) }
@@ -90,18 +92,20 @@ extension Worker {
         for message in messages { receive(message, block, from: sender) }
     }
 
-    /// `block` is the record of all entries, if it is shared.
+    /// Handles the pushed entries of one session. `block` is the record of all entries, if it is
+    /// shared.
     private func receive(_ message: PushMessage, _ block: SharedBlock?, from sender: WorkerAddress)
     {
         withSession(sessionRef(ofToken: message.connectionToken)) { session, index in
             guard session.pointee.ownerEpoch == message.ownerEpoch,
                 let stored = session.pointee.cold?.stored
             else { return }
-            // Its queue keeps them.
+            // The entries stay in the session's queue.
             guard !awaitsWithdrawal(session, index) else { return withdraw(session, index) }
             for entry in message.entries {
                 if entry.sequence == 0, let leader = stored.leader, leader != sender {
-                    // QoS 0 of the leader before: the new one's may have overtaken it.
+                    // Drop QoS 0 from the previous leader, because the new leader's messages may
+                    // have overtaken it.
                     metrics.deliveriesLost &+= 1
                     continue
                 }
@@ -118,7 +122,7 @@ extension Worker {
         }
     }
 
-    /// QoS 0 for a client that has too much to take already.
+    /// Drops a QoS 0 message for a client whose backlog is already too large.
     private func dropUnsent(
         _ entry: PushMessage.Entry, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -129,15 +133,16 @@ extension Worker {
         finishStored(0, size: entry.record.count, session, index)
     }
 
-    /// What is pushed is sent at once, as far as messages that the session holds for shared groups,
-    /// or has from an earlier leader, leave it the client's receive maximum, no open message has
-    /// the same packet id, and its bandwidth is not used up.
+    /// Whether a pushed entry can be sent now. It must wait if the client's bandwidth is used up,
+    /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
+    /// up by messages from shared groups or an earlier leader.
     private func mayPush(
         _ entry: PushMessage.Entry, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         if session.pointee.flags.contains(.outputHeld), !entry.flags.owesPubrel { return false }
         if entry.flags.qos == 0 { return true }
-        // Far behind what is in flight, if the inbox has dropped what was between.
+        // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries
+        // in between.
         return session.pointee.windows.outbound.hasRoom(for: entry.sequence)
             && (entry.flags.owesPubrel || session.pointee.windows.hasSendQuota)
     }
@@ -170,7 +175,8 @@ extension Worker {
             entry.subscriptionIDs.withUnsafeBufferPointer { identifiers in
                 var message = Message(
                     record: record, tenant: session.pointee.tenant, block: block)
-                // Replayed ones, which have no version, are owed since they were proposed.
+                // Replayed messages, which have no version, were already counted when they were
+                // proposed.
                 if sequence >= stored.firstLive, !entry.flags.retain || message.retainVersion != 0 {
                     stored.depthEstimate.add(record.count)
                 }
@@ -206,14 +212,14 @@ extension Worker {
         }
     }
 
-    /// Whether a message that comes live was replayed into the queue and has not been sent from
-    /// there.
+    /// Whether a live message was also replayed into the queue, and that copy has not been sent
+    /// yet.
     private func isAwaited(_ message: borrowing Message, _ stored: StoredState) -> Bool {
         !stored.replayed.isEmpty && stored.replayed.isAwaited(hash.hash(message.topicName))
     }
 
-    /// Whether a retained message that was replayed into the queue comes behind a newer one of its
-    /// topic. Only live copies have a version.
+    /// Whether a retained message that was replayed into the queue has been superseded by a newer
+    /// message on its topic. Only live copies have a version.
     private func isOvertaken(
         _ message: borrowing Message, _ stored: StoredState,
         _ session: UnsafeMutablePointer<Session>
@@ -221,7 +227,7 @@ extension Worker {
         guard message.retainVersion == 0, !stored.replayed.isEmpty else { return false }
         let topic = hash.hash(message.topicName)
         guard stored.replayed.end(topic) else { return false }
-        // If the same message comes live now, it is no repeat.
+        // The copy is not sent, so the same message is not a duplicate if it now arrives live.
         replayedVersions.forget(replayKey(topic, session))
         return true
     }

@@ -2,9 +2,9 @@ import Base
 import Inbox
 import MQTT
 
-/// What the client acknowledges of a stored session's queue, on its way into the inbox.
+/// Commits the client's acknowledgements of a persistent session's queue entries to the inbox.
 extension Worker {
-    /// How far the client's acknowledgement of an entry went.
+    /// The stage of the QoS exchange that the client has acknowledged.
     enum StoredAcknowledgement {
         case finished
         case received
@@ -39,7 +39,8 @@ extension Worker {
             acknowledge(oldest.membership, oldest.sequence, .acknowledged)
         }
         stored.bytesFinished += size
-        // The inbox does not have what was not stored; but it used up credit like the rest.
+        // Sequence 0 marks a message that was not stored. The inbox needs no acknowledgement for
+        // it, but it used credit like any other.
         if sequence != 0 {
             stored.finished.messages += 1
             stored.finished.bytes += size
@@ -55,8 +56,9 @@ extension Worker {
         acknowledging.add(ref(session, index))
     }
 
-    /// End of turn: one command for each session that acknowledged something, and more credit for
-    /// those that have used half of theirs, be it for QoS 0.
+    /// Proposes one command for each session that has acknowledged something. Also grants more
+    /// credit to sessions that have used half of theirs, even if only for QoS 0. Called at the end
+    /// of the turn.
     func flushAcknowledgements() {
         guard !acknowledging.due.isEmpty else { return }
         for ref in acknowledging.due {
@@ -98,14 +100,16 @@ extension Worker {
         if accepted {
             stored.finished = FinishedEntries()
         } else {
-            // The range takes nothing now: keep them for the next turn.
+            // The range accepts no commands right now, so keep the acknowledgements for the next
+            // turn.
             stored.acknowledgements = entries + stored.acknowledgements
             acknowledging.retryNextTurn(ref)
         }
     }
 
-    /// PUBREC is committed: PUBREL may be sent, and is owed from now on. Without a commit the
-    /// connection ends: its next one finds every exchange where the inbox has it.
+    /// Handles the result of an acknowledge command, and sends PUBREL for each committed PUBREC. If
+    /// the command was not committed, disconnects the client. Its next connection resumes every
+    /// exchange from the state in the inbox.
     func acknowledged(
         _ sequences: [UInt64], _ finished: FinishedEntries, _ result: BatchResult?,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -120,7 +124,8 @@ extension Worker {
         guard let stored = session.pointee.cold?.stored else { return }
         stored.depthEstimate.finish(finished)
         resumeReplays(session)
-        // Answers may overtake each other; PUBREL keeps the order of PUBREC [MQTT-4.6.0-4].
+        // Responses may arrive out of order, but PUBREL must keep the order of PUBREC
+        // [MQTT-4.6.0-4].
         stored.committed.formUnion(sequences)
         while let sequence = stored.unreleased.first,
             stored.committed.remove(sequence) != nil

@@ -2,36 +2,37 @@ import Base
 import MQTT
 import Policy
 
-/// PUBLISH packets of one burst with what they have in common, in one piece of memory: how they go
-/// to another worker, and how they wait for the PUBACKs of a group's member.
+/// A batch of PUBLISH packets and their common fields, encoded in one contiguous buffer. It is used
+/// to send them to another worker, and to keep them until a shared-group member has sent its
+/// PUBACKs.
 ///
 /// ```
-///  | record size 4 | packet size 4 | count 2 | version 1 | QoS 1 |
-///  | record, its payload empty | PUBLISH | PUBLISH | ...
+///   | record size 4 | packet size 4 | count 2 | version 1 | QoS 1 |
+///   | record with empty payload | PUBLISH | PUBLISH | ...
 /// ```
-/// The packets are as their publisher sent them: alike but for packet id and payload, and without
-/// properties.
+/// The packets are stored as the publisher sent them. They differ only in packet ID and payload,
+/// and have no properties.
 struct EncodedPublishBatch {
     private static var headerSize: Int { 12 }
 
-    /// One packet by its places in `packets`.
+    /// The offsets of one packet's parts in `packets`.
     struct Packet {
-        /// 0 with QoS 0.
+        /// 0 for QoS 0.
         var packetID: Int
         var payload: Int
-        /// Behind the payload.
+        /// The offset just past the payload.
         var end: Int
     }
 
     let version: ProtocolVersion
     let qos: QoS
     let count: Int
-    /// Bytes of the largest packet.
+    /// The size of the largest packet in bytes.
     let packetSize: Int
     let packets: UnsafeRawBufferPointer
     private let record: UnsafeRawBufferPointer
 
-    /// Reads what this process has written.
+    /// Parses a batch that this process has written, without validation.
     init(_ bytes: UnsafeRawBufferPointer) {
         let end = Self.headerSize &+ Int(Self.load(bytes, 0, UInt32.self))
         packetSize = Int(Self.load(bytes, 4, UInt32.self))
@@ -42,7 +43,8 @@ struct EncodedPublishBatch {
         packets = UnsafeRawBufferPointer(rebasing: bytes[end...])
     }
 
-    /// Reads what another node has written; nil unless every packet is whole, and of the run's QoS.
+    /// Parses a batch received from another node. Returns nil unless every packet is complete and
+    /// has the batch's QoS.
     init?(foreign bytes: UnsafeRawBufferPointer) {
         guard bytes.count >= Self.headerSize,
             Int(Self.load(bytes, 0, UInt32.self)) <= bytes.count - Self.headerSize
@@ -76,7 +78,8 @@ struct EncodedPublishBatch {
         I(bigEndian: bytes.loadUnaligned(fromByteOffset: offset, as: I.self))
     }
 
-    /// Bytes that `write` needs. `message` is one of the packets, with an empty payload.
+    /// The number of bytes that `write` needs. `message` is one of the packets, with an empty
+    /// payload.
     static func size(_ message: borrowing Message, _ packets: UnsafeRawBufferPointer) -> Int {
         headerSize + message.recordSize + packets.count
     }
@@ -100,7 +103,7 @@ struct EncodedPublishBatch {
         (destination + headerSize + size).copyMemory(from: start, byteCount: packets.count)
     }
 
-    /// The packet that begins at `start`; nil behind the last.
+    /// The packet that begins at offset `start`, or nil after the last one.
     @inline(__always)
     func packet(at start: Int) -> Packet? {
         let bytes = RawSpan(_unsafeBytes: packets)

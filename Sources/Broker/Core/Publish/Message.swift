@@ -2,29 +2,30 @@ import Base
 import MQTT
 import Policy
 
-/// A PUBLISH on its way, by address: valid only during the call that it is passed to.
+/// A borrowed view of a PUBLISH that is being routed. Its pointers are valid only during the call
+/// that it is passed to.
 ///
-/// Comes from a packet in the receive buffer, or from a message record (mail, store). Becomes a
-/// record of its own once something has to hold it (`record()`), encoded at most once.
+/// It refers to a packet in the receive buffer or to a message record (from mail or the store).
+/// When something needs to keep the message, `record()` encodes it as a record, at most once.
 struct Message: ~Copyable {
-    /// With its two length bytes.
+    /// The topic name, including its two length bytes.
     var topic: UnsafeRawBufferPointer
-    /// Encoded MQTT 5 properties that are passed on.
+    /// The encoded MQTT 5 properties that are forwarded to subscribers.
     var forwarded: UnsafeRawBufferPointer
     var payload: UnsafeRawBufferPointer
     var qos: QoS
     var retain: Bool
     var tenant: TenantSlot
-    /// Tells the publishing session apart, for No Local and ordered sharing.
+    /// Identifies the publishing session, for No Local and ordered shared subscriptions.
     var publisherHash: UInt64
-    /// When it was accepted, and after how many seconds it expires; nil if it does not.
+    /// When the message was accepted. It expires `expirySeconds` later, or never if that is nil.
     var publishedAt: WallTime
     var expirySeconds: UInt32?
     var tenantName: UnsafeRawBufferPointer
     var publisher: UnsafeRawBufferPointer
-    /// The packet that it came in, if that can go out as it is.
+    /// The packet in which the message arrived, if it can be forwarded unchanged.
     var original = OriginalFrame.none
-    /// Of its topic, if it was retained before it was matched; else 0.
+    /// The topic's retain version, if the message was retained before it was matched; otherwise 0.
     private(set) var retainVersion: UInt64 = 0
     private var encoded: SharedBlock?
 
@@ -49,7 +50,7 @@ struct Message: ~Copyable {
 
     deinit { encoded?.release() }
 
-    /// The topic without its length.
+    /// The topic name without its length prefix.
     var topicName: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: topic[2...])
     }
@@ -87,13 +88,13 @@ struct Message: ~Copyable {
             in: UnsafeMutableRawBufferPointer(start: destination, count: encoding.size))
     }
 
-    /// Bytes of its record.
+    /// The size of the message's record in bytes.
     var recordSize: Int { encoding.size }
 
     func writeRecord(to destination: UnsafeMutableRawPointer) { write(encoding, to: destination) }
 
-    /// The message as a shared record, encoded with the first call. The reference is this value's;
-    /// whoever keeps the record retains it.
+    /// Returns the message as a shared record, encoding it on the first call. This value owns the
+    /// reference, so a caller that keeps the record must retain it.
     mutating func record() -> SharedBlock {
         if let encoded { return encoded }
         let encoding = encoding
@@ -103,7 +104,7 @@ struct Message: ~Copyable {
         return block
     }
 
-    /// Appends the record without making a shared one.
+    /// Appends the record to `writer` without allocating a shared block.
     func appendRecord(into writer: inout ByteWriter) {
         if let encoded {
             writer.append(encoded.bytes)
@@ -115,13 +116,13 @@ struct Message: ~Copyable {
 }
 
 extension Message {
-    /// Whether bytes of another node are a message record.
+    /// Whether bytes received from another node are a valid message record.
     static func isRecord(_ bytes: RawSpan) -> Bool {
         (try? MessageRecordView.decode(bytes)) != nil
     }
 
-    /// A message from a record that this process wrote or has checked. `block` is the shared block
-    /// that the bytes are, if they are one.
+    /// Creates a message from a record that this process has written or validated. `block` is the
+    /// shared block that holds exactly these bytes, if there is one.
     init(record bytes: UnsafeRawBufferPointer, tenant: TenantSlot, block: SharedBlock? = nil) {
         let view = MessageRecordView(trusted: RawSpan(_unsafeBytes: bytes))
         func part(_ range: ByteRange) -> UnsafeRawBufferPointer {

@@ -1,13 +1,15 @@
 import Base
 
-/// The time by which messages are published and expire: that of the leader of `system`.
+/// The clock for message timestamps and expiry. It follows the clock of the `system` range's
+/// leader.
 ///
-/// A message's publisher and its receivers may be at nodes whose clocks differ by more than the
-/// message has to live. So each node notes how far that time is from its own clock. All it hears is
-/// what the time was at some moment since it asked: the difference stays as it is until that proves
-/// it wrong. A node alone, or one that has not heard yet, goes by its own clock. Owned by a worker.
+/// A message's publisher and its receivers may be on nodes whose clocks differ by more than the
+/// message's expiry interval. Each node therefore tracks the offset of the leader's clock from its
+/// own. A sample only gives the leader's time at some moment since the request was sent, so the
+/// offset changes only when a sample contradicts it. A standalone node, or one without a sample
+/// yet, uses its own clock. Owned by one worker.
 package struct MessageClock {
-    /// Milliseconds from this node's time to that of messages.
+    /// The offset in milliseconds to add to this node's time to get message time.
     package private(set) var lead: Int64 = 0
 
     package init() {}
@@ -16,11 +18,12 @@ package struct MessageClock {
         WallTime(milliseconds: UInt64(max(0, Int64(clamping: hostTime.milliseconds) &+ lead)))
     }
 
-    /// It was `time` at some moment since `askedAt`; now it is `now` here, or `hostTime`.
+    /// Applies a sample: the leader's clock read `time` at some moment between `askedAt` and `now`.
+    /// `hostTime` is this node's wall time at `now`.
     package mutating func hear(
         _ time: WallTime, since askedAt: Instant, at now: Instant, _ hostTime: WallTime
     ) {
-        // Sums of such numbers do not overflow, whatever is heard.
+        // Clamp the inputs so that the sums cannot overflow, whatever value was received.
         let heard = Int64(min(time.milliseconds, 1 << 60))
         let least = heard - Int64(min(hostTime.milliseconds, 1 << 60))
         // Both clocks are read in whole milliseconds.

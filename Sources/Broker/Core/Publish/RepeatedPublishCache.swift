@@ -1,21 +1,23 @@
 import Dist
 import MQTT
 
-/// PUBLISH packets of one read, one after the other, that differ in packet id and payload alone.
+/// Caches the checks and the route plan for consecutive PUBLISH packets in one read that differ
+/// only in packet ID and payload.
 ///
-/// What was found out about the first of them holds for the others: that its topic is well formed
-/// and allowed, and to whom it goes. A run ends with the read, or with a packet that may change the
-/// client's rights; routes have a stamp of their own.
+/// The results for the first packet also apply to the others: its topic is valid, it is authorized,
+/// and it has these receivers. The cache is invalidated at the end of the read, or by a packet that
+/// may change the client's permissions. The route plan is validated separately, by `changes`.
 struct RepeatedPublishCache {
-    /// The first packet; its ranges lie in the buffer being read.
+    /// The first packet. Its byte ranges refer to the buffer being read.
     private(set) var first = PublishPacket.none
     private(set) var isOpen = false
-    /// Whether packets that follow may be copied to their receivers together: false as soon as one
-    /// receiver needs a packet of its own.
+    /// Whether the following packets may be copied to their receivers as a batch. Becomes false as
+    /// soon as one receiver needs its own encoding.
     var isCopied = true
-    /// Of the packets that follow, how many go to the same member of a group; 0: not asked yet.
+    /// How many of the following packets go to the same member of a shared group; 0 if not
+    /// determined yet.
     var portion = 0
-    /// Whom the packets go to, valid while the route cache stands at `changes`.
+    /// The receivers of the packets. Valid while the route cache's change counter equals `changes`.
     private(set) var plan: RoutePlan?
     private(set) var changes: UInt64 = 0
 
@@ -37,38 +39,39 @@ struct RepeatedPublishCache {
     }
 }
 
-/// A packet in the input that others like it may follow.
+/// A packet in the input that may start a batch of same-topic publishes.
 struct PublishBatchStart {
     let header: FixedHeader
-    /// Where the packet begins.
+    /// The offset at which the packet begins.
     let offset: Int
-    /// Bytes of a packet that the client may send.
+    /// The largest packet that the client may send, in bytes.
     let packetSizeMax: Int
-    /// `deliveriesCaused` at which the connection has had its part of the turn.
+    /// The value of `deliveriesCaused` at which the connection has used up its quota for the turn.
     let yieldsAt: UInt64
 }
 
-/// PUBLISH packets that stand one behind the other in a read, like the first of a run.
+/// Consecutive PUBLISH packets in one read that differ from the cached first packet only in packet
+/// ID and payload.
 struct PublishBatch {
     var count = 0
-    /// Behind the last of them.
+    /// The offset just past the last packet.
     var end: Int
-    /// Bytes of the largest.
+    /// The size of the largest packet in bytes.
     var packetSize = 0
 }
 
-/// What receivers allow for packets that are copied to all of them.
+/// The limits that receivers impose on a batch of packets that is copied to all of them.
 struct CopyTerms {
-    /// Packets that every receiver's window has room for.
+    /// The number of packets that fit in every receiver's window.
     var count = Int.max
-    /// Bytes of a packet that each of them takes.
+    /// The largest packet that every receiver accepts, in bytes.
     var packetSize = Int.max
 }
 
-/// Where the packet ids of a burst stand, counted from its first byte. Owned by a worker and used
-/// for one burst at a time.
+/// The offsets of the packet IDs in a publish batch, relative to its first byte. Owned by one
+/// worker and used for one batch at a time.
 struct PacketIDOffsets: ~Copyable {
-    /// Packets of QoS 1 and 2 in one burst.
+    /// The maximum number of QoS 1 or 2 packets in one batch.
     static let countMax = 512
 
     private let positions: UnsafeMutablePointer<UInt32>
@@ -85,11 +88,12 @@ struct PacketIDOffsets: ~Copyable {
     }
 }
 
-/// The packet that a message came in, where it can go out as it is: nothing in it is for the server
-/// alone. For receivers of its version and QoS its bytes are copied, with their own packet id.
+/// The packet in which a message arrived, if it contains nothing meant only for the server and so
+/// can be forwarded unchanged. Receivers with the same protocol version and QoS get a copy with
+/// their own packet ID.
 struct OriginalFrame {
     var bytes = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// Of `FrameCache`; -1 if there is none.
+    /// The packet's `FrameCache` variant, or -1 if there is no such packet.
     var variant = -1
     var packetIDOffset = 0
 

@@ -2,7 +2,7 @@ import Base
 import MQTT
 import Policy
 
-/// QoS 1 and 2: acknowledgements from the client, and those that we owe.
+/// QoS 1 and 2 acknowledgements: those received from the client and those that the broker sends.
 extension Worker {
     func handleAcknowledgement(
         _ type: PacketType, _ packet: AckPacket, _ session: UnsafeMutablePointer<Session>,
@@ -56,7 +56,8 @@ extension Worker {
         }
     }
 
-    /// The receiver took the message and wants nothing of it: nobody else gets it instead.
+    /// Counts a message that the receiver acknowledged with a failure code. The message is not
+    /// redelivered to another receiver.
     private func countRefused(_ type: PacketType, _ session: UnsafeMutablePointer<Session>) {
         let reason = DropReason.receiverRefused
         let isAtLeastOnce = type == .puback
@@ -84,9 +85,9 @@ extension Worker {
         resumeInput(session, from: .openPublishes)
     }
 
-    /// The outcome of a publish. 3.x has no word for a failure, and nobody has one for an outcome
-    /// that is not known: the connection ends without the acknowledgement, so that the client
-    /// publishes again.
+    /// Handles the outcome of a publish. MQTT 3.x cannot report a failure, and no version can
+    /// report an unknown outcome. In those cases the connection is closed without an
+    /// acknowledgement, so that the client publishes again.
     func finishPublish(
         _ serial: UInt32, count: UInt32 = 1, _ outcome: PublishOutcome,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -107,15 +108,16 @@ extension Worker {
         }
     }
 
-    /// Whether the publisher is denied a successful acknowledgement when a full queue refuses.
-    /// MQTT 3.x has no negative acknowledgement, so by default Apus only counts and logs the drop.
+    /// Whether the publisher is denied a successful acknowledgement when a full queue rejects its
+    /// message. MQTT 3.x has no negative acknowledgement, so by default Apus only counts and logs
+    /// the drop.
     func refusesWhenFull(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.windows.version == .v5
             || tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
     }
 
-    /// A publish has its outcome, or `count` that came together have theirs: sends every
-    /// acknowledgement whose turn it is.
+    /// Records the outcome of one publish, or of a batch of `count`. Then sends, in order, every
+    /// acknowledgement that no earlier pending publish blocks.
     func completePublish(
         _ serial: UInt32, count: UInt32 = 1, _ reasonCode: ReasonCode,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -125,7 +127,8 @@ extension Worker {
         }
         while let entry = session.pointee.windows.nextAcknowledgement() {
             if entry.reasonCode.isFailure, session.pointee.windows.version != .v5 {
-                // 3.x has no word for a refusal, and PUBACK would promise what was not done.
+                // MQTT 3.x cannot report a rejection, and a PUBACK would falsely confirm the
+                // publish.
                 end(
                     session, index,
                     .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
@@ -137,9 +140,10 @@ extension Worker {
                 reasonCode: entry.reasonCode)
             recordAcknowledged(entry, session)
         }
-        // Keep alive does not run against a client that waits for us.
+        // Time that the client spends waiting for the broker does not count towards keep alive.
         session.pointee.lastReceived = now
-        // A client that knows no receive maximum is held until there is room again.
+        // A client that was not told a receive maximum stays paused until its window has room
+        // again.
         if !session.pointee.windows.pausesAtLimit
             || session.pointee.windows.inbound.waitingCount
                 < Int(session.pointee.agreed.receiveMaximum)
@@ -151,7 +155,8 @@ extension Worker {
         }
     }
 
-    /// Sends what waits in a transient session's queue, as far as window and socket allow.
+    /// Sends queued messages of a transient session, as far as the send window and the socket
+    /// allow.
     func sendQueued(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard !awaitsWithdrawal(session, index) else { return }
         let queuedBefore = session.pointee.windows.queue.count

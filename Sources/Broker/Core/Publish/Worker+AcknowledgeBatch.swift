@@ -2,19 +2,20 @@ import Base
 import MQTT
 import Policy
 
-/// Acknowledgements that stand one behind the other in a read and say nothing but success: those
-/// for messages that were sent one after the other are taken together.
+/// Fast path for consecutive success acknowledgements in one read. Acknowledgements for
+/// consecutively sent messages are processed as a batch.
 ///
-/// | they are | of messages that wait for it | answered with |
+/// | packet type | effect on the awaiting messages | broker sends |
 /// |---|---|---|
-/// | PUBACK, PUBCOMP | finished | what the queue holds |
-/// | PUBREC | wait for PUBCOMP | PUBREL |
-/// | PUBREL | (the client's own) released | PUBCOMP |
+/// | PUBACK, PUBCOMP | finished | queued messages |
+/// | PUBREC | now await PUBCOMP | PUBREL |
+/// | PUBREL | the client's own are released | PUBCOMP |
 ///
-/// The first that is anything else is handled by itself (`handleAcknowledgement`), like all of a
-/// stored session, whose inbox hears of each.
+/// The first packet that does not fit is handled individually by `handleAcknowledgement`. So is
+/// every acknowledgement of a persistent session, because its inbox must record each one.
 extension Worker {
-    /// Takes those that begin at `start`; where they end, or nil if the packet is none.
+    /// Processes the acknowledgements that begin at `start`. Returns the offset after them, or nil
+    /// if the fast path does not apply to this packet.
     @inline(__always)
     func passAcknowledgements(
         _ header: FixedHeader, _ start: Int, _ bytes: RawSpan,
@@ -41,14 +42,16 @@ extension Worker {
         return count == 0 ? nil : start &+ count &* AckEncoding.plainSize
     }
 
-    /// Whether a group's inbox hears of each acknowledgement.
+    /// Whether the session holds leases, in which case each acknowledgement must be reported to a
+    /// group's inbox.
     @inline(__always)
     private func holdsLeases(_ session: UnsafeMutablePointer<Session>) -> Bool {
         guard let cold = session.pointee.cold else { return false }
         return cold.share?.flights.isEmpty == false
     }
 
-    /// The packets at the front that begin alike.
+    /// Returns the leading packets of `bytes` that have the fixed header of a plain acknowledgement
+    /// of `type`.
     private func run(
         of type: PacketType, _ bytes: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer {
@@ -62,7 +65,7 @@ extension Worker {
         return UnsafeRawBufferPointer(rebasing: bytes[..<offset])
     }
 
-    /// How many of them were taken.
+    /// Returns the number of packets processed.
     private func take(
         _ type: PacketType, _ packets: UnsafeRawBufferPointer,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -123,7 +126,7 @@ extension Worker {
         sendAcknowledgements(type, count, session) { packetID(packets, $0) }
     }
 
-    /// As it stands in the packet.
+    /// The packet id in network byte order, as it appears in the packet.
     @inline(__always)
     private func packetID(_ packets: UnsafeRawBufferPointer, _ number: Int) -> UInt16 {
         packets.loadUnaligned(

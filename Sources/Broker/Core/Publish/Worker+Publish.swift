@@ -4,14 +4,14 @@ import MQTT
 import Policy
 import Retain
 
-/// A PUBLISH from the client's packet to the question who receives it.
+/// Handles a PUBLISH from the client's packet up to the lookup of its receivers.
 ///
 /// ```
-///  handlePublish: rate, alias, rules, permission, window
-///    -> retained? commit it in its range first (Worker+Retain), then
-///    -> publish: plan of the topic known? fan out : park it behind the question
+///   handlePublish: rate, alias, rules, permission, window
+///     -> retained? commit it in its range first (Worker+Retain), then
+///     -> publish: topic's plan known? fan out : park it until the route query returns
 /// ```
-/// Every check stands before the first proposal: a refusal has no effect.
+/// Every check runs before the first proposal, so a rejected publish has no side effects.
 extension Worker {
     func handlePublish(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan,
@@ -48,7 +48,8 @@ extension Worker {
         }
     }
 
-    /// A packet like the one before it: no look at its topic, at the rules or at the routes.
+    /// Handles a packet that matches the previous one. Skips the topic checks, the authorization
+    /// and the route lookup.
     func handleRepeated(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -67,7 +68,7 @@ extension Worker {
         }
     }
 
-    /// Whether packets like this one need no further judgement in this read.
+    /// Whether later packets in this read that match this one can skip the checks.
     private func mayRepeat(
         _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -76,8 +77,8 @@ extension Worker {
             && !(packet.qos == .exactlyOnce && session.pointee.windows.isStored)
     }
 
-    /// Who waits for the outcome: the window entry of a QoS 1 or 2 PUBLISH, which is opened; nil if
-    /// there is nothing to publish.
+    /// Returns the origin that waits for the outcome. For QoS 1 and 2 this opens an entry in the
+    /// inbound window. Returns nil if there is nothing to publish.
     @inline(__always)
     private func origin(
         of packet: PublishPacket, _ topic: UnsafeRawBufferPointer,
@@ -89,7 +90,7 @@ extension Worker {
         return .session(ref(session, index), serial: serial)
     }
 
-    /// The topic with its length bytes.
+    /// The topic, including its two length bytes.
     @inline(__always)
     func prefixedTopic(_ packet: PublishPacket, _ bytes: RawSpan) -> UnsafeRawBufferPointer {
         bytes.withUnsafeBytes {
@@ -97,8 +98,9 @@ extension Worker {
         }
     }
 
-    /// Calls `body` with the packet as a message. Properties that do not stand together are
-    /// gathered in the scratch writer first. `header`: nil if it is not to go out as it came.
+    /// Calls `body` with the packet as a message. Forwarded properties that are not contiguous are
+    /// first copied into `gathered`. Pass nil for `header` if the packet must not be forwarded
+    /// unchanged.
     @inline(__always)
     func withMessage(
         _ packet: PublishPacket, _ header: FixedHeader?, _ topic: UnsafeRawBufferPointer,
@@ -128,7 +130,7 @@ extension Worker {
         }
     }
 
-    /// The packet as it came, if receivers of its kind may get it so.
+    /// The packet as received, if it can be forwarded unchanged to receivers of the same variant.
     @inline(__always)
     private func original(
         _ packet: PublishPacket, _ header: FixedHeader?, _ buffer: UnsafeRawBufferPointer,
@@ -143,8 +145,8 @@ extension Worker {
             packetIDOffset: packet.topic.end &- start)
     }
 
-    /// Addresses of names that stay as they are from CONNECT to the end of the cell, so that a
-    /// message costs no reference counts for them.
+    /// Returns pointers to the tenant name and client id. Both are stable from CONNECT until the
+    /// session's cell is freed, so messages need no reference counting for them.
     private func names(of session: UnsafeMutablePointer<Session>) -> PublisherNames {
         PublisherNames(
             session: session,
@@ -154,7 +156,8 @@ extension Worker {
 
     // MARK: Checks
 
-    /// The topic with its length bytes, by name or alias; nil if the connection was ended.
+    /// Returns the topic, including its length bytes, from the topic name or the alias. Returns nil
+    /// if the client was disconnected for an invalid alias.
     private func resolveTopic(
         _ packet: PublishPacket, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
@@ -167,7 +170,8 @@ extension Worker {
         let isKnown =
             alias <= cold.inboundAliases.count && !cold.inboundAliases[alias - 1].isEmpty
         guard alias <= maximum, !packet.topic.isEmpty || isKnown else {
-            // An alias that may be used but was never set is a protocol error [MQTT-3.3.2-7].
+            // An alias that is within the allowed range but was never set is a protocol error
+            // [MQTT-3.3.2-7].
             disconnect(
                 session, index, alias <= maximum ? .protocolError : .topicAliasInvalid,
                 .disconnect(.protocolViolation(statement: "invalid topic alias [MQTT-3.3.2-9]")),
@@ -184,18 +188,18 @@ extension Worker {
         return aliasTopic.bytes
     }
 
-    /// Why a PUBLISH is refused; the rows of Docs/REFUSALS.md.
+    /// The reason why a PUBLISH is rejected. The cases correspond to the rows of Docs/REFUSALS.md.
     enum PublishRefusal {
         case topicInvalid
-        /// A name of the server's.
+        /// The topic is reserved for the server.
         case topicReserved
         case notAuthorized
         case qosNotSupported
         case retainNotSupported
         case payloadFormatInvalid
-        /// The authoriser could not be asked.
+        /// The query to the authorizer failed.
         case accessFailed
-        /// No refusal: the packet waits for the authoriser.
+        /// Not a rejection: the packet is waiting for the authorizer.
         case asked
 
         var cause: EventCause {
@@ -261,10 +265,10 @@ extension Worker {
         }
     }
 
-    /// Answers a PUBLISH that is refused. 5.0: an acknowledgement with the reason for QoS 1 and 2,
-    /// DISCONNECT for QoS 0 and for what the server said beforehand it does not do; 3.x: close.
-    /// What goes to a name of the server's can have no receiver: it is dropped, and where no word
-    /// says so it costs nobody the connection.
+    /// Responds to a rejected PUBLISH. In MQTT 5.0, QoS 1 and 2 get an acknowledgement with the
+    /// reason code. QoS 0, and features that CONNACK announced as unavailable, get DISCONNECT. In
+    /// 3.x the connection is closed. A message to a reserved topic can have no receiver, so it is
+    /// dropped and the connection stays open even if the protocol cannot report the drop.
     private func refusePublish(
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ refusal: PublishRefusal,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -306,7 +310,7 @@ extension Worker {
         disconnect(session, index, refusal.reasonCode, .disconnect(event), because: refusal.cause)
     }
 
-    /// A message of a client that goes nowhere: counted by tenant and reason.
+    /// Counts and reports, by tenant and reason, an incoming message that is dropped.
     func dropIncoming(
         _ reason: DropReason, _ packet: PublishPacket, _ topic: @autoclosure () -> String,
         _ session: UnsafeMutablePointer<Session>,
@@ -339,7 +343,8 @@ extension Worker {
     ) -> Bool {
         let limit = tenants[session.pointee.tenant].pointee.settings.publishesPerSecond
         let cold = coldState(session)
-        // It was counted when it came; now it comes again with its verdict.
+        // The packet was counted when it first arrived. It is now being handled again with its
+        // verdict.
         if cold.authorization != nil { return false }
         if cold.publishBucket.take(1, TokenRate(perSecond: limit), now: now) { return false }
         discard(packet, bytes, limit, session)
@@ -347,14 +352,14 @@ extension Worker {
             disconnect(
                 session, index, .messageRateTooHigh, .disconnect(.exceedPubRate(limit: limit)))
         } else {
-            // 3.x has no word for it: without an acknowledgement the connection ends, so that
-            // nothing is lost silently.
+            // MQTT 3.x cannot report this error. Close the connection without an acknowledgement,
+            // so that no message is lost silently.
             end(session, index, .disconnect(.exceedPubRate(limit: limit)))
         }
         return true
     }
 
-    /// The message that passed the limit goes nowhere.
+    /// Counts and reports the message that exceeded the rate limit.
     private func discard(
         _ packet: PublishPacket, _ bytes: RawSpan, _ limit: Int,
         _ session: UnsafeMutablePointer<Session>
@@ -370,7 +375,8 @@ extension Worker {
         }
     }
 
-    /// Opens the window entry of a QoS 1 or 2 PUBLISH; nil if there is nothing to publish.
+    /// Opens the inbound window entry for a QoS 1 or 2 PUBLISH and returns its serial. Returns nil
+    /// if there is nothing to publish.
     func openPublish(
         _ packet: PublishPacket, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> UInt32? {
@@ -399,8 +405,8 @@ extension Worker {
         return nil
     }
 
-    /// A QoS 1 PUBLISH under the identifier of an open QoS 2 exchange: 5.0 says so, 3.x has no
-    /// word for it.
+    /// Rejects a QoS 1 PUBLISH that reuses the packet identifier of an unfinished QoS 2 exchange.
+    /// MQTT 5.0 has a reason code for this. 3.x has none, so the connection is closed.
     private func refuseIdentifier(
         _ serial: UInt32?, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -413,10 +419,10 @@ extension Worker {
         }
     }
 
-    // MARK: To the plan
+    // MARK: Routing
 
-    /// Publishes a client's message: retained ones are committed first, and hold back what follows
-    /// on their topic.
+    /// Publishes a client's message. A retained message is committed first, and later messages on
+    /// its topic wait for it.
     private func publish(
         _ message: inout Message, _ origin: PublishOrigin,
         from session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -433,7 +439,8 @@ extension Worker {
         }
     }
 
-    /// Publishes a message that no connection waits behind: an outbox's, a will, the API's.
+    /// Publishes a message that has no connection to pause: an outbox message, a will, or an API
+    /// publish.
     func publish(_ message: inout Message, _ origin: PublishOrigin) {
         if message.retain || mustWaitForRetain(message, origin) {
             retain(&message, origin)
@@ -442,7 +449,7 @@ extension Worker {
         }
     }
 
-    /// The outcome of a publish, to whoever waits for it.
+    /// Reports the outcome of a publish to its origin.
     func finish(_ origin: PublishOrigin, _ outcome: PublishOutcome) {
         switch origin {
         case .none: break
@@ -461,7 +468,8 @@ extension Worker {
     }
 }
 
-/// Whose bytes are being read, as its messages name it. Looked up anew with each read.
+/// The tenant name and client id of the connection that is being read, as they appear in its
+/// messages. Looked up again for each read.
 struct PublisherNames {
     var session: UnsafeMutablePointer<Session>?
     var tenant = UnsafeRawBufferPointer(start: nil, count: 0)

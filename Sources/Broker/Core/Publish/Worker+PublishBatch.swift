@@ -3,18 +3,20 @@ import Dist
 import MQTT
 import Policy
 
-/// Like publishes that stand one behind the other in a read, for receivers that nothing sets apart:
-/// they are copied together, and those of QoS 1 and 2 are acknowledged together.
+/// Fast path for consecutive PUBLISH packets in one read that differ only in packet id and payload,
+/// when no subscriber needs per-message handling. The packets are copied as a batch. At QoS 1 and 2
+/// they are also acknowledged as a batch.
 ///
 /// ```
-///  read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH b ...
-///            judged,     `------ burst ------'
-///            routed      one copy for each receiver, with packet ids that follow each other
+///   read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH b ...
+///             authorized, `------ batch ------'
+///             routed      one copy for each receiver, with consecutive packet ids
 /// ```
-/// All or nothing: where one receiver needs anything else, the packets go one by one. What is
-/// counted for a message is counted for each.
+/// If any receiver needs different handling, the packets are processed one by one for all
+/// receivers. Metrics count each message of a batch.
 extension Worker {
-    /// Delivers the burst that begins here; where it ends, or nil if the packet is none.
+    /// Delivers the batch that begins at `start`. Returns the offset after it, or nil if the packet
+    /// does not begin a batch.
     @inline(__always)
     func passBatch(
         _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
@@ -38,7 +40,8 @@ extension Worker {
         guard plan.isOneGroupHere else { return nil }
         let turn = plan.groups[0].turn
         if let end = shareBatch(start, bytes, plan, session) { return end }
-        // Packets that go one by one take their turns themselves.
+        // Restore the group's rotation: packets that are processed one by one advance it
+        // themselves.
         plan.groups[0].turn = turn
         return nil
     }
@@ -72,15 +75,16 @@ extension Worker {
         return batch.end
     }
 
-    /// Nothing under way concerns every message.
+    /// Whether nothing is in progress that requires every message to be inspected.
     private var isUndisturbed: Bool {
         !overload.isShedding && !authorizations.isReauthorizing && !tenants.isAnyDebugged
             && retainOrder.isEmpty
     }
 
-    /// The packets like the first of the run that these receivers can take together, at most
-    /// `countMax`; nil if there are none. Those of QoS 1 and 2 have passed the publisher's window
-    /// then, and `waits` says that it will learn their outcome.
+    /// Collects up to `countMax` packets that match `run.first` and that these receivers can take
+    /// as a batch. Returns nil if there are none. QoS 1 and 2 packets have been entered into the
+    /// publisher's inbound window on return. `waits` means that their outcome is reported to the
+    /// window later.
     func batch(
         from start: PublishBatchStart, _ bytes: RawSpan, countMax: Int,
         to receivers: UnsafeBufferPointer<Subscriber>, waits: Bool,
@@ -92,7 +96,8 @@ extension Worker {
             run.isCopied = false
             return nil
         }
-        // Until the connection's part of the turn is used up; one packet may go beyond it.
+        // Limit the batch to the connection's remaining share of the turn. One packet may exceed
+        // it.
         let left = Int(clamping: start.yieldsAt &- metrics.deliveriesCaused)
         var most = min(countMax, terms.count, left / max(receivers.count, 1) + 1)
         if qos != .atMostOnce { most = min(most, publishRoom(qos, waits: waits, session)) }
@@ -148,8 +153,8 @@ extension Worker {
             PacketIDOffsets.countMax)
     }
 
-    /// What holds for packets that each of the receivers gets as they came, but for their packet
-    /// ids; nil if one of them needs its own.
+    /// Returns the limits within which every receiver can be sent the packets unchanged except for
+    /// packet ids. Returns nil if any receiver needs its own encoding.
     private func copyTerms(
         _ receivers: UnsafeBufferPointer<Subscriber>, _ version: ProtocolVersion, _ qos: QoS
     ) -> CopyTerms? {
@@ -169,7 +174,7 @@ extension Worker {
         return terms
     }
 
-    /// Each receiver gets them, with packet ids of its own.
+    /// Copies the packets to each receiver and fills in that receiver's packet ids.
     func copy(
         _ packets: UnsafeRawBufferPointer, _ count: Int, _ qos: QoS, _ tenant: TenantSlot,
         to receivers: UnsafeBufferPointer<Subscriber>
@@ -197,12 +202,13 @@ extension Worker {
         events.count(qos.pushed, tenant, by: count &* receivers.count)
     }
 
-    /// Their receivers have them: PUBACK or PUBREC for each.
+    /// Sends a PUBACK or PUBREC for each packet, after its receivers have it.
     func acknowledge(
         _ packets: UnsafeRawBufferPointer, _ count: Int, _ session: UnsafeMutablePointer<Session>
     ) {
         let qos = run.first.qos
-        // Behind others that wait, they have been opened and leave in their turn.
+        // If earlier publishes are pending, these were entered into the window behind them and are
+        // acknowledged in order later.
         guard qos != .atMostOnce, session.pointee.windows.inbound.isEmpty else { return }
         sendAcknowledgements(qos == .atLeastOnce ? .puback : .pubrec, count, session) {
             packets.loadUnaligned(fromByteOffset: packetIDOffsets[$0], as: UInt16.self)
@@ -214,7 +220,8 @@ extension Worker {
     // MARK: Other workers
 
     private func areKeepingUp(_ addresses: UnsafeBufferPointer<PlanDestination>) -> Bool {
-        // Above QoS 0 nothing is dropped: one by one they would only be more.
+        // Messages above QoS 0 are never dropped, so sending them one by one would only add to the
+        // backlog.
         let mayDrop = run.first.qos == .atMostOnce
         return addresses.allSatisfy {
             !cluster.isLost($0.address.node) && $0.tokenCount <= UInt16.max
@@ -248,7 +255,8 @@ extension Worker {
         }
     }
 
-    /// What the packets of the run have in common, as a message without payload.
+    /// Calls `body` with the fields that all packets of the batch share, as a message without
+    /// payload.
     func withCommonMessage(
         _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>, _ body: (inout Message) -> Void
     ) {
@@ -259,7 +267,8 @@ extension Worker {
         }
     }
 
-    /// A burst of another worker: copied together or delivered one by one.
+    /// Handles a batch from another worker: copies it as a whole if possible, otherwise delivers
+    /// its messages one by one.
     func receiveBatch(
         _ batch: EncodedPublishBatch, _ tokens: UnsafeBufferPointer<UInt64>, isAwaited: Bool,
         from sender: WorkerAddress

@@ -3,16 +3,17 @@ import Dist
 import MQTT
 import Policy
 
-/// Like publishes of one read for a shared group whose members are all live sessions of this
-/// worker: the members take turns as for single messages, each with an equal part of the read.
+/// Fast path for matching PUBLISH packets in one read that go to a shared group whose members are
+/// all connected sessions of this worker. Members are chosen round-robin as for single messages,
+/// and each gets an equal share of the read.
 ///
 /// ```
 ///  read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH a
 ///            1st member  `- 2nd member --------' `- 3rd member --------'
 /// ```
 extension Worker {
-    /// The next packets for the member whose turn it is; where they end, or nil if they are to go
-    /// one by one.
+    /// Delivers the next packets to the next member in the rotation. Returns the offset after them,
+    /// or nil if they must be processed one by one.
     func shareBatch(
         _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan,
         _ session: UnsafeMutablePointer<Session>
@@ -54,8 +55,8 @@ extension Worker {
         }
     }
 
-    /// A member's part of what the read still holds, the same for all of them; or the rest of its
-    /// turn, if that is more.
+    /// The number of packets for one member: an equal share of the rest of the read, or the rest of
+    /// the member's round-robin allowance if that is larger.
     private func portion(_ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan) -> Int {
         if run.portion == 0 {
             let members = Int(plan.groups[0].memberCount)
@@ -65,7 +66,8 @@ extension Worker {
         return max(run.portion, plan.groups[0].turn.room + 1)
     }
 
-    /// For the group, if the member's connection ends before it has acknowledged them.
+    /// Copies the packets into a block, so that they can be returned to the group if the member's
+    /// connection ends before it acknowledges them.
     private func block(
         of packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
         _ session: UnsafeMutablePointer<Session>

@@ -1,33 +1,37 @@
 import MQTT
 import Retain
 
-/// Retained messages being sent to a new subscription, page by page.
+/// The replay of retained messages to a new subscription, page by page.
 final class ReplayTask {
     let session: SessionRef
     let filter: [UInt8]
     let maximumQoS: QoS
     let subscriptionID: UInt32
     let isWildcard: Bool
-    /// A filter with wildcards is asked of every range in turn, one without of its topic's.
+    /// The position of the next page. A wildcard filter queries every range in turn. An exact
+    /// filter queries only the range of its topic.
     var position = RetainPosition()
-    /// The range whose version is asked for before the replay waits; nil when it does not.
+    /// The key of the next range whose version must be queried before the replay waits for its
+    /// client. Nil if no version query is needed.
     var survey: [UInt8]?
     private var isSurveyed = false
-    /// Where versions stood when the replay began, by the first keys of ranges, in their order.
+    /// The version of each range when the replay began, by the range's first key, in key order.
     private var snapshots: [(key: [UInt8], version: UInt64)] = []
-    /// Messages that the tenant's limit leaves.
+    /// The number of messages that the tenant's limit still allows.
     var left: Int
     var sent = 0
-    /// Messages that its page under way may bring.
+    /// The maximum number of messages that the page in flight can return.
     var asked = 0
-    /// The range asked last did not answer; that has been reported.
+    /// Whether the last query failed and the failure has been reported.
     var isFailing = false
-    /// Messages on their way into the session's own inbox.
+    /// The number of messages that are being inserted into the session's own inbox.
     var inserting = 0
     var hasEnded = false
-    /// Its SUBSCRIBE, as long as the connection is held back for it.
+    /// The SUBSCRIBE that started the replay, for as long as the replay keeps the connection's
+    /// input paused.
     var holder: SubscribeTask?
-    /// The filter was unsubscribed, or subscribed to again: nothing more of this one is sent.
+    /// Set when the filter is unsubscribed or subscribed to again. This replay then sends nothing
+    /// more.
     var isCancelled = false
 
     init(
@@ -41,15 +45,16 @@ final class ReplayTask {
         isWildcard = filter.contains(0x2B) || filter.contains(0x23)
     }
 
-    /// Passes a page, as `RetainPosition.advance` does. False if no other is to follow.
+    /// Moves past a page, as `RetainPosition.advance` does. Returns false if no page follows.
     func advance(to cursor: [UInt8]?, rangeEnd: [UInt8]?) -> Bool {
         left > 0 && position.advance(to: cursor, rangeEnd: isWildcard ? rangeEnd : nil)
     }
 
-    // MARK: What comes live instead
+    // MARK: Boundary between replay and live delivery
 
-    /// Newest version that is replayed from the range whose turn it is, which stands at `version`
-    /// now. What is retained later comes live: the route held before the first range was asked.
+    /// Returns the newest version to replay from the current range, whose latest version is now
+    /// `version`. Messages retained later are delivered live, because the route was in effect
+    /// before the first range was queried.
     func snapshot(_ version: UInt64) -> UInt64 {
         let key = position.key
         if let known = snapshots.last(where: {
@@ -61,8 +66,9 @@ final class ReplayTask {
         return version
     }
 
-    /// Where ranges stand is to be learned before the replay waits for its client: from its own on
-    /// if that has not answered yet, else from the one behind. False if it is known.
+    /// Starts querying the versions of the remaining ranges, which must be known before the replay
+    /// waits for its client. Starts at the current range if that has not responded yet, otherwise
+    /// at the next one. Returns false if all versions are known.
     func beginSurvey() -> Bool {
         guard !isSurveyed else { return false }
         survey = snapshots.last?.key == position.key ? position.nextKey : position.key
@@ -77,22 +83,22 @@ final class ReplayTask {
     }
 }
 
-/// A retained message on its way into a stored session's queue.
+/// A retained message that is being inserted into a persistent session's queue.
 struct ReplayedCopy {
     let task: ReplayTask
     /// The topic's hash.
     let topic: UInt64
-    /// Bytes of the record.
+    /// The size of the record in bytes.
     let size: Int
 }
 
-/// What one page of a replay has read.
+/// The number and total size of the messages in one page of a replay.
 struct ReplayPage {
     var messages = 0
     var bytes = 0
 }
 
-/// A retained message that came to a session live while it was being sent retained ones.
+/// A retained message that was delivered live to a session during a replay.
 struct LiveNote {
     var version: UInt64
     var qos: UInt8

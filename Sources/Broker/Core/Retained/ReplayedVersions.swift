@@ -1,20 +1,21 @@
 import Base
 
-/// Retained messages that sessions of this worker have just been sent because they subscribed.
+/// Deduplicates live messages against retained messages that were recently replayed to this
+/// worker's sessions on SUBSCRIBE.
 ///
-/// Who subscribes while a message is being retained may find it among the retained ones and get it
-/// as it is published, too. The first copy counts, if it came with no lower QoS than the second and
-/// nothing older of its topic came between them. What came live first is noted in `SessionReplays`,
-/// for as long as the client subscribes.
+/// A client that subscribes while a message is being retained may get it twice: once as a retained
+/// message and once live. The second copy is dropped if the first had at least the same QoS and no
+/// older message of the topic was sent between them. `SessionReplays` covers the case where the
+/// live copy comes first, while the client's SUBSCRIBE is in progress.
 ///
 /// ```
-///  route in force ---- message committed ---- its match ----> live copy
-///              \---------------- replay asked -----------> retained copy
+///   route active ---- message committed ---- message matched ----> live copy
+///              \---------------- replay requested --------------> retained copy
 /// ```
-/// Two generations, each for a while or up to a number of entries; what is forgotten may come
-/// twice.
+/// Entries are kept in two generations, each limited in age and size. A message whose entry has
+/// been evicted may be delivered twice.
 package struct ReplayedVersions: ~Copyable {
-    /// How long after its commit a message may still be on its way to those who subscribe.
+    /// How long after its commit a message may still be in flight to subscribers.
     package static let spanSeconds = 10
     private static let span = Duration.seconds(spanSeconds)
 
@@ -27,7 +28,7 @@ package struct ReplayedVersions: ~Copyable {
 
     package var isEmpty: Bool { young.isEmpty && old.isEmpty }
 
-    /// A session has had a retained message; `key` stands for session and topic.
+    /// Records that a session was sent a retained message. `key` identifies the session and topic.
     package mutating func note(_ key: UInt64, version: UInt64, qos: UInt8, now: Instant) {
         forget(now)
         if young.count >= generationMax { turn(at: now) }
@@ -41,8 +42,9 @@ package struct ReplayedVersions: ~Copyable {
         young.add(ReplayNotes.Note(key: key, version: version, qos: qos))
     }
 
-    /// A message comes live; returns whether the session has had it. An older message of the topic
-    /// goes out, and makes the newer one come live as well: what comes last is what holds.
+    /// Called for a live message. Returns whether the session has already received it. A live
+    /// message that is older than the replayed one is delivered and clears the entry. The newer
+    /// message is then delivered live as well, so the client ends up with the latest value.
     package mutating func recordLive(
         _ key: UInt64, version: UInt64, qos: UInt8, now: Instant
     ) -> Bool {
@@ -55,7 +57,7 @@ package struct ReplayedVersions: ~Copyable {
         return version == known.version && qos <= known.qos
     }
 
-    /// A session has not had a message after all.
+    /// Removes the entry for a message that the session did not receive after all.
     package mutating func forget(_ key: UInt64) {
         young.remove(key)
         old.remove(key)
@@ -68,13 +70,14 @@ package struct ReplayedVersions: ~Copyable {
     private mutating func turn(at now: Instant) {
         swap(&young, &old)
         young = ReplayNotes()
-        // After a long silence neither is of use.
+        // After a long idle period, both generations have expired.
         if youngSince + Self.span + Self.span <= now { old = ReplayNotes() }
         youngSince = now
     }
 }
 
-/// One generation: the newest version of each session and topic. Keys are keyed hashes already.
+/// One generation: the newest version for each session and topic. The keys are already keyed
+/// hashes.
 private struct ReplayNotes: ~Copyable {
     struct Note {
         var key: UInt64
@@ -82,7 +85,8 @@ private struct ReplayNotes: ~Copyable {
         var qos: UInt8
     }
 
-    /// To places in `notes`, from 1. What was removed leaves its note behind, unreachable.
+    /// Maps keys to 1-based indices in `notes`. Removing a key leaves its element in `notes`,
+    /// unreachable.
     private var positions = HandleTable()
     private var notes: [Note] = []
 
@@ -104,7 +108,7 @@ private struct ReplayNotes: ~Copyable {
         return position == 0 ? nil : notes[Int(position) - 1]
     }
 
-    /// Adds a note whose key has none.
+    /// Adds an entry. Its key must not be present.
     mutating func add(_ note: Note) {
         notes.append(note)
         positions.insert(UInt32(truncatingIfNeeded: note.key), UInt32(notes.count))

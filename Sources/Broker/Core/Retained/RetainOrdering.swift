@@ -15,7 +15,7 @@ struct RetainOrdering {
     private struct Queue {
         /// Hashes of the topics whose retained message is being committed.
         var committing: Set<UInt64> = []
-        /// In the order of publishing.
+        /// Waiting publishes, in publish order.
         var waiters: [(topicHash: UInt64, publish: ParkedPublish)] = []
         /// Connections that are paused until there is room. Each is listed once.
         var paused: [SessionRef] = []

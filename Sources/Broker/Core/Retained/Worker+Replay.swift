@@ -5,8 +5,9 @@ import MQTT
 import Policy
 import Retain
 
-/// Retained messages for a new subscription: range by range and page by page, as fast as the client
-/// takes them. Nothing is cut off; a client that is slow is simply asked for later.
+/// Replays retained messages to a new subscription, range by range and page by page, as fast as the
+/// client consumes them. The replay is not truncated for a slow client; its pages are just fetched
+/// later.
 extension Worker {
     /// Whether a new subscription is sent retained messages.
     func mayReplay(
@@ -23,7 +24,7 @@ extension Worker {
         }
     }
 
-    /// Earlier replays for the filter have been cancelled.
+    /// Starts a replay. Earlier replays for the same filter must have been cancelled.
     func startReplay(
         _ entry: SubscribeTask.Entry, _ holder: SubscribeTask,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -45,22 +46,24 @@ extension Worker {
         askRetained(task, session)
     }
 
-    /// Subscriptions have ended or begun anew.
+    /// Cancels the replays for filters that were unsubscribed or subscribed to again.
     func cancelReplays(of filters: Set<[UInt8]>, _ session: UnsafeMutablePointer<Session>) {
         guard let cancelled = replays.cancel(filters, session) else { return }
         for task in cancelled { settle(task, session) }
         advanceLine(session)
     }
 
-    /// A replay has ended, or waits for the client: it does not hold the connection back any more.
+    /// Stops a replay from keeping the connection's input paused. Called when the replay has ended
+    /// or waits for the client.
     private func settle(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         guard let holder = task.holder else { return }
         task.holder = nil
         replaySettled(holder, session)
     }
 
-    /// A replayed message is in the session's inbox, and was pushed if there was credit; or it is
-    /// not there, and the client will never finish it.
+    /// Handles the outcome of inserting a replayed message into the session's inbox. A stored
+    /// message was also pushed if there was credit. A message that was not stored will never be
+    /// acknowledged by the client.
     func replayInserted(_ copy: ReplayedCopy, _ outcome: InsertOutcome?) {
         let task = copy.task
         task.inserting -= 1
@@ -70,7 +73,7 @@ extension Worker {
                 outcome == .droppedFullMessages || outcome == .droppedFullBytes
                 || outcome == .droppedOverBudget
             if outcome != nil {
-                // If it comes live, it is no repeat.
+                // The message was not stored, so a live copy of it is not a duplicate.
                 stored.replayed.cancel(copy.topic)
                 replayedVersions.forget(replayKey(copy.topic, session))
             }
@@ -85,8 +88,8 @@ extension Worker {
         if holder.replaying == 0 { resumeInput(session, from: .controlPacket) }
     }
 
-    /// Asks for the next page, or waits: until the client has taken what it has, or for pages under
-    /// way that may need all the room.
+    /// Requests the next page, or waits. The replay waits until the client has consumed its pending
+    /// messages, or for pages in flight that may use all the capacity.
     private func askRetained(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         let room = replayRoom(session)
         guard room > 0 else {
@@ -101,14 +104,14 @@ extension Worker {
         if free <= 0 {
             replays.waitForPages(task)
         } else if host.home(of: .retain, at: task.position.key) != nil {
-            // One page for each turn, so that nobody else waits for the whole.
+            // Read one page per turn, so that other clients do not wait for the whole replay.
             replays.scheduleLocalPage(task)
         } else {
             askPage(task, free, session)
         }
     }
 
-    /// Room that pages under way had taken is free: whoever waited for it asks.
+    /// Resumes the replays that waited for capacity reserved by pages in flight.
     private func advanceLine(_ session: UnsafeMutablePointer<Session>) {
         while replays.hasWaitingForPages(session) {
             let room = replayRoom(session)
@@ -122,7 +125,8 @@ extension Worker {
         _ task: ReplayTask, _ room: Int, _ session: UnsafeMutablePointer<Session>
     ) {
         let tenant = tenants.name(of: session.pointee.tenant)
-        // The filters of a SUBSCRIBE ask together; who waits for a silent range keeps no room.
+        // The filters of one SUBSCRIBE share the capacity. A replay whose range is not responding
+        // requests only one message, so that it does not reserve the capacity.
         let sharers = task.isFailing ? room : max(task.holder?.replaying ?? 1, 1)
         let messagesMax = min(
             max(room / sharers, 1), task.left,
@@ -139,7 +143,8 @@ extension Worker {
         replays.beginPage(of: task, messagesMax: messagesMax)
     }
 
-    /// Sends the next page of replays whose range is homed here. True if there is more to send.
+    /// Sends the next page of each replay whose range has its home on this worker. Returns true if
+    /// there is more to send.
     func advanceLocalReplays() -> Bool {
         guard replays.hasLocalPages else { return false }
         for task in replays.takeLocalPages() {
@@ -151,7 +156,8 @@ extension Worker {
         return replays.hasLocalPages
     }
 
-    /// Messages go from where they are kept to the client's output, as long as it takes them.
+    /// Sends messages directly from the local store to the client's output, for as long as the
+    /// client accepts them.
     private func walkPage(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         let room = replayRoom(session) - replays.requestedCount(session)
         guard room > 0, let home = host.home(of: .retain, at: task.position.key),
@@ -188,24 +194,25 @@ extension Worker {
         }
     }
 
-    /// Whether the range of a stored session's queue would take what is replayed.
+    /// Whether the range of a persistent session's queue has room for replayed messages. Always
+    /// true for a transient session.
     private func mayStore(_ session: UnsafeMutablePointer<Session>) -> Bool {
         !session.pointee.windows.isStored
             || client.hasRoom(.inbox, key: InboxKeys.routingKey(sessionName(session)))
     }
 
-    /// Whether the client would get another message at once.
+    /// Whether another message would be sent to the client immediately.
     private func takesMore(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.windows.queue.isEmpty && !isOutputFull(session)
     }
 
-    /// Goes on when the client has taken something.
+    /// Suspends the replay until the client has consumed some messages.
     private func wait(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         replays.waitForClient(task)
         settle(task, session)
     }
 
-    /// Asks the range whose turn the survey has where its versions stand.
+    /// Queries the latest version of the range at `task.survey`.
     private func askVersion(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         guard let key = task.survey else { return }
         var query = ByteWriter(capacity: 64)
@@ -215,7 +222,7 @@ extension Worker {
         if !ask(.retain, key, .retainedMatch(task), query.array) { replayFailed(task, session) }
     }
 
-    /// Messages that may be sent or queued now without a bound being touched.
+    /// The number of messages that can be sent or queued now without reaching a limit.
     private func replayRoom(_ session: UnsafeMutablePointer<Session>) -> Int {
         if isOutputFull(session) { return 0 }
         if let stored = session.pointee.cold?.stored {
@@ -223,18 +230,18 @@ extension Worker {
             let isFull = bytesMax != 0 && stored.depthEstimate.bytes > bytesMax
             return isFull ? 0 : replaysMax(session) - stored.depthEstimate.messages
         }
-        // What would have to wait for the client is better left where it is.
+        // Leave messages in the store if they would only wait in the session's queue.
         return session.pointee.windows.queue.isEmpty ? replaysMax(session) : 0
     }
 
-    /// Replayed messages leave half of a session's queue free: for live ones, and for those that
-    /// the client has finished and the inbox has not heard of yet.
+    /// Replayed messages may fill only half of a session's queue. The rest is for live messages,
+    /// and for messages that the client has acknowledged but the inbox has not removed yet.
     private func replaysMax(_ session: UnsafeMutablePointer<Session>) -> Int {
         let half = tenants[session.pointee.tenant].pointee.settings.sessionQueueMessagesMax / 2
         return min(max(half, 1), WorkerLimits.replayedMessagesMax)
     }
 
-    /// The client has taken something: pages that waited for that are asked for.
+    /// Resumes waiting replays after the client has consumed some messages.
     func resumeReplays(_ session: UnsafeMutablePointer<Session>) {
         guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
         for task in replays.takeWaitingForClient(session) { askRetained(task, session) }
@@ -278,14 +285,15 @@ extension Worker {
         let bytes = response.items.reduce(0) { $0 + Int($1.record.count) }
         meterMatches(ReplayPage(messages: response.items.count, bytes: bytes), session)
         task.left -= response.items.count
-        // The others first: each learns early where its range stands.
+        // Let the other replays go first, so that each learns the version of its range early.
         advanceLine(session)
         goOn(
             task, at: response.hasMore ? response.cursor : nil, rangeEnd: response.rangeEnd, session
         )
     }
 
-    /// Behind a page: with the same range's next one, else with the next range, if there is one.
+    /// Continues after a page with the next page of the same range, or else with the next range if
+    /// there is one.
     private func goOn(
         _ task: ReplayTask, at cursor: [UInt8]?, rangeEnd: [UInt8]?,
         _ session: UnsafeMutablePointer<Session>
@@ -306,7 +314,8 @@ extension Worker {
         }
     }
 
-    /// Retained messages read count towards the tenant's rates; who comes later pays.
+    /// Charges the retained messages that were read to the tenant's rate limits. An overdraft
+    /// affects only later requests.
     private func meterMatches(_ page: ReplayPage, _ session: UnsafeMutablePointer<Session>) {
         let tenant = tenants[session.pointee.tenant]
         _ = tenant.pointee.account.force(
@@ -317,7 +326,7 @@ extension Worker {
             limit: tenant.pointee.settings.totalRetainMatchBytesPerSecond, now: now)
     }
 
-    /// The rate of retained matches that is used up, if one is.
+    /// Returns the exhausted rate limit for retained matches, if any.
     func exceedsMatchRate(_ tenant: TenantSlot) -> ResourceType? {
         let record = tenants[tenant]
         for resource in [
@@ -331,7 +340,7 @@ extension Worker {
         return nil
     }
 
-    /// A range that does not answer is asked again a little later, as long as it takes.
+    /// Schedules a retry after a range failed to respond. The number of attempts is not limited.
     private func replayFailed(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         if !operations.hasRoomForOptionalRetry || !isRetried(.replay(task)) {
             replays.finish(task, session)
@@ -381,8 +390,8 @@ extension Worker {
         }
     }
 
-    /// Whether a message that comes live has come among the retained ones. What comes while the
-    /// client subscribes is noted: it may still be found there.
+    /// Whether a live message has already been sent in a replay. A live message that arrives while
+    /// the client is subscribing is recorded, because the replay may still find it.
     func wasReplayed(
         _ message: borrowing Message, _ qos: QoS, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -393,7 +402,7 @@ extension Worker {
             replayKey(message, session), version: message.retainVersion, qos: qos.rawValue,
             now: now)
         if isKnown { return true }
-        // A slow client may not be sent it.
+        // Do not record the message for a slow client, which may not be sent it.
         if isSubscribing, !flags.contains(.outputFull) {
             let note = LiveNote(version: message.retainVersion, qos: qos.rawValue)
             replays.recordLive(note, topicHash: hash.hash(message.topicName), session)
@@ -401,19 +410,19 @@ extension Worker {
         return false
     }
 
-    /// Whether a retained message, or a newer one of its topic, came live while the client
-    /// subscribed; else it is noted, if its live copy may still come.
+    /// Whether this retained message, or a newer one on its topic, was delivered live while the
+    /// client was subscribing. Otherwise records the message if its live copy may still arrive.
     private func cameLive(
         _ message: borrowing Message, _ version: UInt64, _ qos: QoS,
         _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         let topic = message.topicName
         let live = replays.liveCopy(topicHash: hash.hash(topic), session)
-        // The older one was read before, and was longer on its way.
+        // The older message was read first but took longer to arrive.
         if let live, live.version > version { return true }
         let freshUntil = RetainMachine.moment(of: version).advanced(
             bySeconds: UInt64(ReplayedVersions.spanSeconds))
-        // This node's clock may be far ahead of the time by which ranges go.
+        // This node's clock may be far ahead of the time that the ranges use.
         guard min(wallTime, messageTime) < freshUntil else { return false }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
         replayedVersions.note(
@@ -432,7 +441,7 @@ extension Worker {
             &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 
-    /// Into the session's own queue, so that it survives the connection.
+    /// Inserts a replayed message into the session's own queue, so that it survives a disconnect.
     private func storeReplayed(
         _ message: inout Message, _ delivery: Delivery, _ copy: ReplayedCopy,
         _ stored: StoredState, _ session: UnsafeMutablePointer<Session>

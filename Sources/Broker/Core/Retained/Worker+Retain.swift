@@ -5,12 +5,14 @@ import MQTT
 import Policy
 import Retain
 
-/// Retained messages on their way in: committed in their range first, matched afterwards, so that
-/// whoever subscribes sees the last one by replay or live.
+/// Incoming retained messages. A message is first committed in its range and then matched against
+/// subscriptions. Every subscriber therefore sees the latest message, either by replay or live.
 ///
-/// Later publishes of a connection on a topic wait behind its retained one; other topics go on.
+/// A connection's later publishes on the same topic wait for its retained message. Other topics are
+/// not delayed.
 extension Worker {
-    /// A publish of the same publisher on the topic is being retained: this one waits behind it.
+    /// Whether the message must wait because a retained message from the same publisher on the same
+    /// topic is being committed.
     @inline(__always)
     func mustWaitForRetain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
         retainOrder.isEmpty ? false : isRetaining(message, origin)
@@ -20,7 +22,7 @@ extension Worker {
         retainOrder.isCommitting(hash.hash(message.topicName), queueKey(message, origin))
     }
 
-    /// An outbox is a publisher apart: its messages are ordered among themselves.
+    /// An outbox counts as a separate publisher: its messages are ordered only among themselves.
     private func queueKey(
         _ message: borrowing Message, _ origin: PublishOrigin
     ) -> RetainQueueKey {
@@ -30,8 +32,8 @@ extension Worker {
         return RetainQueueKey(publisherHash: message.publisherHash, isOutbox: false)
     }
 
-    /// Retains a message, or queues it behind the topic's retained one. Returns false if so much is
-    /// under way that the publisher is not to be read on.
+    /// Retains a message, or queues it behind the retained message that is being committed on its
+    /// topic. Returns false if so much is in flight that the publisher must be paused.
     @discardableResult
     func retain(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
         let key = queueKey(message, origin)
@@ -94,7 +96,7 @@ extension Worker {
         }
     }
 
-    /// The rates of retained messages: which of them is used up, if one is.
+    /// Meters a retained message. Returns the exhausted rate limit, if any.
     private func exceedsRetainRate(_ size: Int, _ tenant: TenantSlot) -> ResourceType? {
         guard take(.totalRetainedMessagesPerSeconds, 1, tenant) else {
             return .totalRetainedMessagesPerSeconds
@@ -105,8 +107,9 @@ extension Worker {
         return nil
     }
 
-    /// Counts a message as retained until its range has counted it. Where there is no room for one
-    /// more, its topic must be retained already, and the message no larger than the one there.
+    /// Reserves quota for a retained message until its range has accounted for it. If the quota is
+    /// exhausted, the message may only replace an existing retained message on its topic that is at
+    /// least as large.
     private func reserveRetained(_ task: RetainTask, _ settings: TenantSettings) {
         if settings.totalRetainTopics != 0 {
             if take(.totalRetainTopics, 1, task.tenant) {
@@ -147,7 +150,8 @@ extension Worker {
         case .unknown:
             reportRetainFailure(task)
             if case .outbox = task.origin {
-                // Again before anything else of the outbox: later, it would replace a newer one.
+                // Retry before any other message of the outbox. A later retry could replace a newer
+                // retained message.
                 finish(task.origin, .refused(.implementationSpecificError))
             } else {
                 finish(task.origin, .unknown)
@@ -169,9 +173,9 @@ extension Worker {
         }
     }
 
-    /// Over quota, or no room on the disk: a message for which nobody waits, or that was promised
-    /// already, is delivered all the same, and not retained; a publisher that waits for an answer
-    /// is told, and nothing has happened.
+    /// Handles a message that cannot be retained because a quota is exceeded or the disk is full.
+    /// If no publisher waits for it, or it was already acknowledged, it is still delivered but not
+    /// retained. Otherwise the publisher gets an error and the message has no effect.
     private func retainRefused(_ task: RetainTask, _ reason: DropReason) {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         let topic = message.topicText
@@ -234,8 +238,8 @@ extension Worker {
         route(&message, origin)
     }
 
-    /// The topic's retained message is committed: what waited behind it goes on, up to the next
-    /// retained one.
+    /// Called when a topic's retained message is committed. Releases the publishes that waited for
+    /// it, up to the next retained one.
     private func advanceRetained(_ task: RetainTask) {
         retainOrder.endCommit(task.topicHash, task.queue)
         while let parked = retainOrder.nextWaiter(task.topicHash, task.queue) {

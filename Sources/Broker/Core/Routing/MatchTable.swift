@@ -1,17 +1,19 @@
 import Dist
 
-/// An open question about a topic: its attempt, and who waits behind it.
+/// The state of a pending route query for one topic: its attempt number and the publishes that wait
+/// for its result.
 struct MatchState {
-    /// Answers of an earlier attempt are ignored.
+    /// Responses to an earlier attempt are ignored.
     var attempt: UInt32 = 1
     var parts: QueryParts
     var parked: [ParkedPublish] = []
-    /// How many of them were there when the question left.
+    /// The number of publishes that were in `parked` when the query was sent.
     var askedCount = 0
 }
 
-/// A worker's open questions about topics, in the slots that its route cache has given them: each
-/// is looked up a dozen times, and hashing took a sixth of a new topic's time.
+/// A worker's pending route queries, indexed by the slots that its route cache assigned to them.
+/// Slots replace a hash table because each query is looked up about a dozen times, and hashing
+/// would cost a sixth of the time spent on a new topic.
 ///
 /// Bounded by `RouteCacheLimits.openQueriesMax`.
 struct MatchTable {
@@ -21,12 +23,13 @@ struct MatchTable {
 
     func isOpen(_ id: QueryID) -> Bool { id.slot < ids.count && ids[id.slot] == id }
 
-    /// Whether an answer to this attempt still counts.
+    /// Whether the query is still pending and this is its current attempt. Otherwise a response to
+    /// the attempt is ignored.
     func isOpen(_ topic: TopicBatch.Topic) -> Bool {
         isOpen(topic.id) && states[topic.id.slot].attempt == topic.attempt
     }
 
-    /// Of a question that is open.
+    /// The state of a query, which must be pending.
     subscript(id: QueryID) -> MatchState {
         _read { yield states[id.slot] }
         _modify { yield &states[id.slot] }

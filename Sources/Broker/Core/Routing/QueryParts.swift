@@ -1,16 +1,16 @@
-/// Which part of a topic's question the next answer about wildcards fills.
+/// Assigns each wildcard response to a part of a topic's route query.
 ///
-/// The exact filter is part 0; each range of the tenant's wildcards is another one, in the order in
-/// which they answer.
+/// Part 0 is the exact filter. Each range that holds wildcard filters of the tenant is one further
+/// part, numbered in the order in which the responses arrive.
 package struct QueryParts {
     package let count: Int
     private var next = 1
 
     package init(ranges: Int) { count = 1 + ranges }
 
-    /// The part that an answer fills while `outstanding` others are to come. Nil if that is not how
-    /// many there were to be: a range was cut while it was asked, or a replica that has not heard
-    /// of the cut has answered for both halves.
+    /// Returns the part for a response after which `outstanding` more are expected. Returns nil if
+    /// the total differs from the expected number of responses. That happens if a range was split
+    /// during the query, or if a replica that has not seen the split responded for both halves.
     package mutating func take(outstanding: Int) -> Int? {
         let part = next
         next += 1

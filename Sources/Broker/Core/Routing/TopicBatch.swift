@@ -1,25 +1,27 @@
 import Dist
 
-/// Topics that stand in one question to one range, or to all ranges of a tenant's wildcards, in the
-/// order of their answers.
+/// The topics of one route query, in the order of their results. The query goes to one range, or to
+/// all ranges that hold a tenant's wildcard filters.
 final class TopicBatch {
     struct Topic {
         let id: QueryID
-        /// Answers of an earlier attempt are ignored.
+        /// Responses to an earlier attempt are ignored.
         let attempt: UInt32
     }
 
-    /// Topics and their bytes in one question; with more, another one is asked.
+    /// The maximum number of topics and topic bytes in one query. Further topics go into another
+    /// query.
     static let topicsMax = 256
     static let bytesMax = 64 << 10
 
-    /// The part of each topic's question: the exact filter (0), a further page of a part, or
-    /// wildcard ranges as they answer (-1).
+    /// The part of each topic's query that the response fills: 0 for the exact filter, the number
+    /// of a part for a further page of that part, or -1 for wildcard ranges in the order in which
+    /// they respond.
     let part: Int
-    /// The range that the exact filters of several topics were in. If it was cut since, some of
-    /// them are elsewhere, and all are asked for again.
+    /// The range that held the exact filters of the batch's topics. If it has been split since,
+    /// some of them are in another range, and all topics are queried again.
     let stamp: DistRangeStamp?
-    /// Where the range is found from.
+    /// The key that is used to find the range.
     let key: [UInt8]
     fileprivate(set) var topics: [Topic]
     fileprivate var bytes = 0
@@ -32,7 +34,7 @@ final class TopicBatch {
     }
 }
 
-/// Batches in the order in which they were begun; the newest of a group is found by its key.
+/// A list of batches in creation order, with an index of the newest batch for each key.
 struct TopicBatchList<Key: Hashable> {
     private(set) var batches: [TopicBatch] = []
     private var newest: [Key: TopicBatch] = [:]

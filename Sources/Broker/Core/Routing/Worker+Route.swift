@@ -5,8 +5,9 @@ import KV
 import MQTT
 import Policy
 
-/// From a message to the plan of its topic: a look-up, a call of the machines where all ranges of
-/// routes are homed here, or one question per range that may know.
+/// Finds the route plan for a message's topic. The plan comes from the cache, from direct calls to
+/// the state machines if all route ranges have their home on this worker, or from one query to each
+/// range that may hold matching routes.
 extension Worker {
     func route(_ message: inout Message, _ origin: PublishOrigin) {
         if clock.readTime >= routeLease.expiresAt, waitsForLease(&message, origin) { return }
@@ -36,7 +37,7 @@ extension Worker {
         }
     }
 
-    /// Routes a packet of a run, and remembers the plan for those that follow.
+    /// Routes a packet and caches its plan in `run` for the matching packets that follow.
     func routeRun(_ message: inout Message, _ origin: PublishOrigin) {
         if clock.readTime >= routeLease.expiresAt { return route(&message, origin) }
         let known = routing.lookup(message)
@@ -66,13 +67,15 @@ extension Worker {
         }
     }
 
-    /// Half of what may wait for routes does: whoever publishes more of it is not read until it is
-    /// less. The other half is for what cannot be held back.
+    /// Whether half of the capacity for publishes that wait for routes is in use. A publisher that
+    /// adds more is paused until the backlog falls. The other half is for publishes that cannot be
+    /// paused.
     var isAheadOfRoutes: Bool {
         routing.hasManyQueries || parking.isHalfFull
     }
 
-    /// Nothing was done with the message: its publisher is told, or it is counted.
+    /// Rejects a message that could not be routed and has had no effect. Counts the drop and
+    /// notifies the publisher if it is waiting.
     func refuseUnrouted(
         _ message: borrowing Message, _ origin: PublishOrigin, _ reason: DropReason
     ) {
@@ -87,7 +90,8 @@ extension Worker {
         finish(origin, .refused(.implementationSpecificError))
     }
 
-    /// No answer came in time: what waited has had no effect, and its publishers are told so.
+    /// Fails a route query that got no response in time. The parked publishes have had no effect
+    /// and are rejected.
     func giveUp(_ id: QueryID) {
         for parked in routing.fail(id) {
             parking.remove(parked)
@@ -110,7 +114,7 @@ extension Worker {
         plan.release()
     }
 
-    /// A parked publish has been routed, or refused.
+    /// Cleans up after a parked publish has been routed or rejected.
     func endWait(of parked: ParkedPublish) {
         parked.record.release()
         packetOrder.unpark(parked.publisherHash)

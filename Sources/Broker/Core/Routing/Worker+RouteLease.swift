@@ -6,7 +6,7 @@ import Policy
 /// The publishes that wait for the route lease; see `RouteLease`.
 extension Worker {
 
-    /// News of one range's lease.
+    /// Handles a lease update for one range.
     func receiveRouteLease(_ body: RawSpan) {
         guard let update = try? LeaseUpdate(body) else { return }
         if update.range == .system, update.until != .zero {
@@ -18,8 +18,9 @@ extension Worker {
         reviewRouteLeases()
     }
 
-    /// A node that lacks a range of routes needs no lease: it asks the leaders for every publish,
-    /// until it has all of them again, each with its lease.
+    /// Recomputes how long the routes are valid. A node that lacks a replica of some `dist` range
+    /// needs no lease. It queries the leaders for every publish until it again has a leased replica
+    /// of every `dist` range.
     func reviewRouteLeases() {
         let queriesLeaders = routeLease.review(client, node: address.node, readTime: clock.readTime)
         routing.setQueriesLeaders(queriesLeaders, client)
@@ -32,7 +33,8 @@ extension Worker {
         }
     }
 
-    /// True if the message was kept or refused. QoS 0 goes to those who are known.
+    /// Parks or rejects a message that arrives without a route lease, and returns true. Returns
+    /// false for QoS 0, which is delivered to the known subscribers.
     func waitsForLease(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
         if message.qos == .atMostOnce {
             metrics.publishesStale &+= 1
@@ -49,7 +51,8 @@ extension Worker {
         return true
     }
 
-    /// Those that have waited long enough are told that nothing was done with their messages.
+    /// Rejects the publishes that have waited for `unleasedTimeMax`. Their messages were not
+    /// delivered to anyone.
     func refuseUnleased() {
         for parked in routeLease.takeTimedOut(now: now) {
             parking.remove(parked)

@@ -4,16 +4,16 @@ import KV
 import MQTT
 import Policy
 
-/// Questions about topics whose ranges are not all homed here: those that were new in a turn are
-/// asked for together at its end.
+/// Route queries for topics whose ranges do not all have their home on this worker. The topics that
+/// were new in a turn are queried together at the end of that turn.
 ///
 /// ```
-///  publish a, b, c  -->  end of turn: exact filters of a, c -> range 1    of b -> range 2
-///                                     wildcards of a, b, c  -> each range of the tenant's
+///   publish a, b, c --> end of turn: exact filters of a, c -> range 1, of b -> range 2
+///                                    wildcards of a, b, c  -> each range of the tenant
 /// ```
 extension Worker {
 
-    /// End of turn: one question to each range that may know.
+    /// Called at the end of the turn. Sends one query to each range that may hold matching routes.
     func askNewTopics() {
         guard routing.hasNewTopics else { return }
         var exact = TopicBatchList<DistRangeStamp>()
@@ -38,7 +38,7 @@ extension Worker {
         }
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     func matchAnswered(_ batch: TopicBatch, _ completion: Completion, _ result: RawSpan) {
         guard completion.status == .done, var response = MatchResponse(result),

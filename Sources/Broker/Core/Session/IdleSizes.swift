@@ -1,4 +1,4 @@
-/// Bytes that an idle connection costs in the tables of its worker: a test holds them.
+/// The bytes that an idle connection uses in its worker's tables. A test guards these sizes.
 package enum IdleSizes {
     package static var session: Int { MemoryLayout<Session>.stride }
     package static var sessionMachine: Int { MemoryLayout<InflightWindows>.stride }

@@ -1,43 +1,45 @@
 import Base
 import MQTT
 
-/// Publishes of one client that are not yet acknowledged, in the order they came.
+/// The unacknowledged publishes of one client, in arrival order.
 ///
 /// ```
-///   base                         base + entries.count
-///    | done | open | done | open |          PUBACK and PUBREC leave from the front only, so
-///      ^ leaves next                        that they keep the order of arrival
+///    base                         base + entries.count
+///     | done | open | done | open |          PUBACK and PUBREC are sent from the front only,
+///       ^ sent next                          so they keep the order of arrival
 /// ```
-/// Owned by its session. [MQTT-4.6.0-2] asks for the order of PUBACKs, [MQTT-4.6.0-3] of PUBRECs.
-/// The caller bounds the number of entries by the receive maximum.
+/// Owned by its session. [MQTT-4.6.0-2] requires this order for PUBACKs, and [MQTT-4.6.0-3] for
+/// PUBRECs. The caller bounds the number of entries by the Receive Maximum.
 package struct InboundWindow: ~Copyable {
     /// One unacknowledged QoS 1 or 2 PUBLISH.
     package struct Entry: BitwiseCopyable {
         package var packetID: UInt16
         package var qos: QoS
-        /// Meaningful once `isDone`.
+        /// Valid only once `isDone` is true.
         package var reasonCode: ReasonCode
         package var isDone: Bool
     }
 
     private var entries = RingQueue<Entry>()
-    /// Serial of the first entry; serials rise by one per PUBLISH and wrap around. It stands behind
-    /// the ring, whose last four bytes would be padding.
+    /// The serial of the first entry. Serials increase by one per PUBLISH and wrap around. Declared
+    /// after the ring to use its four bytes of tail padding.
     private var base: UInt32 = 0
-    /// QoS 2 packet ids from PUBLISH to PUBREL: a repeat is not published again [MQTT-4.3.3-10].
+    /// The QoS 2 packet IDs between PUBLISH and PUBREL. A duplicate is not published again
+    /// [MQTT-4.3.3-10].
     package private(set) var unreleased = PacketIDSet()
 
     package init() {}
 
-    /// What counts against the receive maximum: QoS 1 until PUBACK, QoS 2 until PUBCOMP.
+    /// The publishes that count against the Receive Maximum: QoS 1 until PUBACK, QoS 2 until
+    /// PUBCOMP.
     package var unacknowledgedCount: Int { Int(openQoS1) + unreleased.count }
     private var openQoS1: UInt32 = 0
 
     package var isEmpty: Bool { entries.isEmpty }
-    /// Publishes whose PUBACK or PUBREC has not left.
+    /// The number of publishes whose PUBACK or PUBREC has not been sent.
     package var waitingCount: Int { entries.count }
 
-    /// One of those, by place: 0 is the oldest.
+    /// The waiting publish at `position`; 0 is the oldest.
     package func waiting(at position: Int) -> Entry { entries[position] }
 
     /// The packet id of a publish that has not been acknowledged.
@@ -46,8 +48,9 @@ package struct InboundWindow: ~Copyable {
         return position < entries.count ? entries[position].packetID : nil
     }
 
-    /// Takes a PUBLISH and returns its serial; nil for a QoS 2 repeat. `isAnswered` then
-    /// tells whether PUBREC is owed at once, or will leave when the first copy is done.
+    /// Adds a PUBLISH and returns its serial, or nil for a QoS 2 duplicate. For a duplicate,
+    /// `isAnswered` tells whether PUBREC must be sent now or will be sent when the first copy is
+    /// done.
     package mutating func open(packetID: UInt16, qos: QoS) -> UInt32? {
         if qos == .exactlyOnce {
             guard unreleased.insert(packetID) else { return nil }
@@ -59,12 +62,12 @@ package struct InboundWindow: ~Copyable {
         return nextSerial &- 1
     }
 
-    /// What `open` returns next.
+    /// The serial that `open` returns next.
     package var nextSerial: UInt32 { base &+ UInt32(entries.count) }
 
-    /// One of several like PUBLISH packets: false if it needs a look of its own, because an
-    /// exchange with its packet id has not ended. If its outcome is known as it comes (`isDone`),
-    /// nothing is opened where its acknowledgement can leave at once.
+    /// Adds one PUBLISH of a same-topic batch. Returns false if the packet must be handled
+    /// individually because an exchange with its packet ID is still in progress. If its outcome is
+    /// already known (`isDone`) and its acknowledgement can be sent at once, no entry is added.
     package mutating func pass(packetID: UInt16, qos: QoS, isDone: Bool) -> Bool {
         if qos == .atLeastOnce {
             if unreleased.count > 0, unreleased.contains(packetID) { return false }
@@ -77,13 +80,13 @@ package struct InboundWindow: ~Copyable {
         return true
     }
 
-    /// Whether an exchange with this id has not ended.
+    /// Whether an exchange with this packet ID is in progress.
     package func isOpen(_ packetID: UInt16) -> Bool {
         if unreleased.contains(packetID) { return true }
         return isOpenQoS1(packetID)
     }
 
-    /// Whether a QoS 1 PUBLISH with this id has not had its PUBACK.
+    /// Whether a QoS 1 PUBLISH with this packet ID is still waiting for its PUBACK.
     package func isOpenQoS1(_ packetID: UInt16) -> Bool {
         guard openQoS1 > 0 else { return false }
         for position in 0..<entries.count where entries[position].packetID == packetID {
@@ -92,7 +95,7 @@ package struct InboundWindow: ~Copyable {
         return false
     }
 
-    /// Whether the first copy of a repeated QoS 2 PUBLISH has had its PUBREC.
+    /// Whether PUBREC has been sent for the first copy of a duplicate QoS 2 PUBLISH.
     package func isAnswered(_ packetID: UInt16) -> Bool {
         for position in 0..<entries.count where entries[position].packetID == packetID {
             if entries[position].qos == .exactlyOnce { return false }
@@ -100,7 +103,7 @@ package struct InboundWindow: ~Copyable {
         return true
     }
 
-    /// The publish with this serial has its outcome. Stale serials are ignored.
+    /// Records the outcome of the publish with this serial. Stale serials are ignored.
     package mutating func complete(_ serial: UInt32, _ reasonCode: ReasonCode) {
         let position = Int(serial &- base)
         guard position < entries.count else { return }
@@ -108,7 +111,7 @@ package struct InboundWindow: ~Copyable {
         entries[position].isDone = true
     }
 
-    /// The next acknowledgement that may leave, if the front of the window is done.
+    /// Removes and returns the oldest entry if it is done, so that its acknowledgement can be sent.
     package mutating func popDone() -> Entry? {
         guard !entries.isEmpty, entries[0].isDone else { return nil }
         let entry = entries.removeFirst()
@@ -121,9 +124,9 @@ package struct InboundWindow: ~Copyable {
         return entry
     }
 
-    /// PUBREL: ends the QoS 2 exchange. False if the id is unknown.
+    /// Handles PUBREL, which ends the QoS 2 exchange. Returns false if the packet ID is unknown.
     package mutating func release(_ packetID: UInt16) -> Bool { unreleased.remove(packetID) }
 
-    /// On resume: ids that the stored session had not released.
+    /// Restores a packet ID that a resumed persistent session had not released.
     package mutating func restore(unreleased packetID: UInt16) { _ = unreleased.insert(packetID) }
 }

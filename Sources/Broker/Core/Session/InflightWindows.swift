@@ -12,20 +12,22 @@ import MQTT
 /// the client, and the queue by the tenant's settings (`QueueLimits`).
 package struct InflightWindows: ~Copyable {
     package let version: ProtocolVersion
-    /// Whether the session outlives its connection; its queue then lives in an inbox range.
+    /// Whether the session is persistent, that is, outlives its connection. If so, its queue is in
+    /// an inbox range.
     package let isStored: Bool
-    /// The client was not told a receive maximum. It is not read while it has that many publishes
-    /// open, where a client that was told is disconnected.
+    /// True if no Receive Maximum was announced to the client. At the limit, the broker then stops
+    /// reading from the client instead of disconnecting it.
     package var pausesAtLimit: Bool
-    /// QoS 1 and 2 messages that the client takes at once [MQTT-3.3.4-7], and its tenant allows.
+    /// The maximum number of QoS 1 and 2 messages in flight to the client, as limited by the client
+    /// [MQTT-3.3.4-7] and by its tenant.
     package var receiveMaximum: UInt16
-    /// Messages in flight that a stored session holds for shared groups.
+    /// The number of in-flight messages that a persistent session holds for shared groups.
     package var leasedCount: Int16 = 0
     package private(set) var inbound = InboundWindow()
     package private(set) var outbound = OutboundWindow()
     /// Messages of a transient session that wait for room in the window or in the socket.
     package private(set) var queue = MessageQueue()
-    /// Stands behind the queue, whose last four bytes would be padding.
+    /// Declared after the queue to use its four bytes of tail padding.
     package var pacer = SendPacer()
 
     package init(
@@ -41,28 +43,30 @@ package struct InflightWindows: ~Copyable {
 
     /// What to do with a PUBLISH of QoS 1 or 2.
     package enum PublishVerdict: Equatable {
-        /// Publish it; `complete(serial)` follows when its outcome is known. If it is the last that
-        /// the window takes, a client that cannot know the limit is not read on until
-        /// an acknowledgement has left.
+        /// Publish the message, and call `complete(serial)` when its outcome is known. `isLast`
+        /// means that it fills the window of a client that does not know the limit, so reading
+        /// pauses until an acknowledgement is sent.
         case publish(serial: UInt32, isLast: Bool)
-        /// A QoS 2 repeat whose PUBREC had left: send it again, publish nothing.
+        /// A QoS 2 duplicate whose PUBREC was already sent. Resend the PUBREC and publish nothing.
         case respondToRepeat
-        /// A QoS 2 repeat whose first copy is still under way: nothing to do.
+        /// A QoS 2 duplicate whose first copy is still in flight. Do nothing.
         case ignoreRepeat
         /// More unacknowledged publishes than CONNACK allowed [MQTT-3.3.4-7].
         case exceedsReceiveMaximum
-        /// Another exchange, of the other QoS, has this packet id [MQTT-2.2.1-3]. In 5.0
-        /// `complete(serial)` with the refusal, whose turn it then is; 3.x has no word for it.
+        /// An exchange of the other QoS is using this packet ID [MQTT-2.2.1-3]. In MQTT 5.0, call
+        /// `complete(serial)` with the error code, which is then sent in order. MQTT 3.x has no
+        /// such code.
         case identifierInUse(serial: UInt32?)
     }
 
-    /// `limit`: the receive maximum that was announced to this client.
+    /// Decides how to handle a PUBLISH. `limit` is the Receive Maximum that was announced to this
+    /// client.
     package mutating func receivePublish(packetID: UInt16, qos: QoS, limit: Int) -> PublishVerdict {
         if qos == .exactlyOnce, inbound.unreleased.contains(packetID) {
             return inbound.isAnswered(packetID) ? .respondToRepeat : .ignoreRepeat
         }
         if !pausesAtLimit, inbound.unacknowledgedCount >= limit { return .exceedsReceiveMaximum }
-        // A QoS 1 repeat of an open QoS 1 PUBLISH is no fault: it is published once more.
+        // A QoS 1 duplicate of an in-flight QoS 1 PUBLISH is not an error; it is published again.
         let isInUse =
             qos == .atLeastOnce
             ? inbound.unreleased.contains(packetID) : inbound.isOpenQoS1(packetID)
@@ -71,13 +75,13 @@ package struct InflightWindows: ~Copyable {
                 serial: version == .v5 ? inbound.open(packetID: packetID, qos: qos) : nil)
         }
         guard let serial = inbound.open(packetID: packetID, qos: qos) else { return .ignoreRepeat }
-        // Only acknowledgements that are ours to give may hold a client back: its QoS 2 exchanges
-        // must be able to end.
+        // Pause a client only for acknowledgements that the broker has yet to send. The client must
+        // remain able to complete its QoS 2 exchanges.
         return .publish(serial: serial, isLast: pausesAtLimit && inbound.waitingCount >= limit)
     }
 
-    /// How many PUBLISH packets may follow each other; `limit` as above. Unless they wait for an
-    /// outcome, each has its acknowledgement before the next is looked at.
+    /// How many PUBLISH packets may be handled as one batch. `limit` is as in `receivePublish`.
+    /// Unless they wait for an outcome (`waits`), each is acknowledged before the next is handled.
     package func publishRoom(_ qos: QoS, limit: Int, waits: Bool) -> Int {
         let isAnswered = !waits && inbound.isEmpty
         guard !pausesAtLimit else { return isAnswered ? .max : limit - 1 - inbound.waitingCount }
@@ -85,7 +89,7 @@ package struct InflightWindows: ~Copyable {
         return room > 0 && qos == .atLeastOnce && isAnswered ? .max : room
     }
 
-    /// What PUBREL is answered with [MQTT-4.3.3-11].
+    /// Handles PUBREL and returns the reason code for PUBCOMP [MQTT-4.3.3-11].
     package mutating func receivePubrel(packetID: UInt16) -> ReasonCode {
         inbound.release(packetID) ? .success : .packetIdentifierNotFound
     }
@@ -128,17 +132,18 @@ package struct InflightWindows: ~Copyable {
         outbound.advance(packets, from: phase, to: next)
     }
 
-    /// What an acknowledgement leads to.
+    /// What to do after an acknowledgement from the client.
     package enum AckVerdict: Equatable {
-        /// The exchange has ended; a stored session tells its inbox.
+        /// The exchange is complete. A persistent session reports this to its inbox.
         case finished(sequence: UInt64, refused: Bool)
         /// Send PUBREL with this packet id.
         case release(sequence: UInt64)
-        /// A stored session commits that PUBREC came, then PUBREL is sent.
+        /// A persistent session commits the receipt of PUBREC, and then sends PUBREL.
         case commitReceived(sequence: UInt64)
-        /// PUBREC for an unknown id in MQTT 5: PUBREL says so; in 3.x PUBREL ends the exchange.
+        /// PUBREC for an unknown packet ID. Send PUBREL: in MQTT 5 it reports the error, and in 3.x
+        /// it ends the exchange.
         case releaseUnknown
-        /// Nothing is known of this packet id: the acknowledgement is ignored.
+        /// The packet ID is unknown. Ignore the acknowledgement.
         case ignore
         /// The message waits for an acknowledgement of another kind: a protocol error.
         case wrongKind
@@ -170,7 +175,8 @@ package struct InflightWindows: ~Copyable {
         }
     }
 
-    /// The inbox has committed PUBREC. True if PUBREL is to be sent now.
+    /// Called when the inbox has committed the receipt of PUBREC. Returns true if PUBREL must be
+    /// sent now.
     package mutating func completeReceived(_ sequence: UInt64) -> Bool {
         guard outbound.phase(of: sequence) == .awaitsCommit else { return false }
         outbound.advance(sequence, to: .awaitsPubcomp)
@@ -192,28 +198,30 @@ package struct InflightWindows: ~Copyable {
             && pacer.hasRoom(open: openCount)
     }
 
-    /// QoS 1 and 2 messages that the client has not finished.
+    /// The number of QoS 1 and 2 messages in flight to the client.
     @inline(__always)
     package var openCount: Int { outbound.inFlight &+ Int(leasedCount) }
 
-    /// The client has finished `count` messages, which no longer count as open.
+    /// Tells the pacer that the client has completed `count` messages, which `openCount` no longer
+    /// includes.
     package mutating func recordFinished(_ count: Int, now: Instant) {
         pacer.recordAcknowledged(count, open: openCount, now: now)
     }
 
-    /// How many messages of QoS 1 or 2 may be sent now: none while others wait.
+    /// How many QoS 1 or 2 messages may be sent now. It is 0 while other messages are queued.
     package var sendRoom: Int {
         guard queue.isEmpty, pacer.hasRoom(open: openCount) else { return 0 }
         return min(
             Int(receiveMaximum) - outbound.inFlight - Int(leasedCount), outbound.room)
     }
 
-    /// Takes the next packet ids for several messages of a transient session; returns the first.
+    /// Allocates consecutive packet IDs for `count` messages of a transient session and returns the
+    /// first.
     package mutating func openOutbound(_ qos: QoS, count: Int) -> UInt16 {
         outbound.open(count: count, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
     }
 
-    /// Takes the next packet id for a message of a transient session.
+    /// Allocates the next packet ID for a message of a transient session.
     package mutating func openOutbound(_ qos: QoS) -> UInt16 {
         let sequence = outbound.next
         outbound.open(sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)

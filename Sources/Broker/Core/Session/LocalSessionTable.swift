@@ -52,7 +52,7 @@ struct LocalSessionTable: ~Copyable {
         return session.pointee.phase == .closing ? nil : session
     }
 
-    // MARK: Changes
+    // MARK: Registry changes
 
     /// Adds the session of a new connection and returns its index, or nil if the table is full.
     mutating func insert(_ key: ConnectionKey, listener: UInt16, now: Instant) -> Int32? {

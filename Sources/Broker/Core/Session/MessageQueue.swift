@@ -1,10 +1,10 @@
 import Base
 import MQTT
 
-/// Messages that wait for a slow or absent client, oldest first: counted, and bounded by whoever
-/// appends (`QueueLimits`). Holds one reference on each message's record.
+/// The messages waiting for a slow or offline client, oldest first. The queue counts them, and the
+/// caller enforces the bounds (`QueueLimits`). Holds one reference to each message's record.
 package struct MessageQueue: ~Copyable {
-    /// Bytes of the records, each counted in full although they are shared.
+    /// The total size of the records in bytes. Each is counted in full although it is shared.
     package private(set) var byteCount = 0
     private var items = RingQueue<QueuedMessage>()
 
@@ -31,14 +31,15 @@ package struct MessageQueue: ~Copyable {
     }
 }
 
-/// One waiting message: its record and how its receiver gets it.
+/// One queued message: its record and its delivery options.
 package struct QueuedMessage: BitwiseCopyable {
-    /// The record's bytes; one reference belongs to the holder of this value.
+    /// The message record. The holder of this value owns one reference.
     package var record: SharedBlock
     package var qos: QoS
     package var retain: Bool
     package var subscriptionIDs: SubscriptionIDs
-    /// What the session's `ShareState` knows of it; 0 for what came by no shared subscription.
+    /// The message's number in the session's `ShareState`; 0 if it did not come through a shared
+    /// subscription.
     package var flight: UInt32
 
     package init(
@@ -58,14 +59,16 @@ package struct QueuedMessage: BitwiseCopyable {
     }
 }
 
-/// The subscription identifiers that a PUBLISH carries: usually none or one, so without memory.
+/// The subscription identifiers that a PUBLISH carries. The usual cases, none or one, need no
+/// allocation.
 package struct SubscriptionIDs: BitwiseCopyable {
     package private(set) var first: UInt32 = 0
     package private(set) var count: UInt16 = 0
-    /// All of them, if more than one; owned by whoever owns this value.
+    /// All identifiers, if there is more than one. The owner of this value must free them.
     private var more: UnsafeMutablePointer<UInt32>?
 
-    /// Identifiers of one message: a client has as many as overlapping subscriptions.
+    /// The maximum number of identifiers on one message. A client gets one per overlapping
+    /// subscription.
     package static let countMax = 64
 
     package init() {}
@@ -85,7 +88,7 @@ package struct SubscriptionIDs: BitwiseCopyable {
         more = copy
     }
 
-    /// Calls `body` with the identifiers; valid during the call.
+    /// Calls `body` with the identifiers. The buffer is valid only during the call.
     @inline(__always)
     package func withAll<R>(_ body: (UnsafeBufferPointer<UInt32>) -> R) -> R {
         if let more { return body(UnsafeBufferPointer(start: more, count: Int(count))) }
@@ -95,7 +98,7 @@ package struct SubscriptionIDs: BitwiseCopyable {
         }
     }
 
-    /// A value with memory of its own.
+    /// A copy with its own allocation.
     package func copied() -> SubscriptionIDs {
         count > 1 ? withAll { SubscriptionIDs($0) } : self
     }

@@ -1,8 +1,8 @@
 import Base
 
-/// Constant bytes that aliases need.
+/// Constant bytes used to encode topic aliases.
 package enum AliasConstants {
-    /// The length of an empty topic: two zero bytes that live as long as the process.
+    /// An encoded empty topic: two zero length bytes that are never freed.
     package nonisolated(unsafe) static let emptyTopic: UnsafeRawPointer = {
         let position = UnsafeMutableRawPointer.allocate(byteCount: 2, alignment: 2)
         position.storeBytes(of: 0, as: UInt16.self)
@@ -10,22 +10,22 @@ package enum AliasConstants {
     }()
 }
 
-/// Topic aliases that we give towards a client that allows them [MQTT-3.1.2-26].
+/// The topic aliases that the broker assigns for a client that allows them [MQTT-3.1.2-26].
 ///
-/// The first topics that are long enough to gain keep their alias for the life of the connection:
-/// a client with more topics than aliases loses little, and nothing is ever sent twice to change
-/// one. Bounded by the client's maximum and `countMax`.
+/// The first topics that are long enough to benefit keep their aliases until the connection closes.
+/// A client with more topics than aliases loses little, and no topic is ever resent to reassign an
+/// alias. Bounded by the client's maximum and `countMax`.
 package struct OutboundAliases {
-    /// Aliases given to one client at most.
+    /// The maximum number of aliases assigned for one client.
     package static let countMax = 64
 
-    /// What to send for a topic.
+    /// The alias to send for a topic.
     package struct Choice {
         /// 0: no alias.
         package var number: UInt16
-        /// The client knows the alias, so the topic is left out.
+        /// Whether the client already knows the alias, so that the topic is omitted.
         package var isKnown: Bool
-        /// The client learns the alias with this packet.
+        /// Whether this packet introduces the alias to the client.
         package var isNew: Bool { number != 0 && !isKnown }
         package static let none = Choice(number: 0, isKnown: false)
     }
@@ -47,6 +47,6 @@ package struct OutboundAliases {
         return Choice(number: UInt16(topics.count), isKnown: false)
     }
 
-    /// Takes back the alias given last: its packet was not sent.
+    /// Removes the most recently assigned alias, because its packet was not sent.
     package mutating func removeNewest() { topics.removeLast() }
 }

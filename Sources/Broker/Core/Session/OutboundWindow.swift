@@ -2,37 +2,38 @@ import Base
 import Inbox
 import MQTT
 
-/// QoS 1 and 2 messages sent to a client and not yet finished, by sequence.
+/// The QoS 1 and 2 messages that are in flight to a client, indexed by sequence.
 ///
-/// The packet id is a function of the sequence (`PushMessage.packetID`), so it needs no table and,
-/// for a stored session, no write: every owner computes the same. The ids above are for messages
-/// that a stored session holds for a shared group, which are not of its own queue.
+/// The packet ID is a function of the sequence (`PushMessage.packetID`). It needs no table, and a
+/// persistent session need not store it, because every owner computes the same ID. Higher packet
+/// IDs are reserved for messages that a persistent session holds for a shared group, which are not
+/// part of its own queue.
 /// ```
-///   base                                next
-///    | PUBACK | finished | PUBREC | ... |         one byte each; the front is cut while finished
+///    base                                next
+///     | PUBACK | finished | PUBREC | ... |    one byte each; finished ones leave the front
 /// ```
-/// Owned by its session. Span and count are at most `span`; the count is bounded by the client's
-/// receive maximum [MQTT-3.3.4-9].
+/// Owned by its session. Both the distance from `base` to `next` and the count are at most `span`.
+/// The count is also bounded by the client's Receive Maximum [MQTT-3.3.4-9].
 package struct OutboundWindow: ~Copyable {
-    /// What a message waits for.
+    /// The step of the QoS exchange that a message is waiting for.
     package enum Phase: UInt8, BitwiseCopyable {
         case finished
         case awaitsPuback
         case awaitsPubrec
-        /// PUBREC came; the stored session has not yet committed that fact.
+        /// PUBREC has arrived, but the persistent session has not committed it yet.
         case awaitsCommit
         case awaitsPubcomp
     }
 
-    /// Sequences that may be open between the oldest and the newest.
+    /// The maximum number of sequences from the oldest in-flight message to the newest.
     package static let span = Int(InboxLimits.packetIDWindow)
 
     private var phases = RingQueue<Phase>()
-    /// Stands behind the ring, whose last four bytes would be padding.
+    /// Declared after the ring to use its four bytes of tail padding.
     private var openCount: UInt32 = 0
     /// Sequence of the first phase in the ring.
     package private(set) var base: UInt64
-    /// Messages not finished.
+    /// The number of messages whose exchange has not finished.
     package var inFlight: Int { Int(openCount) }
 
     package init(firstSequence: UInt64 = 1) { base = firstSequence }
@@ -49,7 +50,8 @@ package struct OutboundWindow: ~Copyable {
         phases.isEmpty || sequence < base + UInt64(Self.span)
     }
 
-    /// Opens the message with this sequence, which is not below `next`; gaps count as finished.
+    /// Adds the message with this sequence, which must be at least `next`. Skipped sequences count
+    /// as finished.
     package mutating func open(_ sequence: UInt64, _ phase: Phase) {
         invariant(
             sequence >= next && hasRoom(for: sequence),
@@ -60,10 +62,10 @@ package struct OutboundWindow: ~Copyable {
         openCount += 1
     }
 
-    /// How many more can be opened, one behind the other, before two share a packet id.
+    /// How many more consecutive sequences can be opened before two would share a packet ID.
     package var room: Int { Self.span - phases.count }
 
-    /// Opens the next sequences together and returns the packet id of the first.
+    /// Opens the next `count` sequences and returns the packet ID of the first.
     package mutating func open(count: Int, _ phase: Phase) -> UInt16 {
         invariant(count <= room, "cannot open \(count) sequences; room for \(room)")
         let first = next
@@ -72,15 +74,15 @@ package struct OutboundWindow: ~Copyable {
         return Self.packetID(of: first)
     }
 
-    /// The packet id of the sequence that follows.
+    /// The packet ID of the sequence after the one with `packetID`.
     @inline(__always)
     package static func packetID(behind packetID: UInt16) -> UInt16 {
         packetID < InboxLimits.leasedPacketIDs.lowerBound - 1 ? packetID + 1 : 1
     }
 
-    /// Acknowledgements one behind the other, four bytes each with the packet id at their end: as
-    /// many of them as are for sequences that follow each other and wait in `phase` take those to
-    /// `next`. Returns their number.
+    /// Handles a batch of acknowledgements, each four bytes long and ending in a packet ID. Moves
+    /// their messages from `phase` to `next`, stopping at the first that is not the next
+    /// consecutive sequence or is in another phase. Returns the number handled.
     package mutating func advance(
         _ packets: UnsafeRawBufferPointer, from phase: Phase, to next: Phase
     ) -> Int {
@@ -126,10 +128,10 @@ package struct OutboundWindow: ~Copyable {
         phases[Int(sequence - base)] = phase
     }
 
-    /// Takes back the newest: its message was not sent after all.
+    /// Removes the newest message, because it was not sent after all.
     package mutating func finishNewest() { finish(next - 1) }
 
-    /// The exchange has ended; its packet id may be used again.
+    /// Ends the exchange of `sequence`, so that its packet ID can be reused.
     package mutating func finish(_ sequence: UInt64) {
         guard phase(of: sequence) != .finished else { return }
         phases[Int(sequence - base)] = .finished

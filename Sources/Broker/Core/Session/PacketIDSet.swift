@@ -1,7 +1,8 @@
 import Base
 
-/// A set of 16-bit packet identifiers in two levels: 64 blocks of 1,024 bits, each allocated with
-/// its first member and all freed when the set runs empty. Constant time for any order.
+/// A set of 16-bit packet IDs, stored as a two-level bitmap of 64 blocks of 1,024 bits. A block is
+/// allocated with its first member, and all are freed when the set becomes empty. Operations take
+/// constant time in any order.
 package struct PacketIDSet: ~Copyable {
     private static let blockWords = 16
     private static let blockCount = 64

@@ -1,13 +1,13 @@
 import Base
 
-/// Limits the unacknowledged bytes towards a client to what it has recently shown it can take.
+/// Limits the unacknowledged bytes sent to a client according to its recent throughput.
 ///
-/// A control packet such as PINGRESP goes out behind everything that was written before it. With
-/// this window that is 48 KiB or a few seconds of the client's own pace, whatever its backlog. A
-/// fast client's window grows fivefold with each round trip.
+/// A control packet such as PINGRESP is sent after everything that was written before it. This
+/// window limits that data to 48 KiB or a few seconds at the client's own pace, whatever its
+/// backlog. A fast client's window grows fivefold with each round trip.
 ///
-/// Owned by a session. Message sizes are not remembered: an acknowledgement frees the average size
-/// of the open messages, so the count is exact whenever none is open.
+/// Owned by a session. Message sizes are not stored: an acknowledgement frees the average size of
+/// the in-flight messages, so the byte count is exact whenever none is in flight.
 package struct SendPacer {
     /// The window of a client that has acknowledged nothing recently.
     package static let windowBytesMin = 48 << 10
@@ -20,7 +20,7 @@ package struct SendPacer {
     /// Acknowledged bytes, halved with each period.
     private var recentBytes: UInt32 = 0
     private var period: UInt16 = 0
-    /// So many messages may be open whatever their size.
+    /// This many messages may be in flight regardless of their size.
     package var messagesMin = UInt16.max
 
     package init() {}
@@ -39,7 +39,7 @@ package struct SendPacer {
         openBytes = UInt32(clamping: Int(openBytes) &+ bytes)
     }
 
-    /// `count` messages were acknowledged, and `open` are left.
+    /// Records that `count` messages were acknowledged and `open` remain in flight.
     package mutating func recordAcknowledged(_ count: Int, open: Int, now: Instant) {
         advance(to: now)
         let bytes = open == 0 ? Int(openBytes) : Int(openBytes) * count / (count + open)

@@ -3,23 +3,25 @@ import Inbox
 import MQTT
 import Policy
 
-/// A session on this worker by slab index, with the number that tells a reused cell apart.
+/// Identifies a session on this worker by slab index. The generation distinguishes sessions that
+/// reuse the same cell.
 struct SessionRef: Hashable, BitwiseCopyable, Sendable {
     var index: Int32
     var generation: UInt32
 }
 
-/// One connection and its session on a worker: a cell of the worker's slab.
+/// One connection and its session, stored in a cell of the worker's slab.
 ///
-/// Owned by the worker, from accept until the connection has closed and nothing refers to it any
-/// more. A stored session's durable part lives in its inbox range; this is the owner's view.
+/// Owned by the worker from accept until the connection has closed and nothing refers to it. The
+/// durable part of a persistent session is in its inbox range; this is the owner's view of it.
 struct Session: ~Copyable {
-    // What each delivery reads stands together.
+    // The fields that every delivery reads are adjacent.
     var flags: Flags = []
-    /// Where its packets are written in this turn; -1 if no room is claimed.
+    /// The index of the output cursor that receives its packets in this turn; -1 if no output
+    /// memory is claimed.
     var cursor: Int32 = -1
     var tenant = TenantSlot(0)
-    /// Bytes; what the client takes in one packet [MQTT-3.1.2-24].
+    /// The largest packet that the client accepts, in bytes [MQTT-3.1.2-24].
     var packetSizeMax: UInt32 = .max
     private(set) var phase = SessionPhase.awaitsConnect
     var pause = InputPause()
@@ -30,10 +32,10 @@ struct Session: ~Copyable {
 
     // Identity, set by CONNECT.
     var names = SessionNames()
-    /// BucketHash of tenant and client id: tells a publisher apart in message records.
+    /// The `BucketHash` of tenant and client id. Identifies the publisher in message records.
     var publisherHash: UInt64 = 0
     var ownerEpoch = OwnerEpoch.none
-    /// Nil where everything is allowed.
+    /// Nil if the client is allowed everything.
     var access: AccessState?
     /// Nil for a Unix socket.
     var peerAddress: IPAddress?
@@ -41,15 +43,17 @@ struct Session: ~Copyable {
     /// Seconds; 0 when keep alive is off.
     var keepAlive: UInt16 = 0
 
-    // Protocol state that only a few clients use stays behind one pointer.
+    // Protocol state that few clients use is kept behind one pointer.
     var cold: SessionColdState?
 
     var timer = TimerID.none
-    /// When the last byte came, or the last unfinished publish of ours ended.
+    /// When the last byte arrived, or when the broker last completed a pending publish of this
+    /// client.
     var lastReceived: Instant
-    /// What holds for this connection from CONNACK to its end, whatever the settings become.
+    /// Limits that apply from CONNACK until the connection closes, even if the settings change.
     var agreed = AgreedLimits()
-    /// Of the last merge of overlapping subscriptions that it was in; see `MergeTable`.
+    /// Identifies the last merge of overlapping subscriptions that included this session; see
+    /// `MergeTable`.
     var mergeStamp: UInt32 = 0
     var mergeIndex: Int32 = 0
     /// Seconds since 1970; 0 before CONNACK.
@@ -62,50 +66,56 @@ struct Session: ~Copyable {
         static let cleanStart = Flags(rawValue: 1)
         /// Output is above the high watermark: QoS 1 and 2 wait in the queue.
         static let outputFull = Flags(rawValue: 1 << 2)
-        /// A DISCONNECT with reason 0 came: the will is discarded.
+        /// A DISCONNECT with reason code 0 was received, so the will is discarded.
         static let willDiscarded = Flags(rawValue: 1 << 3)
         static let problemInformation = Flags(rawValue: 1 << 4)
-        /// The inbox range was asked for a session record (stored, or transient with a will): it is
-        /// to be told when the connection ends.
+        /// A session record was requested from the inbox range, for a persistent session or for a
+        /// transient session with a will. The range must be notified when the connection ends.
         static let attached = Flags(rawValue: 1 << 5)
         /// It has an entry in the write watch of `OutputWriter`.
         static let writeWatched = Flags(rawValue: 1 << 6)
         static let owned = Flags(rawValue: 1 << 8)
         static let tenantCounted = Flags(rawValue: 1 << 9)
-        /// Counted among the node's clients.
+        /// The connection counts towards the node's connection limit.
         static let countedInNodeLimit = Flags(rawValue: 1 << 10)
         static let hasAliases = Flags(rawValue: 1 << 11)
-        /// A rule denies part of what it subscribed to: each delivery is judged.
+        /// A rule denies some of the topics that the session subscribed to, so each delivery is
+        /// authorized.
         static let checksDelivery = Flags(rawValue: 1 << 12)
-        // What CONNACK said that the server does not do: asking for it is an error then.
+        // Features that CONNACK announced as unavailable. Requesting one of them is an error.
         static let toldNoWildcards = Flags(rawValue: 1 << 13)
         static let toldNoShares = Flags(rawValue: 1 << 14)
         static let toldNoSubscriptionIDs = Flags(rawValue: 1 << 15)
-        /// Its address connects too often.
+        /// The client's address has exceeded its connection rate limit.
         static let tooFast = Flags(rawValue: 1 << 17)
-        /// It was reported as slow and has not caught up.
+        /// The client was reported as a slow consumer and has not caught up since.
         static let slow = Flags(rawValue: 1 << 19)
-        // What the tenant's settings limit; see Worker+Settings and Worker+Bandwidth.
-        /// Bytes read from it are counted.
+        // Limits from the tenant's settings; see Worker+Settings and Worker+Bandwidth.
+        /// Bytes read from the connection are metered.
         static let metersInput = Flags(rawValue: 1 << 20)
-        /// Bytes of messages written to it are counted; QoS 0 waits in the queue too.
+        /// Bytes of messages written to the connection are metered. QoS 0 messages also wait in the
+        /// queue.
         static let metersOutput = Flags(rawValue: 1 << 21)
-        /// Bytes of messages to it count towards the tenant's fan-out.
+        /// Bytes of messages sent to the session count towards the tenant's fan-out limit.
         static let metersFanOut = Flags(rawValue: 1 << 22)
-        /// No messages are written until its bandwidth has tokens again.
+        /// No messages are written until the connection's bandwidth limit has tokens again.
         static let outputHeld = Flags(rawValue: 1 << 24)
-        /// Retained messages are on their way to it: see `Worker.replays`.
+        /// Retained messages are being replayed to the session; see `Worker.replays`.
         static let replays = Flags(rawValue: 1 << 27)
-        /// It has not acknowledged as many bytes of shared groups as a queue may have, or as many
-        /// leases as there are packet ids for.
+        /// The session cannot take more messages from shared groups. Either its unacknowledged
+        /// shared messages have reached the queue's byte limit, or its leases use all available
+        /// packet ids.
         static let sharesFull = Flags(rawValue: 1 << 28)
-        /// It is read beyond its window of open publishes: see `Worker+PublisherPauses`.
+        /// The connection is read beyond its window of pending publishes; see
+        /// `Worker+PublisherPauses`.
         static let readsAhead = Flags(rawValue: 1 << 30)
-        /// Publishers wait for its queue to shrink: see `Worker+CleanSessionBackpressure`.
+        /// Publishers are waiting for this session's queue to shrink; see
+        /// `Worker+CleanSessionBackpressure`.
         static let delaysPublishers = Flags(rawValue: 1 << 31)
     }
 
-    /// QoS 0 can be written to it as it comes: nothing is to be checked, counted or held back.
+    /// Whether QoS 0 packets can be copied to the connection unchanged, with no authorization,
+    /// metering or queueing.
     var takesCopies: Bool {
         phase == .live
             && flags.isDisjoint(with: [
@@ -114,7 +124,7 @@ struct Session: ~Copyable {
             ])
     }
 
-    /// Copies: what only looks takes `names`.
+    /// Returns a copy. Use `names` for read-only access.
     var clientID: [UInt8] { [UInt8](names.clientID) }
     var principal: [UInt8] { [UInt8](names.principal) }
 
@@ -136,17 +146,19 @@ struct Session: ~Copyable {
     }
 }
 
-/// What CONNECT and CONNACK said to each other: a changed setting concerns the next CONNECT.
+/// The limits negotiated by CONNECT and CONNACK. A changed setting applies from the next CONNECT.
 struct AgreedLimits: BitwiseCopyable {
-    /// Bytes of the largest packet that the client may send.
+    /// The size in bytes of the largest packet that the client may send.
     var packetBytesMax: UInt32 = 0
-    /// QoS 1 and 2 publishes of the client that may be open at once.
+    /// The number of QoS 1 and 2 publishes that the client may have in flight.
     var receiveMaximum: UInt16 = .max
     var topicAliasMax: UInt16 = 0
-    /// What the client said it takes at once; a setting may narrow it at any time.
+    /// The Receive Maximum that the client announced. A setting may lower the effective value at
+    /// any time.
     var clientReceiveMaximum: UInt16 = .max
-    /// CONNECT had a session expiry interval above 0, whatever CONNACK made of it.
+    /// Whether CONNECT had a session expiry interval above 0, regardless of what CONNACK granted.
     var asksForExpiry = false
-    /// A mosquitto bridge: its subscriptions are No Local and Retain As Published.
+    /// Whether the client is a mosquitto bridge. Its subscriptions are then No Local and Retain As
+    /// Published.
     var isBridge = false
 }

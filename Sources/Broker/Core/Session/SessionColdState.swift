@@ -3,62 +3,67 @@ import Inbox
 import MQTT
 import Policy
 
-/// What few sessions need: allocated with its first use.
+/// Session state that few sessions need. Allocated on first use.
 final class SessionColdState {
-    /// Topic names by inbound alias - 1; empty where none is set.
+    /// Topic names, indexed by inbound alias - 1. An entry is empty if its alias is not set.
     var inboundAliases: [[UInt8]] = []
     var outboundAliases: OutboundAliases?
     var will: WillMessage?
-    /// The CONNECT under way, until CONNACK, and its bytes.
+    /// The CONNECT in progress, kept until CONNACK. `connectSize` is its size in bytes.
     var connect: ConnectPacket?
     var connectSize = 0
-    /// Part of a first packet has come: this is more than a health check.
+    /// Whether part of a first packet has arrived, which means that the connection is not just a
+    /// health check.
     var hasSentBytes = false
-    /// How often the claim was repeated because another user still held the client id.
+    /// The number of times that the claim was retried because another user still held the client
+    /// id.
     var claimRetries: UInt8 = 0
-    /// The client sent no client id, and gets another one with each connection.
+    /// The client sent no client id, so it is assigned a different one on each connection.
     var hasAssignedID = false
-    /// The node is ending the connection because it shuts down or is drained.
+    /// The node is closing the connection because the node is shutting down or being drained.
     var isSentAway = false
-    /// Bytes by which a large message raises the limits of the output until that has drained.
+    /// Bytes by which a large message raises the output limits until the output has drained.
     var outputAllowance: UInt32 = 0
-    /// It is to go, by the leader's word, which overtook the one that makes it the owner.
+    /// An eviction that arrived before this connection's claim or attach completed. `finishConnect`
+    /// applies it after sending CONNACK.
     var eviction: (epoch: OwnerEpoch, reason: OwnerEvictMessage.Reason)?
     var peer: PeerName?
-    /// Session expiry interval in seconds; 0xFFFFFFFF never.
+    /// The session expiry interval in seconds; 0xFFFFFFFF means that the session never expires.
     var expirySeconds: UInt32 = 0
     var authenticationMethod: [UInt8]?
     /// Data for CONNACK, from enhanced authentication.
     var authenticationData: [UInt8] = []
-    /// The enhanced authentication under way.
+    /// The enhanced authentication exchange in progress.
     var exchange: (any AuthenticationExchange)?
-    /// The session expiry interval of DISCONNECT.
+    /// The session expiry interval that the client sent in DISCONNECT.
     var expiryOverride: UInt32?
-    /// The owner's view of a stored session's queue.
+    /// The owner's view of a persistent session's queue.
     var stored: StoredState?
-    /// What it has as a member of shared groups.
+    /// The session's state as a member of shared groups.
     var share: ShareState?
     /// Limits publishes per second, where the tenant has a limit.
     var publishBucket = TokenBucket()
-    /// Bytes read and bytes of messages written, where the tenant limits them.
+    /// Token buckets for bytes read and message bytes written, if the tenant limits them.
     var bandwidth = BandwidthState()
-    /// Bounds of a stored session's queue, as they went to its inbox with the attach.
+    /// The limits of a persistent session's queue, as sent to its inbox in the attach command.
     var queueLimits = QueueLimits(messagesMax: 0, bytesMax: 0, policy: .dropNewest)
-    /// What was used up when the stored session was asked for.
+    /// The tenant resource that was exhausted when the persistent session was requested.
     var exhausted: ResourceType?
-    /// A stored session more was counted before it was there.
+    /// Whether quota was reserved for a persistent session that may not exist yet.
     var hasReservedSession = false
-    /// What the packet at the head of the input waits for, or its verdicts.
+    /// The pending or completed authorization of the packet at the head of the input.
     var authorization: PendingAuthorization?
-    /// Messages of this turn that found the queue full, and whether the oldest went for them.
+    /// The number of messages dropped from the full queue in this turn, and whether the oldest
+    /// messages were dropped to make room.
     var overflow: (count: Int, isOldest: Bool) = (0, false)
-    /// Topic and size of open publishes by packet identifier, where the tenant is debugged.
+    /// Topic and size of pending publishes by packet identifier, if the tenant is in debug mode.
     var openPublishes: [UInt16: (topic: String, size: Int)] = [:]
 
-    /// Of one of them, as an allocator counts it, without what its fields refer to.
+    /// The allocated size of one instance, excluding the memory that its fields refer to.
     static let byteCount = 576
 
-    /// Whether a connected transient session can do without it: a new one would say the same.
+    /// Whether this object is equivalent to a new one, so that a connected transient session can
+    /// free it.
     var isUnused: Bool {
         let hasProtocolState =
             will != nil || connect != nil || !inboundAliases.isEmpty || outboundAliases != nil

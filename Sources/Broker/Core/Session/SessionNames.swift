@@ -1,19 +1,20 @@
-/// Who a session is: client identifier and principal in one allocation of the exact size, set once
-/// by CONNECT.
+/// A session's client ID and principal, stored in one exactly sized allocation. Set once, by
+/// CONNECT.
 ///
 /// ```
-///  block:  client id count u16 | principal count u16 | client id | principal
+///   block:  client id count u16 | principal count u16 | client id | principal
 /// ```
-/// Two arrays would cost 16 bytes in the session's cell and two headers of 32. The addresses are
-/// good until the session's cell is freed.
+/// Two arrays would cost 16 bytes in the session and two 32-byte heap headers. The pointers stay
+/// valid until the session is freed.
 struct SessionNames: ~Copyable {
     private static let headerBytes = 4
     private var block: UnsafeMutableRawPointer?
 
-    /// Nobody yet.
+    /// Creates empty names, for use before CONNECT.
     init() {}
 
-    /// Nil if either has more than 65,535 bytes: an authenticator can name a user as it likes.
+    /// Returns nil if either name is longer than 65,535 bytes. That can happen because an
+    /// authenticator may return any user name.
     init?(clientID: [UInt8], principal: [UInt8]) {
         let clientCount = clientID.count
         let principalCount = principal.count
@@ -49,7 +50,8 @@ struct SessionNames: ~Copyable {
     var clientID: UnsafeRawBufferPointer { part(0, count(at: 0)) }
     var principal: UnsafeRawBufferPointer { part(count(at: 0), count(at: 2)) }
 
-    /// Bytes of the block as an allocator counts it: it rounds to 16 and keeps 8 of its own.
+    /// The size of the allocation including allocator overhead: 8 bytes of header, rounded up to a
+    /// multiple of 16.
     var byteCount: Int {
         guard block != nil else { return 0 }
         return max(32, (Self.headerBytes + count(at: 0) + count(at: 2) + 8 + 15) / 16 * 16)

@@ -4,21 +4,23 @@ import KV
 
 /// The publishers of one worker that may still have messages in the queue of one `$share` group.
 ///
-/// Their later messages must go through that queue too: sent directly, they would overtake. The
-/// publishers are collected in rounds, and a round is forgotten when the queue has delivered
-/// everything that it held after the round's last insert.
+/// Their later messages must also go through that queue, because a direct delivery would overtake
+/// the queued ones. Publishers are collected in rounds. A round is dropped once the queue has
+/// delivered everything that it held after the round's last insert.
 ///
 /// ```
-///  current ──beginQuery──> closed ──no insert open, answer──> has a target ──answer──> forgotten
+///   current ──beginQuery──> closed ──response, no insert pending──> has target
+///   has target ──response: target delivered──> dropped
 /// ```
-/// Publishers are kept as bits by their hash. Two that share a bit only cost a detour.
+/// Publishers are stored in a bitmap indexed by their hash. A collision only sends a publisher's
+/// messages through the queue unnecessarily.
 final class GroupDiversion {
     /// The publishers whose messages were stored between two queries.
     final class Round {
         fileprivate var publishers = [UInt64](repeating: 0, count: 16)
-        /// Inserts without an answer.
+        /// The number of inserts that have had no response yet.
         var openInserts = 0
-        /// The queue's newest sequence after the last of those inserts.
+        /// The queue's newest sequence after the last of those inserts completed.
         fileprivate var target: UInt64?
 
         fileprivate func contains(_ publisher: UInt64) -> Bool {
@@ -30,13 +32,15 @@ final class GroupDiversion {
     let name: SessionName
     var timer = TimerID.none
     private(set) var isQueryOpen = false
-    /// Time between an answer and the next query. It doubles while no round ends.
+    /// The time between a response and the next query. It doubles after each query that ends no
+    /// round.
     var interval = WorkerLimits.progressInterval
-    /// The group had a member that could be served directly when the diversion began.
+    /// Whether the group had a member that could receive messages directly when the diversion
+    /// began.
     var isUrgent = false
     private var current: Round?
     private var closed: Round?
-    /// `closed` had no open insert when the open query was sent.
+    /// Whether `closed` had no pending insert when the current query was sent.
     private var isSettled = false
 
     init(key: UInt64, name: SessionName) {
@@ -50,7 +54,8 @@ final class GroupDiversion {
         current?.contains(publisher) == true || closed?.contains(publisher) == true
     }
 
-    /// A message of the publisher goes into the queue. The caller counts its insert in the round.
+    /// Records that a message of `publisher` goes into the queue. The caller must count the insert
+    /// in the returned round.
     func add(_ publisher: UInt64) -> Round {
         let round = current ?? Round()
         current = round
@@ -64,7 +69,7 @@ final class GroupDiversion {
         isQueryOpen = true
     }
 
-    /// Takes the answer, if there is one. Returns whether a round has ended.
+    /// Handles the query's response (nil if it failed). Returns whether a round has ended.
     func endQuery(_ progress: QueueProgress?) -> Bool {
         isQueryOpen = false
         guard let progress, let round = closed, isSettled else { return false }

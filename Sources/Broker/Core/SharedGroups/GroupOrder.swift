@@ -2,18 +2,18 @@ import Base
 import Dist
 import KV
 
-/// What a worker remembers so that each member of a `$share` group gets a publisher's messages in
-/// order. Owned by one worker; bounded by the groups and members that it publishes to.
+/// The state that a worker keeps so that each member of a `$share` group gets a publisher's
+/// messages in order. Owned by one worker; bounded by the groups and members that it publishes to.
 struct GroupOrder {
-    /// By `Worker.diversionKey`; never iterated.
+    /// Keyed by `Worker.diversionKey`; never iterated.
     var diversions: [UInt64: GroupDiversion] = [:]
-    /// Members on other workers that have said that they have no room.
+    /// Members on other workers that have reported that they have no room.
     var busyMembers: Set<RemoteMember> = []
-    /// Outboxes whose message for several groups has ended in this turn, by their identities.
+    /// The identities of the outboxes whose message to several groups has completed in this turn.
     var freedOutboxes: [UInt64] = []
 }
 
-/// A member of a shared group on another worker, by the token of its route.
+/// A member of a shared group on another worker, identified by its route token.
 struct RemoteMember: Hashable {
     var address: WorkerAddress
     var token: UInt64

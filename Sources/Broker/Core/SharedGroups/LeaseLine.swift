@@ -1,7 +1,8 @@
-/// The QoS 2 leases of a client that is in several groups, in the order of their arrival.
+/// The QoS 2 leases of a client that is in several shared groups, in arrival order.
 ///
-/// Their takes are committed in different ranges and may end in any order. The messages leave in
-/// this one. Owned by one worker; bounded by the credit of the client's memberships.
+/// Their take commands are committed in different ranges and may complete in any order, but the
+/// messages are sent in arrival order. Owned by one worker; bounded by the credit of the client's
+/// memberships.
 final class LeaseLine {
     private var leases: ArraySlice<GroupLease> = []
 

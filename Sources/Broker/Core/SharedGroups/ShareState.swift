@@ -4,42 +4,46 @@ import MQTT
 
 /// A session's membership in a shared group, as its worker sees it.
 ///
-/// Owned by the session's `ShareState`; what is under way for it (a take, a transfer, an
-/// acknowledgement) keeps it a little longer.
+/// Owned by the session's `ShareState`. An in-flight operation (a take, a transfer or an
+/// acknowledgement) may keep it alive a little longer.
 final class GroupMembership {
     let session: SessionRef
     /// The group's inbox.
     let group: SessionName
-    /// The name it joined under: one life of the session.
+    /// The member name under which the session joined. It identifies one incarnation of the
+    /// session.
     let name: [UInt8]
-    /// With the group, as subscribed to.
+    /// The filter as subscribed, including the group prefix.
     let filter: [UInt8]
-    /// In the worker's filter table; nil for a stored session.
+    /// The slot in the worker's filter table; nil for a persistent session.
     let slot: UInt32?
-    /// Of a stored session; nil for a transient one.
+    /// The incarnation of a persistent session; nil for a transient one.
     let incarnation: UInt64?
     let clientID: [UInt8]
     var options: SubscriptionOptions
     var subscriptionID: UInt32
-    /// Sequences of the group's inbox that are leased to it; at most its credit.
+    /// The sequences of the group's inbox that are leased to this member. Bounded by its credit.
     var held: Set<UInt64> = []
-    /// What it may hold, as far as the client's receive maximum allows it.
+    /// The number of leases that the member may hold, further limited by the client's Receive
+    /// Maximum.
     private(set) var creditMax = WorkerLimits.groupCreditMessages
-    /// Leased messages that the client has finished since the last credit timer.
+    /// The number of leased messages that the client has completed since the credit timer last
+    /// fired.
     var finishedCount = 0
-    /// Takes whose outcome is not known yet.
+    /// The number of take commands whose outcome is not known yet.
     var openTakes = 0
-    /// The session has left: the group hears of it once no take is open.
+    /// Whether the session has left the group. The group is notified once no take is pending.
     var isLeaving = false
-    /// For the group's inbox, collected during a turn.
+    /// Acknowledgements for the group's inbox, collected during a turn.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
-    /// Commands with acknowledgements that the group's inbox has not answered.
+    /// The number of acknowledge commands to which the group's inbox has not responded yet.
     var openAcknowledgements = 0
-    /// The connection has ended: what the group's inbox is told once it has those, and every take.
+    /// Set when the connection has closed: the final credit message for the group's inbox. It is
+    /// sent once all acknowledge and take commands have completed.
     var farewell: GroupCreditMessage?
-    /// In the worker's list of memberships with acknowledgements.
+    /// Whether this membership is in the worker's list of those with acknowledgements to send.
     var isMarked = false
-    /// The session's SUBACK has left: from then on it is granted messages.
+    /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
     var isGranted = false
 
     init(
@@ -58,8 +62,8 @@ final class GroupMembership {
         self.subscriptionID = subscriptionID
     }
 
-    /// It may hold as much as it finishes from one credit timer to the next: more would wait with a
-    /// slow client while others are free.
+    /// Sets the credit to the number of messages that the member completed since the last credit
+    /// timer. With more credit, messages would wait at a slow client while other members are free.
     func followPace() {
         creditMax = min(
             max(finishedCount, WorkerLimits.groupCreditMessages),
@@ -67,7 +71,8 @@ final class GroupMembership {
         finishedCount = 0
     }
 
-    /// Doubles the credit if the member has finished that many messages. Returns whether it did.
+    /// Doubles the credit if the member has completed at least that many messages. Returns whether
+    /// it did.
     func raiseCredit() -> Bool {
         let raised = min(creditMax * 2, WorkerLimits.groupCreditMessagesMax)
         guard raised > creditMax, finishedCount >= raised else { return false }
@@ -75,7 +80,7 @@ final class GroupMembership {
         return true
     }
 
-    /// How this member gets a message.
+    /// The delivery options with which this member receives a message.
     func delivery(_ qos: QoS, retain: Bool) -> Delivery {
         Delivery(
             qos: min(qos, options.maximumQoS), retain: options.retainAsPublished && retain,
@@ -83,38 +88,40 @@ final class GroupMembership {
     }
 }
 
-/// A message that a transient session got as a group's member and has not acknowledged.
+/// A message that a transient session received as a shared-group member and has not acknowledged.
 struct SharedFlight {
     let membership: GroupMembership
-    /// In the group's inbox; 0: it came directly, and goes to the group's inbox if the connection
-    /// ends first [MQTT-4.8.2-4].
+    /// The message's sequence in the group's inbox, or 0 if it was delivered directly. A directly
+    /// delivered message goes to the group's inbox if the connection closes before it is
+    /// acknowledged [MQTT-4.8.2-4].
     let sequence: UInt64
     let qos: QoS
-    /// One reference is the holder's.
+    /// The holder of this value owns one reference.
     let record: SharedBlock
 
-    /// The same, once the group's inbox no longer holds it.
+    /// A copy of this value for use after the message has left the group's inbox.
     var withoutLease: SharedFlight {
         SharedFlight(membership: membership, sequence: 0, qos: qos, record: record)
     }
 }
 
-/// Messages of QoS 1 that came to a transient session directly, one behind the other in its
-/// outbound window: kept until the last of them is acknowledged. Those that are not go to the
-/// group's inbox if the connection ends first [MQTT-4.8.2-4].
+/// QoS 1 messages that were delivered directly to a transient session and are consecutive in its
+/// outbound window. They are kept until all of them are acknowledged. If the connection closes
+/// first, the unacknowledged ones go to the group's inbox [MQTT-4.8.2-4].
 struct SharedRun {
     let membership: GroupMembership
-    /// Sequences of the outbound window.
+    /// The outbound window sequence of the first of the `count` messages.
     let first: UInt64
     let count: Int
-    /// The record of one message, or a `EncodedPublishBatch`. One reference is the holder's.
+    /// The record of one message, or a `EncodedPublishBatch`. The holder of this value owns one
+    /// reference.
     let block: SharedBlock
     let isRecord: Bool
-    /// Of the messages from `first` on, so many were finished when they were last looked at.
+    /// How many messages, starting at `first`, were complete at the last check.
     var finishedCount = 0
 }
 
-/// A message of a group's member on its way into the group's inbox.
+/// A message that is being returned from a shared-group member to the group's inbox.
 final class GroupReturn {
     let group: SessionName
     let record: SharedBlock
@@ -128,25 +135,25 @@ final class GroupReturn {
     deinit { record.release() }
 }
 
-/// Messages on their way back into one group's inbox, oldest first: many at once while it takes
-/// them, and one now and then while it is full.
+/// The messages that are being returned to one group's inbox, oldest first. Many are in flight at
+/// once while the inbox accepts them. While it is full, one is retried at intervals.
 ///
-/// Their publishers were told that they are safe, so none is forgotten while all queues of the
-/// worker whose sessions had them are within `WorkerLimits.groupReturnBytesMax`.
+/// These messages have been acknowledged to their publishers. None is dropped as long as the total
+/// size of the return queues on the members' worker is within `WorkerLimits.groupReturnBytesMax`.
 final class GroupReturnQueue {
     let group: SessionName
-    /// From `head` on.
+    /// The waiting messages, starting at index `head`.
     private var waiting: [GroupReturn?] = []
     private var head = 0
-    /// Under way to the inbox, and how many may be: none from a refusal to the next try, and one
-    /// more with each that is through.
+    /// The number of messages in flight to the inbox. Its limit, `openMax`, is 0 from a rejection
+    /// until the next retry, and grows by one with each completed message.
     private var openCount = 0
     private var openMax = WorkerLimits.groupReturnsMax
-    /// It is among the worker's retries.
+    /// Whether this queue is in the worker's retry list.
     private var isRetried = false
-    /// Retries to leave out after the next refusal; none once one was through.
+    /// The number of retries to skip after the next rejection. Reset to 0 when a message completes.
     private var pause = 0
-    /// Retries to leave out before the next try.
+    /// The number of retries to skip before the next attempt.
     private var skips = 0
 
     init(group: SessionName) { self.group = group }
@@ -155,7 +162,7 @@ final class GroupReturnQueue {
 
     func append(_ task: GroupReturn) { waiting.append(task) }
 
-    /// The next one to go; nil if none may.
+    /// Takes the next message to send. Returns nil if none may be sent now.
     func next() -> GroupReturn? {
         guard openCount < openMax, head < waiting.count else { return nil }
         openCount += 1
@@ -169,7 +176,7 @@ final class GroupReturnQueue {
         return task
     }
 
-    /// One is through: in the inbox, or nobody's any more.
+    /// Records that a message has completed: it is in the inbox, or no longer has a receiver.
     func finishOne() {
         openCount -= 1
         openMax = min(openMax + 1, WorkerLimits.groupReturnsMax)
@@ -177,8 +184,8 @@ final class GroupReturnQueue {
         skips = 0
     }
 
-    /// The inbox has not taken it: it goes behind the others, which may fit. True if the queue is
-    /// to be retried later.
+    /// Requeues a message that the inbox has rejected, behind the others, which may still fit.
+    /// Returns true if the caller must schedule a retry.
     func refuse(_ task: GroupReturn) -> Bool {
         openCount -= 1
         openMax = 0
@@ -190,8 +197,9 @@ final class GroupReturnQueue {
         return true
     }
 
-    /// False if this retry is left out. `isUrgent`: more waits than may, and the inbox is to say
-    /// that it is full, so that some is dropped.
+    /// Returns false if this retry is skipped. With `isUrgent` it is never skipped: the waiting
+    /// messages exceed their limit, and some can be dropped only after the inbox reports that it is
+    /// full.
     func retry(isUrgent: Bool) -> Bool {
         guard skips == 0 || isUrgent else {
             skips -= 1
@@ -204,19 +212,19 @@ final class GroupReturnQueue {
     }
 }
 
-/// An entry of a group's inbox on its way to the member that holds its lease.
+/// An entry of a group's inbox that is being delivered to the member that holds its lease.
 final class GroupLease {
     let membership: GroupMembership
-    /// Life of the group's inbox.
+    /// The incarnation of the group's inbox.
     let incarnation: UInt64
     let sequence: UInt64
-    /// As the member gets it.
+    /// The QoS and retain flag with which the member receives the message.
     let qos: QoS
     let retain: Bool
     let record: SharedBlock
-    /// The leases that this one must not overtake, if there can be any.
+    /// The queue of leases that this one must not overtake, or nil if there can be none.
     var line: LeaseLine?
-    /// Whether the member may have the message; nil while that is not known.
+    /// Whether the message may be delivered to the member; nil until that is known.
     var isGranted: Bool?
 
     init(
@@ -234,39 +242,43 @@ final class GroupLease {
     deinit { record.release() }
 }
 
-/// What a session has as a member of shared groups; allocated with its first membership.
+/// A session's state as a member of shared groups. Allocated with its first membership.
 ///
-/// Bounded by the session's subscriptions, its outbound window and its queue; its runs also by as
-/// many bytes as that may have, and one run more.
+/// Bounded by the session's subscriptions, its outbound window and its queue. `runs` is also
+/// bounded by the queue's byte limit plus one run.
 final class ShareState {
-    /// In the order of joining; found by filter, by slot, and by the id of the group's inbox.
+    /// In join order. Also indexed by filter, by slot, and by the ID of the group's inbox.
     private(set) var memberships: [GroupMembership] = []
-    /// Made when a client in several groups gets its first lease of QoS 2.
+    /// Created when a client in several groups gets its first QoS 2 lease.
     lazy var leaseLine = LeaseLine()
     private var byFilter: [[UInt8]: GroupMembership] = [:]
     private var bySlot: [UInt32: GroupMembership] = [:]
-    /// Found by slot the last time: members of a busy group are looked for again and again.
+    /// Caches the last lookup by slot, because members of a busy group are looked up repeatedly.
     private var latest: GroupMembership?
     private var byGroup: [[UInt8]: GroupMembership] = [:]
-    /// Sent and not finished, by sequence of the outbound window: a transient session's leases.
+    /// A transient session's leased messages that are sent but not complete, keyed by outbound
+    /// window sequence.
     var flights: [UInt64: SharedFlight] = [:]
-    /// What else a transient session was sent and has not finished, from `runHead` on.
+    /// A transient session's directly delivered messages that are sent but not complete, starting
+    /// at index `runHead`.
     private var runs: [SharedRun] = []
     private var runHead = 0
-    /// Bytes of those.
+    /// The total size of `runs` in bytes.
     private(set) var runBytes = 0
-    /// Runs that had an unfinished message when all were last looked at, and messages that the
-    /// member has acknowledged since.
+    /// The number of runs that had an incomplete message at the last full scan. `acknowledgedCount`
+    /// is the number of messages that the member has acknowledged since then.
     private var unfinishedRuns = 0
     private var acknowledgedCount = 0
-    /// Sent and not finished, by packet id: a stored session's, which are not of its own queue.
-    /// They end with the connection.
+    /// A persistent session's group messages that are sent but not complete, keyed by packet ID.
+    /// They are not part of the session's own queue and do not outlive the connection.
     var leased: [UInt16: SharedFlight] = [:]
     private var lastLeased = InboxLimits.leasedPacketIDs.lowerBound
-    /// In the session's queue, by the number that they have there.
+    /// Group messages that are waiting in the session's queue, keyed by the number from
+    /// `addWaiting`.
     var waiting: [UInt32: SharedFlight] = [:]
     private var lastWaiting: UInt32 = 0
-    /// Workers that pass this member over, with the route token that they know it by.
+    /// The workers that were told to skip this member, each with the route token by which it knows
+    /// the member.
     var toldBusy: [RemoteMember] = []
 
     deinit {
@@ -301,7 +313,7 @@ final class ShareState {
         latest = nil
     }
 
-    /// Gives up all of them.
+    /// Removes and returns all memberships.
     func removeAll() -> [GroupMembership] {
         byFilter = [:]
         bySlot = [:]
@@ -316,8 +328,8 @@ final class ShareState {
         runBytes += run.block.count
     }
 
-    /// The member has acknowledged so many messages more. Lets go of the runs that stand before
-    /// `base` of the outbound window.
+    /// Records `count` further acknowledgements from the member, and releases the runs that are
+    /// entirely before `base` of the outbound window.
     func endRuns(before base: UInt64, acknowledged count: Int) {
         acknowledgedCount += count
         while runHead < runs.count, runs[runHead].first + UInt64(runs[runHead].count) <= base {
@@ -334,8 +346,8 @@ final class ShareState {
         }
     }
 
-    /// Lets go of those that are finished although an earlier message is not. All are looked at, so
-    /// not before an eighth of those that were left may be finished.
+    /// Releases the runs that are complete even though an earlier message is not. This scans all
+    /// runs, so it is skipped until an eighth of the runs left by the last scan could be complete.
     func endRuns(unless isOpen: (UInt64) -> Bool) {
         guard acknowledgedCount * 8 >= unfinishedRuns else { return }
         acknowledgedCount = 0
@@ -348,7 +360,7 @@ final class ShareState {
         unfinishedRuns = runs.count
     }
 
-    /// Gives them up, in the order of sending, with the references.
+    /// Removes and returns all runs in sending order. The caller takes over their references.
     func takeRuns() -> ArraySlice<SharedRun> {
         defer {
             runs = []
@@ -358,10 +370,10 @@ final class ShareState {
         return runs[runHead...]
     }
 
-    /// Whether one of the packet ids kept for leases is free.
+    /// Whether one of the packet IDs reserved for leases is free.
     var hasLeasedID: Bool { leased.count < InboxLimits.leasedPacketIDs.count }
 
-    /// A free packet id of those kept for leases.
+    /// Returns a free packet ID from those reserved for leases.
     func nextLeasedID() -> UInt16 {
         let ids = InboxLimits.leasedPacketIDs
         invariant(hasLeasedID, "all \(leased.count) packet IDs for leases are in use")
@@ -371,7 +383,8 @@ final class ShareState {
         return lastLeased
     }
 
-    /// The number under which the queue knows the message.
+    /// Stores a queued group message and returns the number by which the session's queue refers to
+    /// it.
     func addWaiting(_ flight: SharedFlight) -> UInt32 {
         lastWaiting = lastWaiting == .max ? 1 : lastWaiting + 1
         waiting[lastWaiting] = flight

@@ -5,22 +5,23 @@ import KV
 import MQTT
 import Policy
 
-/// Shared subscriptions, from the members' side: joining a group, what a member is sent, what goes
-/// back to the group when the member's connection ends.
+/// The member side of shared subscriptions: joining a group, sending to a member, and returning
+/// messages to the group when the member's connection ends.
 ///
 /// ```
-///  publisher --------------------> transient member with room      direct: kept until PUBACK
-///      \--> group's inbox -lease-> transient member   QoS 1: sent;  QoS 2: taken, then sent
-///                        \-lease-> stored member      QoS 1: sent;  QoS 2: taken, then put into
-///                                                      its own inbox
+///   publisher --------------------> transient member with room   direct: kept until PUBACK
+///       \--> group's inbox -lease-> transient member   QoS 1: sent; QoS 2: taken, sent
+///                         \-lease-> persistent member  QoS 1: sent; QoS 2: taken, then
+///                                                      inserted into its own inbox
 /// ```
-/// A lease ends with the client's acknowledgement. When a connection ends, the leases of QoS 1 and
-/// of what was not taken go to others, and what came directly goes into the group's inbox, unless
-/// it is QoS 2 that was sent [MQTT-4.8.2-4] to [MQTT-4.8.2-6].
+/// A lease ends with the client's acknowledgement. When a connection ends, its QoS 1 leases and the
+/// leases that it has not taken go to other members. Messages that it received directly go into the
+/// group's inbox, except QoS 2 messages that were already sent [MQTT-4.8.2-4] to [MQTT-4.8.2-6].
 extension Worker {
     // MARK: Joining and leaving
 
-    /// The session becomes a member, or its membership changes; `task` waits for the group's inbox.
+    /// Adds the session to a group, or updates its membership. `task` waits for the response from
+    /// the group's inbox.
     func join(
         _ task: SubscribeTask, _ position: Int, slot: UInt32?,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -91,7 +92,8 @@ extension Worker {
         arrived(task)
     }
 
-    /// SUBACK has left: messages of the group may come.
+    /// Grants credit to the joined groups after SUBACK was sent, so that their messages can be
+    /// delivered.
     func grantJoined(_ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>) {
         guard let share = session.pointee.cold?.share else { return }
         for entry in task.entries where !entry.code.isFailure {
@@ -101,14 +103,15 @@ extension Worker {
         }
     }
 
-    /// The session takes leave of one group, on a connection that lives on.
+    /// Removes the session from one group while its connection stays open.
     func leaveGroup(_ filter: [UInt8], _ session: UnsafeMutablePointer<Session>) {
         guard let share = session.pointee.cold?.share,
             let membership = share.membership(filter: filter)
         else { return }
         share.remove(membership)
         announceRoom(share)
-        // What it holds, sent or in its queue, it keeps: this connection will acknowledge it.
+        // The member keeps the messages that it holds, whether sent or queued. This connection will
+        // acknowledge them.
         for sequence in share.flights.keys.sorted() {
             keep(&share.flights[sequence], of: membership)
         }
@@ -129,8 +132,9 @@ extension Worker {
         flight = known.withoutLease
     }
 
-    /// The group hears of it after all that this member has to say of what it took, and not at all
-    /// once the session has subscribed again: the new membership has the same name.
+    /// Proposes the leave command after all of the member's takes and acknowledgements. The command
+    /// is skipped if the session has subscribed again, because the new membership has the same
+    /// name.
     func leaveWhenSettled(_ membership: GroupMembership) {
         membership.isLeaving = true
         let share = find(membership.session).flatMap { $0.pointee.cold?.share }
@@ -149,12 +153,13 @@ extension Worker {
         if !isDone { retryLater(.leave(membership)) }
     }
 
-    /// The connection ends: what the member has not finished goes to others.
+    /// Leaves all groups when the connection ends. The member's unfinished messages go to other
+    /// members.
     func leaveGroups(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard let share = session.pointee.cold?.share else { return }
         groupMembers.remove(ref(session, index))
         announceRoom(share)
-        // In the order of sending.
+        // Return the messages in the order in which they were sent.
         var runs = share.takeRuns()
         for sequence in share.flights.keys.sorted() {
             while let run = runs.first, run.first < sequence {
@@ -178,7 +183,7 @@ extension Worker {
         }
     }
 
-    /// A message of the queue of a session that ends: it was not sent.
+    /// Returns to its group a message that was still queued, and so unsent, when the session ended.
     func giveBackWaiting(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         if flight.sequence == 0 {
@@ -194,7 +199,7 @@ extension Worker {
         flight.record.release()
     }
 
-    /// What the client has not acknowledged goes back.
+    /// Returns the batch's unacknowledged messages to the group.
     private func endRun(_ run: SharedRun, _ session: UnsafeMutablePointer<Session>) {
         var sequence = run.first
         func giveBack(_ message: inout Message) {
@@ -222,7 +227,7 @@ extension Worker {
         sendReturns(groupReturns.append(task))
     }
 
-    /// Sends as many as the group's inbox may take now.
+    /// Sends as many returned messages as the group's inbox may take now.
     func sendReturns(_ queue: GroupReturnQueue) {
         while let task = queue.next() {
             if !put(task) { groupReturns.finish(task, of: queue) }
@@ -230,7 +235,8 @@ extension Worker {
         groupReturns.removeIfDone(queue)
     }
 
-    /// False if nobody will answer: the message was dropped.
+    /// Stores a returned message in its group's inbox. Returns false if the message was dropped, in
+    /// which case no response follows.
     private func put(_ task: GroupReturn) -> Bool {
         var message = Message(
             record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
@@ -242,13 +248,13 @@ extension Worker {
         return groups.tracker != nil
     }
 
-    /// The end of a message's way back to its group.
+    /// Handles the outcome of returning a message to its group.
     func finishReturn(_ task: GroupReturn, _ outcome: PublishOutcome) {
         guard let queue = groupReturns[task.group] else { return }
         switch outcome {
         case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
             groupReturns.finish(task, of: queue)
-        // If that is not known, it may be there: a second copy is what QoS 1 allows.
+        // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate.
         case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
         }
         sendReturns(queue)
@@ -256,11 +262,13 @@ extension Worker {
 
     // MARK: Credit
 
-    /// Every member says again what it may hold: a credit may have been lost, a leader may be new.
+    /// Resends the credit of every member, because a credit message may have been lost or the
+    /// leader may have changed.
     func regrantGroups(isTimer: Bool) {
         for ref in groupMembers.sorted {
             withSession(ref) { session, _ in
-                // Some may have expired unsent: nothing that the client finishes stands for them.
+                // Transferred messages may have expired unsent. The client will never acknowledge
+                // those, so acknowledge them here.
                 if isTimer, let stored = session.pointee.cold?.stored, stored.isIdle {
                     acknowledgeTransferred(stored)
                 }
@@ -274,7 +282,8 @@ extension Worker {
         if isTimer, !groupMembers.isEmpty { groupMembers.armTimer(&timers, now: now) }
     }
 
-    /// A member that finishes its leases fast gets more of them before the next credit timer.
+    /// Raises the credit of a member that finishes its leases quickly, without waiting for the next
+    /// credit timer.
     func raiseCreditIfEarned(_ membership: GroupMembership) {
         guard membership.isGranted, !membership.isLeaving, let session = find(membership.session),
             membership.raiseCredit()
@@ -302,8 +311,9 @@ extension Worker {
         sayFarewell(of: membership)
     }
 
-    /// The member holds no lease any more. That must not overtake what it has acknowledged or is
-    /// taking: it would go to another member as well.
+    /// Sends the final, zero credit, which ends all of the member's leases. It must not overtake
+    /// the member's pending acknowledgements and takes, or those messages would also go to another
+    /// member.
     func sayFarewell(of membership: GroupMembership) {
         guard let farewell = membership.farewell else { return }
         flushAcknowledgements(of: membership)
@@ -320,7 +330,8 @@ extension Worker {
         }
     }
 
-    /// A stored session is back: its memberships, from the pages of its subscriptions.
+    /// Restores the group memberships of a resumed persistent session from one page of its
+    /// subscriptions, and requests the next page.
     func restoreMemberships(
         _ subscriptions: [StoredSubscription], skip: Int, hasMore: Bool,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -347,8 +358,9 @@ extension Worker {
 
     // MARK: Direct deliveries
 
-    /// A message for one member of this worker. False if it has gone, is about to, or has no room;
-    /// with `mayQueue` the member queues what it cannot send yet.
+    /// Delivers a message to one member on this worker. Returns false if the member has gone, is
+    /// about to be disconnected, or has no room. With `mayQueue`, the member queues a message that
+    /// cannot be sent yet.
     func deliverToMember(
         _ message: inout Message, _ token: FilterToken, mayQueue: Bool
     ) -> Bool {
@@ -408,7 +420,7 @@ extension Worker {
         sendShared(&message, delivery, flight, share, session)
     }
 
-    /// A member's message: window and socket have room.
+    /// Sends a shared message to a member. The send window and the socket must have room.
     func sendShared(
         _ message: inout Message, _ delivery: Delivery, _ flight: SharedFlight,
         _ share: ShareState, _ session: UnsafeMutablePointer<Session>
@@ -437,13 +449,14 @@ extension Worker {
                     membership: flight.membership, first: sequence, count: 1,
                     block: flight.record, isRecord: true), share, session)
         } else {
-            // QoS 2 that came directly and was sent is nobody else's any more [MQTT-4.8.2-5].
+            // A direct QoS 2 message must not go to another member once it has been sent
+            // [MQTT-4.8.2-5].
             finish(flight)
         }
     }
 
-    /// Kept for the group until the member has acknowledged it. With as many bytes as a queue may
-    /// have, others get what comes next.
+    /// Keeps sent messages for the group until the member has acknowledged them. Once their size
+    /// reaches the queue's byte limit, further messages go to other members.
     func keep(
         _ run: SharedRun, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -451,14 +464,15 @@ extension Worker {
         if share.runBytes >= runBytesMax(session) { refreshSharesFull(share, session) }
     }
 
-    /// Lets go of what the member has acknowledged: `count` messages more.
+    /// Releases the kept messages that the member has acknowledged. `count` is the number of new
+    /// acknowledgements.
     func endRuns(_ count: Int, _ share: ShareState, _ session: UnsafeMutablePointer<Session>) {
         share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
         if session.pointee.flags.contains(.sharesFull) { refreshSharesFull(share, session) }
     }
 
-    /// With as many unacknowledged bytes as a queue may have, or without a packet id for a lease,
-    /// the member gets nothing more from its groups.
+    /// Updates `sharesFull`. The member gets nothing more from its groups while its unacknowledged
+    /// bytes are at the queue's byte limit, or while no packet id is free for a lease.
     private func refreshSharesFull(
         _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -482,7 +496,8 @@ extension Worker {
             tenant.pointee.settings.cleanSessionBacklogBytes)
     }
 
-    /// PUBACK of a stored session for what it holds for a group; false if it is for its own queue.
+    /// Handles a persistent session's PUBACK for a message leased from a group. Returns false if
+    /// the PUBACK is for the session's own queue.
     func finishLeased(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -498,7 +513,8 @@ extension Worker {
         return true
     }
 
-    /// The client has acknowledged a message, whatever it said of it [MQTT-4.8.2-6].
+    /// Finishes a shared message that the client has acknowledged, whatever the reason code
+    /// [MQTT-4.8.2-6].
     func finishFlight(
         _ sequence: UInt64, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -513,7 +529,7 @@ extension Worker {
         flight.record.release()
     }
 
-    /// A message of the queue was dropped by its policy.
+    /// Finishes a queued shared message that was dropped by the queue's policy.
     func discardWaiting(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         finish(flight)

@@ -7,11 +7,11 @@ import Policy
 
 /// Keeps a publisher's messages in order for each member of a `$share` group.
 ///
-/// A message reaches a member directly or through the group's queue, and the direct way is faster.
-/// Two rules keep it from overtaking:
+/// A message reaches a member either directly or through the group's queue, and direct delivery is
+/// faster. Two rules prevent reordering:
 /// - A publisher with a message in the queue sends its later ones there too (`GroupDiversion`).
 /// - A member on another worker never returns a message for lack of room, because later ones may
-///   have reached other members by then. It queues the message and says that it is busy.
+///   have reached other members by then. It queues the message and reports that it is busy.
 ///
 /// ```
 ///  memberRoom:  route token u64 | has room u8
@@ -34,12 +34,13 @@ extension Worker {
             && groupOrder.diversions[diversionKey(tenant, plan, group)]?.contains(publisher) == true
     }
 
-    /// Notes that a message goes into the group's queue, and returns the round of its insert.
+    /// Records that a message goes into the group's queue, and returns the round that its insert
+    /// belongs to.
     func divert(
         _ message: borrowing Message, _ plan: RoutePlan, _ group: PlanGroup, groupID: [UInt8]
     ) -> GroupDiversion.Round {
         let key = diversionKey(message.tenant, plan, group)
-        // Without a member that could be served directly, the end of a round is not urgent.
+        // If no member could receive messages directly, ending a round is not urgent.
         let interval =
             group.transientCount == 0
             ? WorkerLimits.diversionIntervalIdle : WorkerLimits.progressIntervalMax
@@ -100,8 +101,8 @@ extension Worker {
                 RemoteMember(address: member.address, token: member.token))
     }
 
-    /// A member has taken a message of another worker. If it has no room for the next one, that
-    /// worker passes it over until `announceRoom`.
+    /// Called after a member has accepted a message from another worker. If the member has no room
+    /// for the next one, tells that worker to skip it until `announceRoom` is called.
     func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress) {
         guard let subscriber = filters.subscribers(token).first else { return }
         let session = sessions[pointer: subscriber.session]
@@ -113,7 +114,8 @@ extension Worker {
         sendRoom(false, told)
     }
 
-    /// The member has room again, or leaves.
+    /// Tells the workers that skip this member to stop doing so, because it has room again or is
+    /// leaving.
     func announceRoom(_ share: ShareState) {
         for told in share.toldBusy { sendRoom(true, told) }
         share.toldBusy = []

@@ -4,19 +4,22 @@ import KV
 import MQTT
 import Policy
 
-/// Leases of groups' inboxes to members of this worker: sent to transient ones, put into the inbox
-/// of stored ones above QoS 1, and acknowledged when the client has.
+/// Handles messages that group inboxes lease to members on this worker. A message is sent to the
+/// client, or inserted into the member's inbox if it is QoS 2 for a persistent session. The lease
+/// is acknowledged after the client has acknowledged the message.
 ///
 /// ```
-///  groupPush -> receiveLease -> QoS 0: sent, acknowledged
-///                           \-> QoS 1: sent, acknowledged with PUBACK
-///                            \-> QoS 2: take -> taken -> transient: sent, acknowledged with PUBREC
-///                                                   \-> stored: transfer -> transferred
+///   groupPush -> receiveLease -> QoS 0: sent, acknowledged
+///                            \-> QoS 1: sent, acknowledged on PUBACK
+///                            \-> QoS 2: take -> taken
+///                                         -> transient: sent, acknowledged on PUBREC
+///                                        \-> persistent: transfer -> transferred
 /// ```
-/// What was published with QoS 2, or with QoS 0 and stored, is taken first also where it is sent
-/// with QoS 0: a new leader would lease it again, and it must never come twice (MQTT 5.0, 3.8.4).
+/// A message that was published with QoS 2, or with QoS 0 and then stored, is taken first even if
+/// it is sent with QoS 0. Otherwise a new leader would lease it again, and it must never be
+/// delivered twice (MQTT 5.0, 3.8.4).
 extension Worker {
-    /// Messages of a group's inbox, leased to one of our members.
+    /// Handles messages that a group's inbox has leased to a member on this worker.
     func receiveGroupPush(_ body: RawSpan) {
         guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
             metrics.damagedFrames &+= 1
@@ -29,7 +32,8 @@ extension Worker {
             guard let share = session.pointee.cold?.share,
                 let membership = share.membership(group: push.group)
             else { return }
-            // Its leases go to others.
+            // The client is no longer authorized. Disconnecting it passes its leases to other
+            // members.
             guard !awaitsWithdrawal(session, index) else { return withdraw(session, index) }
             for entry in push.entries {
                 receiveLease(entry, push.incarnation, membership, share, session, index)
@@ -38,8 +42,9 @@ extension Worker {
         }
     }
 
-    /// The connection has gone, and its farewell may be lost. It is said again a little
-    /// later, behind what the connection has acknowledged: else QoS 1 may come twice.
+    /// Handles a push for a closed connection, whose final credit may have been lost. The final
+    /// credit is resent after a delay so that it follows the connection's acknowledgements.
+    /// Otherwise QoS 1 messages could be delivered twice.
     private func disown(_ push: GroupPushMessage) {
         let farewell = GroupCreditMessage(
             group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
@@ -92,8 +97,9 @@ extension Worker {
         if !isAccepted { retryLater(.take(lease)) }
     }
 
-    /// The group's inbox has committed, or not, that the message is this member's. Without a result
-    /// it has refused: the group has ended, or has lost this member.
+    /// Handles the response to a take command, which assigns the message to this member. A nil
+    /// `result` means that the inbox rejected the command, because the group no longer exists or no
+    /// longer has this member.
     func taken(_ lease: GroupLease, _ result: BatchResult?, isDone: Bool) {
         guard isDone else { return retryLater(.take(lease)) }
         settle(lease, isGranted: result?.statuses.first == .ok)
@@ -116,21 +122,22 @@ extension Worker {
             membership.held.remove(lease.sequence)
             return
         }
-        // A stored member gets QoS 2 in its own inbox, whatever has become of the connection.
+        // A persistent member gets QoS 2 through its own inbox, whatever the state of the
+        // connection.
         if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
             return transfer(lease, incarnation)
         }
         guard let session = find(membership.session), session.pointee.phase == .live,
             !awaitsWithdrawal(session, membership.session.index)
         else {
-            // Nothing was sent: it may go to another.
+            // Nothing was sent, so the message can go to another member.
             acknowledge(membership, lease.sequence, .released)
             return
         }
         carryOut(lease, session, membership.session.index)
     }
 
-    /// The member has the message for good: it is sent, or put into its own inbox.
+    /// Delivers a leased message that now belongs to this member.
     private func carryOut(
         _ lease: GroupLease, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -156,9 +163,10 @@ extension Worker {
         send(&message, delivery, flight, share, session)
     }
 
-    /// QoS 2 goes into the member's own inbox, from which it is pushed, resumed and released like
-    /// any other message, under a number of its own, so that a repeat is dropped. It drives out
-    /// nothing: if there is no room, it waits, and the group's other messages go to others.
+    /// Inserts a leased QoS 2 message into the member's own inbox, where it is pushed, resumed and
+    /// released like any other message. The insert has its own source identity, so a retry is
+    /// deduplicated. It never evicts other messages. If the inbox is full, the lease waits and the
+    /// group's later messages go to other members.
     func transfer(_ lease: GroupLease, _ incarnation: UInt64) {
         let membership = lease.membership
         let group = membership.group.clientID.withUnsafeBytes { BucketHash.hash($0) }
@@ -187,8 +195,9 @@ extension Worker {
         }
     }
 
-    /// The member's own inbox has the message. The group is told once the client has finished as
-    /// many: a member that is slow does not empty the group's inbox into its own.
+    /// Handles the outcome of a transfer to the member's own inbox. Transferred leases are
+    /// acknowledged to the group only after the client has finished as many messages. This keeps a
+    /// slow member from draining the group's inbox into its own.
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
         let stored = find(lease.membership.session).flatMap { $0.pointee.cold?.stored }
         switch outcome {
@@ -199,7 +208,8 @@ extension Worker {
                 acknowledge(lease.membership, lease.sequence, .acknowledged)
             }
         case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .rejected:
-            // Its next connection is leased again what it has taken.
+            // If the connection has closed, the taken message is leased again to the member's next
+            // connection.
             guard let stored else { return }
             guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
             reportOverflow(task, 0, isOldest: false, 1)
@@ -208,11 +218,13 @@ extension Worker {
             countStored(.expired, task, 1)
             acknowledge(lease.membership, lease.sequence, .acknowledged)
         case .duplicate, .storedDroppingOldest, .qos0NotQueued:
-            // The client will not finish one message more than it would have.
+            // The client's queue did not grow, so no additional client acknowledgement will release
+            // this lease.
             acknowledge(lease.membership, lease.sequence, .acknowledged)
         case .noSession: acknowledge(lease.membership, lease.sequence, .released)
         case nil:
-            // It may be there: a repeat is dropped.
+            // The message may already be stored. Retrying is safe, because the inbox deduplicates
+            // it.
             if let incarnation = lease.membership.incarnation {
                 retryLater(.transfer(lease, incarnation))
             }
@@ -224,18 +236,19 @@ extension Worker {
         transferRefused(lease.membership.session)
     }
 
-    /// The member's own inbox has no room. The lease stays the member's, so that others get what
-    /// comes next.
+    /// Schedules a retry because the member's own inbox is full. The member keeps the lease, so
+    /// later messages go to other members.
     private func wait(_ lease: GroupLease, _ stored: StoredState) {
         if stored.refused.first !== lease { stored.refused.append(lease) }
         guard stored.refused.first === lease else { return }
-        // Each try is written to the log: it is made less and less often.
+        // Each attempt is written to the Raft log, so back off exponentially.
         stored.refusedPause = min(stored.refusedPause * 2 + 1, WorkerLimits.refusedPauseMax)
         retryLater(.refusedTransfers(lease.membership.session, pause: stored.refusedPause))
     }
 
-    /// Tries the first again for which the member's own inbox had no room. A group that it has left
-    /// has dropped what it had taken.
+    /// Retries the first transfer that the member's full inbox rejected. Leases from groups that
+    /// the member has left are discarded, because such a group has dropped the messages that the
+    /// member had taken.
     func transferRefused(_ member: SessionRef) {
         guard let session = find(member), let cold = session.pointee.cold, let stored = cold.stored
         else { return }
@@ -246,7 +259,8 @@ extension Worker {
 
     // MARK: Acknowledging
 
-    /// All that was put into the member's own inbox: the groups may lease it as much again.
+    /// Acknowledges all leases that were transferred to the member's own inbox, so that the groups
+    /// can lease as many again.
     func acknowledgeTransferred(_ stored: StoredState) {
         for one in stored.transferred {
             acknowledge(one.membership, one.sequence, .acknowledged)
@@ -257,7 +271,8 @@ extension Worker {
     func acknowledge(
         _ membership: GroupMembership, _ sequence: UInt64, _ kind: AcknowledgementKind
     ) {
-        // What is acknowledged stays held until the group knows: a new leader may lease it again.
+        // An acknowledged sequence stays in `held` until the group has committed the
+        // acknowledgement, because a new leader may lease it again.
         if kind == .released { membership.held.remove(sequence) }
         membership.acknowledgements.append(
             AcknowledgeCommand.Entry(sequence: sequence, kind: kind))
@@ -266,7 +281,8 @@ extension Worker {
         groupAcknowledging.append(membership)
     }
 
-    /// End of turn: one command for each membership that has something to say.
+    /// Called at the end of the turn. Proposes one command for each membership that has pending
+    /// acknowledgements.
     func flushGroupAcknowledgements() {
         guard !groupAcknowledging.isEmpty else { return }
         let memberships = groupAcknowledging

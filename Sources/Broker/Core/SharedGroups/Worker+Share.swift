@@ -5,18 +5,19 @@ import KV
 import MQTT
 import Policy
 
-/// Shared subscriptions, from the publisher's side: which member of a group gets a message.
+/// The publisher side of shared subscriptions: choosing the member of a group that gets a message.
 ///
-/// | group | its message goes to |
+/// | group | a message goes to |
 /// |---|---|
-/// | `$share` | the next member in turn with room, of this node; else into the group's inbox |
-/// | `$share`, in `ClusterWideSharedGroups` | the same, of any node |
-/// | `$oshare` | the member with the highest hash of (publisher, member), whatever its room |
+/// | `$share` | the next member with room on this node, round-robin; else the group's inbox |
+/// | `$share`, in `ClusterWideSharedGroups` | the same, on any node |
+/// | `$oshare` | the member with the highest hash of (publisher, member), even if it is full |
 ///
-/// A stored member's turn means the group's inbox, too: its leader knows which of them are online.
-/// A member of another worker that has gone returns the message, and then it goes into the group's
-/// inbox; so it does if the member's connection ends before it is acknowledged. `Worker+GroupOrder`
-/// keeps direct messages from overtaking those in the inbox.
+/// If the rotation reaches a persistent member, the message also goes to the group's inbox, whose
+/// leader knows which persistent members are online. If a member on another worker has gone, that
+/// worker returns the message, which then goes into the group's inbox. The same happens if the
+/// member's connection ends before the message is acknowledged. `Worker+GroupOrder` keeps direct
+/// messages from overtaking those in the inbox.
 extension Worker {
     func share(
         _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,
@@ -42,13 +43,14 @@ extension Worker {
         }
     }
 
-    /// The member of a `$share` group that gets a message directly; nil if the group's inbox does.
+    /// Returns the member of a `$share` group that gets the message directly, or nil if the message
+    /// goes to the group's inbox.
     private func directMember(
         _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ groups: GroupCount
     ) -> PlanMember? {
         let group = plan.groups[index]
         guard isLogged(message, groups) else {
-            // Unstored QoS 0 always takes the same way, which keeps it in order.
+            // QoS 0 that is not stored always takes the same path, which keeps it in order.
             guard group.transientCount == group.memberCount else { return nil }
             return nextMember(.atMostOnce, message.tenant, plan, index) ?? spareMember(plan, group)
         }
@@ -60,7 +62,8 @@ extension Worker {
         return nextMember(message.qos, message.tenant, plan, index)
     }
 
-    /// For QoS 0 that no member in turn has room for: a member of another node, if there is one.
+    /// Picks a random member for a QoS 0 message when no member in the rotation has room. Prefers a
+    /// member on another node.
     private func spareMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
         let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
         let position = first + random.below(Int(group.transientCount) - first)
@@ -71,23 +74,25 @@ extension Worker {
         _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup, _ groups: inout GroupCount
     ) {
         let id = groupID(plan, group)
-        // Order is kept for each QoS, and QoS 2 of an outbox never goes to a member directly.
+        // Order is kept per QoS level, and QoS 2 from an outbox never goes directly to a member.
         let diverts =
             !group.isOrdered && isLogged(message, groups) && !mayComeAgain(message, groups.origin)
         let round = diverts ? divert(message, plan, group, groupID: id) : nil
         storeForGroup(&message, id, groups.origin, &groups, round: round)
     }
 
-    /// QoS 2 of an outbox is fanned out again if a range refuses it for other receivers, or if
-    /// another node leads the outbox's range before that has heard of the end. The group's inbox
-    /// knows it then; a member would be another one.
+    /// Whether the message may be fanned out again. QoS 2 from an outbox is repeated if a range
+    /// rejects it for other receivers, or if the outbox's range gets a leader on another node
+    /// before the completion is recorded. The group's inbox deduplicates the repeat, whereas direct
+    /// delivery would pick a different member.
     private func mayComeAgain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
         guard message.qos == .exactlyOnce, case .outbox = origin else { return false }
         return true
     }
 
-    /// Whether a group's inbox, or that of a stored member, is to have the message, as far as this
-    /// worker can tell: members of others may return it. If so, the message is refused.
+    /// Whether the message would be stored in a group's inbox or in a persistent member's inbox. If
+    /// so, the caller rejects the message. This is only this worker's view: members on other
+    /// workers may still return the message.
     func isForGroupInbox(_ message: inout Message, _ plan: RoutePlan) -> Bool {
         for index in plan.groups.indices where plan.groups[index].memberCount > 0 {
             let group = plan.groups[index]
@@ -101,7 +106,8 @@ extension Worker {
                         ? nil : memberInTurn(message.qos, message.tenant, plan, index).member
                 }
             guard let member, !member.isStored, !cluster.isLost(member.address.node) else {
-                // Its turn passes all the same, or every later message would be refused for it.
+                // Advance the rotation anyway, or every later message would be rejected because of
+                // the same member.
                 if !group.isOrdered { _ = nextMember(message.qos, message.tenant, plan, index) }
                 return true
             }
@@ -114,25 +120,27 @@ extension Worker {
         return false
     }
 
-    /// An ordered group's member of this worker has gone, or has no room in its queue.
+    /// Whether a local member of an ordered group has gone or has no room in its queue.
     private func isFull(_ token: FilterToken, adding size: Int) -> Bool {
         guard let subscriber = filters.subscribers(token).first else { return true }
         return !acceptsQueued(sessions[pointer: subscriber.session], adding: size)
     }
 
-    /// The next member in turn that can take a message; nil if it is a stored one's turn, or none
-    /// has room.
+    /// Advances the rotation and returns the next member that can take a message. Returns nil if
+    /// the rotation reaches a persistent member or no member has room.
     func nextMember(
         _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
     ) -> PlanMember? {
         let next = memberInTurn(qos, tenant, plan, index)
-        // Many at once could be more than another worker's member has room for.
+        // Only a local member gets several messages in a row. A member on another worker might not
+        // have room for them.
         plan.groups[index].turn.give(
             to: next.position, of: next.count, mayRun: next.member?.address == address)
         return next.member
     }
 
-    /// The same without giving it the turn; its position among `count`.
+    /// Like `nextMember`, but does not advance the rotation. Also returns the member's position and
+    /// the number of candidates.
     @inline(__always)
     private func memberInTurn(
         _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
@@ -156,7 +164,7 @@ extension Worker {
         return (first, count, nil)
     }
 
-    /// Asked only for groups with members both on this node and on others.
+    /// Called only for groups that have members both on this node and on other nodes.
     @inline(never)
     private func isClusterWide(_ name: UnsafeRawBufferPointer, _ tenant: TenantSlot) -> Bool {
         tenants[tenant].pointee.settings.clusterWideGroups.contains(name)
@@ -179,13 +187,13 @@ extension Worker {
             filter: [UInt8](plan.string(group.filter)))
     }
 
-    /// A message for the group as a whole: its inbox's leader finds a member that has room.
+    /// Stores a message in the group's inbox, whose leader finds a member that has room.
     func storeForGroup(
         _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
         _ groups: inout GroupCount, round: GroupDiversion.Round? = nil
     ) {
         groupID.withUnsafeBytes { id in
-            // Each member has its own maximum QoS, identifier and retain option.
+            // Each member applies its own maximum QoS, subscription identifier and retain option.
             let receiver = StoredReceiver(
                 clientID: id, incarnation: 0, maximumQoS: .exactlyOnce, retainAsPublished: true,
                 subscriptionIDs: [])
@@ -193,8 +201,9 @@ extension Worker {
         }
     }
 
-    /// A message for one stored member of an ordered group. The session may be a member of others
-    /// and a subscriber by itself: the source names the group, or its copy would be a repeat.
+    /// Stores a message for one persistent member of an ordered group. The session may also belong
+    /// to other groups or have its own subscription. The source identity therefore includes the
+    /// group; otherwise this copy would be dropped as a duplicate.
     private func storeForMember(
         _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
         _ origin: PublishOrigin, _ groups: inout GroupCount
@@ -227,7 +236,7 @@ extension Worker {
         store(&message, [receiver], source, &groups, returning: returned, round: round)
     }
 
-    // MARK: Members of other workers
+    // MARK: Members on other workers
 
     /// ```
     ///  delivery:          as for other receivers, with flag `groupMember`; before the record
@@ -242,7 +251,8 @@ extension Worker {
             return dropBeforeReceivers(.mailboxFull, message, 1)
         }
         let isOrdered = groupID.count > 2 && groupID[2] == UInt8(ascii: "o")
-        // QoS 2 that the member may have is nobody else's [MQTT-4.8.2-5].
+        // A QoS 2 message that the member may have received must not go to another member
+        // [MQTT-4.8.2-5].
         let mayReturn = member.address.node != address.node && message.qos == .atLeastOnce
         let returned =
             mayReturn
@@ -262,7 +272,8 @@ extension Worker {
         }
     }
 
-    /// A delivery of another worker to one of our members: false if it is to be returned.
+    /// Handles another worker's delivery to a local member. If the member cannot take the message,
+    /// the message is returned.
     func receiveSharedDelivery(
         _ body: RawSpan, _ reader: inout ByteReader, _ token: UInt64, isAwaited: Bool,
         from sender: WorkerAddress
@@ -286,7 +297,8 @@ extension Worker {
                 return acknowledgeDelivery(.now, to: sender)
             }
             metrics.deliveriesReturned &+= 1
-            // What came before it is acknowledged before it: the sender counts in that order.
+            // Acknowledge earlier deliveries first, because the sender matches acknowledgements by
+            // counting.
             if let count = awaited.takeReceived(from: sender) {
                 sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
             }
@@ -298,7 +310,8 @@ extension Worker {
         }
     }
 
-    /// QoS 0 that a member no longer takes: once to the group, which has it or drops it, counted.
+    /// Passes a QoS 0 message that a member can no longer take to its group, once. The group either
+    /// delivers it or drops and counts it.
     private func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: UnsafeRawBufferPointer) {
         var message = Message(record: record, tenant: TenantSlot(0))
         guard let tenant = tenantSlot(of: message) else { return }
@@ -307,7 +320,8 @@ extension Worker {
         storeForGroup(&message, [UInt8](group), .none, &groups)
     }
 
-    /// One of our deliveries came back: the group's inbox gets it, for the same publish.
+    /// Handles a delivery that another worker has returned. The message goes into the group's
+    /// inbox, as part of the same publish.
     func receiveDeliveryReturned(_ body: RawSpan, from sender: WorkerAddress) {
         guard let tracker = awaited.removeFirst(from: sender) else { return }
         var reader = ByteReader(body)
@@ -328,7 +342,7 @@ extension Worker {
         }
     }
 
-    /// A delivery to a member whose node has died, or whose session has ended.
+    /// Returns a message to its group because the member's node has died or its session has ended.
     func returnToGroup(_ task: GroupReturn, of tracker: TrackerRef) {
         metrics.groupReturns &+= 1
         var message = Message(
@@ -336,8 +350,8 @@ extension Worker {
         returnToGroup(&message, task.group.clientID, of: tracker)
     }
 
-    /// The publish waits for the group's inbox instead of the member, or is refused if the disk has
-    /// no room for it.
+    /// Makes the publish wait for the group's inbox instead of the member. Rejects the publish if
+    /// the disk is full.
     private func returnToGroup(
         _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef
     ) {
@@ -353,7 +367,7 @@ extension Worker {
         storeForGroup(&message, groupID, groups.origin, &groups)
     }
 
-    /// The tenant that a record names.
+    /// The slot of the tenant that is named in a message's record.
     func tenantSlot(of message: borrowing Message) -> TenantSlot? {
         TenantName(bytes: RawSpan(_unsafeBytes: message.tenantName)).flatMap {
             tenants.register($0)

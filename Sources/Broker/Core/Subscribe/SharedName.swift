@@ -3,8 +3,8 @@ import Dist
 import Inbox
 import MQTT
 
-/// A shared subscription's filter taken apart: `$share/group/filter` or `$oshare/group/filter`.
-/// Nil for any other filter; the filter was checked before.
+/// A parsed shared subscription filter: `$share/group/filter` or `$oshare/group/filter`. The
+/// initializer returns nil for any other filter, and expects the filter to be validated already.
 struct SharedName {
     let group: RouteGroup
     let filter: [UInt8]

@@ -2,21 +2,22 @@ import Inbox
 import MQTT
 import Policy
 
-/// A SUBSCRIBE or UNSUBSCRIBE that waits for its routes.
+/// A SUBSCRIBE or UNSUBSCRIBE that is waiting for its route changes to complete.
 final class SubscribeTask {
     /// One filter of the packet.
     struct Entry {
         var filter: [UInt8]
         var options: SubscriptionOptions
         var code: ReasonCode
-        /// The session did not have the filter before.
+        /// Whether the session did not have this filter before.
         var isNew = true
-        /// It has put the filter into the worker's table, for a transient session.
+        /// Whether this request added the filter to the worker's filter table (transient sessions
+        /// only).
         var isEntered = false
-        /// Intent of a stored session, to be completed; 0 for none.
+        /// The number of the persistent session's intent that must be completed; 0 for none.
         var intent: UInt64 = 0
         var wantsRetained = false
-        /// Counted for the tenant until its range has.
+        /// Whether the subscription is reserved in the tenant's quota, until its range counts it.
         var isReserved = false
         var isSharedReserved = false
     }
@@ -26,20 +27,24 @@ final class SubscribeTask {
     let isSubscribe: Bool
     let subscriptionID: UInt32
     var entries: [Entry] = []
-    /// Answers to come.
+    /// The number of pending responses.
     var waiting = 0
-    /// Replays of retained messages that hold the connection back.
+    /// The number of retained-message replays for which the connection's input is paused.
     var replaying = 0
     var incarnation: UInt64 = 0
-    /// The request of the query door that it is carried out for: no packet answers it.
+    /// The ticket of the admin request that this task serves, if any. No SUBACK or UNSUBACK is sent
+    /// in that case.
     var admin: UInt64?
-    /// Of what the tenant has no more, if that is why filters could only be replaced.
+    /// The exhausted tenant quota, if that is why existing filters could be replaced but none
+    /// added.
     var exhausted: ResourceType?
-    /// The quota or rate of the tenant for which filters were refused, for the log.
+    /// The tenant quota or rate limit that caused filters to be rejected, for the log.
     var refusedFor: ResourceType?
-    /// Of a stored session, whose routes are changed also if its connection has gone meanwhile.
+    /// The name of a persistent session. Its routes are changed even if its connection closes in
+    /// the meantime.
     var name: SessionName?
-    /// The SUBSCRIBE of which it takes back what was refused: that one is answered after it.
+    /// The SUBSCRIBE whose rejected filters this task rolls back. Its SUBACK is sent after the
+    /// rollback.
     var origin: SubscribeTask?
 
     init(session: SessionRef, packetID: UInt16, isSubscribe: Bool, subscriptionID: UInt32 = 0) {
@@ -49,12 +54,13 @@ final class SubscribeTask {
         self.subscriptionID = subscriptionID
     }
 
-    /// Whether the session has got a filter, which the packet may name twice.
+    /// Whether the session was granted a filter. The packet may contain the same filter twice.
     func isGranted(_ filter: [UInt8]) -> Bool {
         entries.contains { !$0.code.isFailure && $0.filter == filter }
     }
 
-    /// Filters that a full group has refused although the session's inbox has them.
+    /// The positions of the filters that a full group rejected after the session's inbox had stored
+    /// them.
     var refusedByGroup: [Int] {
         guard isSubscribe else { return [] }
         return entries.indices.filter {
@@ -63,7 +69,7 @@ final class SubscribeTask {
         }
     }
 
-    /// What the session's inbox has recorded of some of the filters.
+    /// The intents that the session's inbox has recorded for the filters at `positions`.
     func intents(_ positions: [Int]) -> IntentReadyMessage? {
         guard let name else { return nil }
         return IntentReadyMessage(
@@ -76,7 +82,7 @@ final class SubscribeTask {
             })
     }
 
-    /// What an entry asks for, as the session's inbox keeps it.
+    /// The subscription that an entry requests, in the form that the session's inbox stores.
     func subscription(_ entry: Entry) -> StoredSubscription {
         StoredSubscription(
             filter: entry.filter,
@@ -85,11 +91,11 @@ final class SubscribeTask {
     }
 }
 
-/// Route changes that an inbox has recorded.
+/// The execution of route changes that an inbox has recorded as intents.
 final class IntentTask {
     let message: IntentReadyMessage
-    /// This worker has asked for them and sees to them until they are completed; others the inbox
-    /// asks for again (`intentReady`).
+    /// Whether this worker created the intents, and so retries them until they are completed. For
+    /// other intents, the inbox requests the retry (`intentReady`).
     let isOwn: Bool
     var waiting = 0
     var hasFailed = false

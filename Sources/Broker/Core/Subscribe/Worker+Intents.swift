@@ -2,10 +2,12 @@ import Base
 import Inbox
 import Policy
 
-/// Intents of sessions that are not here: route changes that an inbox remembers and nobody has
-/// completed yet, because the session's connection or its node has gone.
+/// Executes the intents of sessions that are not connected here. These are route changes that an
+/// inbox has recorded but that were not completed, because the session's connection or its node
+/// went away.
 extension Worker {
-    /// An inbox asks for route changes that nobody completed: a new leader, or an ended session.
+    /// Handles an inbox's request to execute incomplete route changes. It is sent by a new leader,
+    /// or when a session ends.
     func receiveIntentReady(_ body: RawSpan) {
         guard let message = body.withUnsafeBytes({ IntentReadyMessage.decode($0) }) else {
             metrics.damagedFrames &+= 1
@@ -14,7 +16,8 @@ extension Worker {
         carryOut(IntentTask(message, isOwn: false))
     }
 
-    /// What this worker has asked an inbox to record, and could not finish with the connection.
+    /// Schedules a retry for intents that this worker created but could not complete as part of the
+    /// connection's request.
     func carryOutLater(_ message: IntentReadyMessage) {
         if !message.intents.isEmpty { retryLater(.intents(message)) }
     }
@@ -40,7 +43,7 @@ extension Worker {
         intentRouteDone(task, isDone: true)
     }
 
-    /// The group's inbox follows its members' routes.
+    /// Updates the member list in a shared group's inbox to match a member's route change.
     private func changeMembership(
         _ intent: IntentReadyMessage.Intent, _ session: SessionName, _ task: IntentTask
     ) {
@@ -76,7 +79,7 @@ extension Worker {
         complete(task)
     }
 
-    /// Tells the inbox that the routes are as they are to be.
+    /// Tells the inbox that the route changes are complete.
     func complete(_ task: IntentTask) {
         let command = CompleteIntentsCommand(
             session: task.message.session,

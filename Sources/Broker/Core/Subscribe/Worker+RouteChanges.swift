@@ -3,7 +3,7 @@ import Dist
 import Inbox
 import Policy
 
-/// Routes in dist: how those of a session look, and what comes of adding or removing one.
+/// Builds the dist routes of a session, proposes adding or removing them, and handles the results.
 extension Worker {
     func transientRoute(
         _ tenant: [UInt8], _ filter: [UInt8], _ token: FilterToken
@@ -41,7 +41,8 @@ extension Worker {
         return propose(.dist, key, operation) { $0.append(encoder.writer.bytes) }
     }
 
-    /// False if the removal was refused for now.
+    /// Proposes the removal of a route. Returns false if it was rejected for now and must be
+    /// retried.
     @discardableResult
     func removeRoute(_ vacated: FilterTable.Vacated) -> Bool {
         let tenant = tenants.name(of: TenantSlot(Int32(vacated.tenant)))
@@ -51,21 +52,22 @@ extension Worker {
         return accepted
     }
 
-    /// The filter may be used again meanwhile: its new route has another token, and stays.
+    /// Retries a route removal later. If the filter is subscribed again in the meantime, its new
+    /// route has a different token and is not affected.
     func removeRouteLater(_ vacated: FilterTable.Vacated) {
-        // A route that stays behind leads to a token that nobody has: it costs, but delivers
-        // nothing. It goes with the node's epoch.
+        // A leftover route points to an unused token. It wastes resources but delivers nothing, and
+        // is removed when this node's epoch ends.
         if !isRetried(.routeRemoval(vacated)) { metrics.routesLeftBehind &+= 1 }
     }
 
-    /// A route holds everywhere, or was refused.
+    /// Called when a route change has taken effect on all nodes, or was rejected.
     func routeDone(_ task: SubscribeTask, _ position: Int, _ result: [UInt8]?) {
         let code = result?.withRawSpan { RouteResultDecoder.codes($0) }?.first
         if task.isSubscribe, code?.isDone != true {
             task.entries[position].code =
                 code == .groupFull ? .quotaExceeded : .implementationSpecificError
         }
-        // What a full group refuses is over; the rest is tried again.
+        // A rejection by a full group is final. Any other failure is retried.
         if code?.isDone != true, code != .groupFull { leaveIntents(task, [position]) }
         withSession(task.session) { session, _ in
             if task.isSubscribe || code?.isDone == true {

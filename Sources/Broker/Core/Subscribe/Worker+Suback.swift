@@ -3,7 +3,7 @@ import Inbox
 import MQTT
 import Policy
 
-/// The end of a SUBSCRIBE or UNSUBSCRIBE: SUBACK or UNSUBACK once every answer is in.
+/// Completes a SUBSCRIBE or UNSUBSCRIBE: sends SUBACK or UNSUBACK once every response has arrived.
 extension Worker {
     func arrived(_ task: SubscribeTask) {
         task.waiting -= 1
@@ -16,7 +16,8 @@ extension Worker {
             return admin.respond(ticket, task)
         }
         let refused = task.refusedByGroup
-        // Nobody will hear of the refusal: the session becomes a member all the same.
+        // The connection is gone and cannot be told of the rejection, so the session joins the
+        // group anyway.
         if find(task.session) == nil { leaveIntents(task, refused) }
         completeIntents(task)
         withSession(task.session) { session, index in
@@ -28,7 +29,8 @@ extension Worker {
         }
     }
 
-    /// What a full group has refused to a stored session leaves its inbox before SUBACK says so.
+    /// Removes the filters that a full group rejected from a persistent session's inbox, before
+    /// SUBACK reports the rejection.
     private func takeBack(
         _ refused: [Int], of task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -55,7 +57,8 @@ extension Worker {
         let version = session.pointee.windows.version
         let hasFailed = task.entries.contains { $0.code == .implementationSpecificError }
         if !task.isSubscribe, hasFailed, version != .v5 {
-            // UNSUBACK of 3.x says nothing, and would promise what was not done.
+            // An MQTT 3.x UNSUBACK has no reason codes and would report success, so disconnect
+            // instead.
             end(session, index, .disconnect(.inboxTransientError(reason: "unsubscribe")))
             return
         }
@@ -75,13 +78,13 @@ extension Worker {
         reportResponse(task, session)
         reportRefusedFilters(task, session)
         if task.isSubscribe { grantJoined(task, session) }
-        // The retained messages follow their SUBACK before anything else is read, as far as the
-        // client takes them at once.
+        // Send the retained messages right after the SUBACK, before reading more input, as far as
+        // the client can accept them immediately.
         task.replaying = 1
         let changed = task.entries.filter {
             !$0.code.isFailure && (!task.isSubscribe || mayReplay($0, session))
         }
-        // Of a filter that is named twice the last one counts.
+        // If a filter appears twice, the last occurrence wins.
         var filters: Set<[UInt8]> = []
         let latest = changed.reversed().filter { filters.insert($0.filter).inserted }
         cancelReplays(of: filters, session)
@@ -91,7 +94,8 @@ extension Worker {
         replaySettled(task, session)
     }
 
-    /// `reportDisallowed` has logged what the access rules refuse.
+    /// Logs the rejected filters, except those that the access rules denied, which
+    /// `reportDisallowed` has logged.
     private func reportRefusedFilters(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
     ) {

@@ -2,18 +2,19 @@ import Base
 import MQTT
 import Policy
 
-/// SUBSCRIBE's door: which of its filters go on, and what the others are answered.
+/// The entry point for SUBSCRIBE: validates each filter and sets the reason codes of the rejected
+/// ones.
 ///
-/// What follows, and the file of each step:
+/// The following steps, by file:
 /// ```
-///  SubscribeLimits      rates and quotas of the tenant
-///  SubscribeTransient   filter table -> dist route (unless it holds already)
-///  SubscribeStored      inbox (subscription and intent) -> dist route -> intent completed
-///  RouteChanges         the routes of both in dist
-///  Suback               the answer, when the last route holds
-///  Replay               retained messages, behind the answer
+///   SubscribeLimits      the tenant's rate limits and quotas
+///   SubscribeTransient   filter table -> dist route (unless it is already active)
+///   SubscribeStored      inbox (subscription and intent) -> dist route -> intent completed
+///   RouteChanges         the dist routes of both kinds of session
+///   Suback               SUBACK, once the last route is active
+///   Replay               retained messages, after the SUBACK
 /// ```
-/// The connection is held back until the answer has left, so that changes of one filter keep their
+/// The connection's input is paused until SUBACK is sent, so that changes to one filter stay in
 /// order.
 extension Worker {
     func handleSubscribe(
@@ -67,7 +68,8 @@ extension Worker {
             retainHandling: .send)
     }
 
-    /// Ends the connection if a topic filter breaks the syntax of the protocol [MQTT-4.8.0-1].
+    /// Closes the connection and returns true if a topic filter violates the protocol's syntax
+    /// [MQTT-4.8.0-1].
     func endsForMalformed(
         _ filter: ByteRange, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
@@ -88,7 +90,7 @@ extension Worker {
         }
     }
 
-    /// The SUBACK code of one filter, as far as it can be said before anything is done.
+    /// The SUBACK code of one filter, based on the checks that can run before any state changes.
     private func authorize(
         _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
         _ settings: TenantSettings, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -121,8 +123,9 @@ extension Worker {
             ? code : .notAuthorized
     }
 
-    /// A packet identifier that a PUBLISH of the client still uses. 3.x has no word for it. What an
-    /// earlier connection left open counts only once the client has come back to it.
+    /// Whether one of the client's publishes is still using this packet ID. Always false in MQTT
+    /// 3.x, which has no reason code for it. An ID left open by an earlier connection counts only
+    /// once the client has resumed that exchange.
     func isInUse(
         _ packetID: UInt16, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -131,7 +134,7 @@ extension Worker {
             && session.pointee.cold?.stored?.resumedIDs.contains(packetID) != true
     }
 
-    /// Whether the client asks for something of which CONNACK said that it is not there.
+    /// Whether the client is using a feature that CONNACK declared unsupported.
     private func contradictsConnack(
         _ code: ReasonCode, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -155,7 +158,7 @@ extension Worker {
             because: Self.filterRefusalCause(code, exhausted: nil))
     }
 
-    /// Reports the filters that the rules refuse.
+    /// Reports the filters that the access rules denied.
     func reportDisallowed(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
     ) {

@@ -2,14 +2,14 @@ import Base
 import MQTT
 import Policy
 
-/// How much a tenant may subscribe: rates per second, and subscriptions in all.
+/// Enforces a tenant's subscription limits: rates per second and total subscriptions.
 ///
-/// A filter that is refused gets its own code in SUBACK, the others of its packet are served. A
-/// subscription that only replaces one is no new one.
+/// A rejected filter gets its own code in SUBACK, and the packet's other filters are still
+/// processed. A subscription that replaces an existing one does not count as new.
 extension Worker {
     // MARK: Rates
 
-    /// Marks the filters for which a rate of the tenant leaves nothing.
+    /// Rejects the filters that exceed one of the tenant's rate limits.
     func limitSubscribing(
         _ task: SubscribeTask, _ settings: TenantSettings,
         _ session: UnsafeMutablePointer<Session>
@@ -46,7 +46,8 @@ extension Worker {
             && entry.options.retainHandling != .doNotSend
     }
 
-    /// False if the UNSUBSCRIBE came too fast and ended a 3.x connection, which has no word for it.
+    /// Applies the tenant's unsubscribe rate limit. Returns false if it closed an MQTT 3.x
+    /// connection, whose UNSUBACK has no reason codes.
     func limitUnsubscribing(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -73,7 +74,8 @@ extension Worker {
             && (filter.starts(with: "$share/".utf8) || filter.starts(with: "$oshare/".utf8))
     }
 
-    /// Counts one more subscription of a session that ends with its connection.
+    /// Counts a transient session's new subscription against the tenant's quotas. Returns the
+    /// exhausted quota, or nil on success.
     func takeSubscription(
         _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>
     ) -> ResourceType? {
@@ -96,8 +98,9 @@ extension Worker {
         }
     }
 
-    /// Reserves a stored session's subscription until its range counts it. False if there is room
-    /// for none: then it can only replace one.
+    /// Reserves quota for a persistent session's subscription until its range counts it. Returns
+    /// false if the quota is exhausted, in which case the filter can only replace an existing
+    /// subscription.
     func reserveSubscription(
         _ task: SubscribeTask, _ position: Int, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
@@ -122,7 +125,8 @@ extension Worker {
         return true
     }
 
-    /// The inbox has answered, or nobody asked it: what was reserved is counted there, or is not.
+    /// Releases reservations after the inbox has responded, or if the command was never proposed.
+    /// The range now counts any subscriptions that were added.
     func giveBackReservations(_ task: SubscribeTask, _ positions: [Int], _ tenant: TenantSlot) {
         for position in positions {
             if task.entries[position].isReserved {

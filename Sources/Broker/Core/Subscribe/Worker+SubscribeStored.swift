@@ -3,10 +3,11 @@ import Inbox
 import MQTT
 import Policy
 
-/// A stored session subscribes: first its inbox has the subscription and the intent to change the
-/// route, then dist has the route, then the intent is completed.
+/// SUBSCRIBE for a persistent session. First the inbox stores the subscription and an intent to
+/// change the route, then dist stores the route, and finally the intent is completed.
 ///
-/// Whoever dies on the way, the inbox's leader carries the intent out: see `receiveIntentReady`.
+/// If any participant fails along the way, the inbox's leader has the intent executed. See
+/// `receiveIntentReady`.
 extension Worker {
     func subscribeStored(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -17,7 +18,7 @@ extension Worker {
         arrived(task)
     }
 
-    /// Those that were busy.
+    /// Retries the filters for which the inbox responded `busy`.
     func changeAgain(_ task: SubscribeTask, _ positions: [Int]) {
         if let session = find(task.session) {
             if task.isSubscribe {
@@ -35,11 +36,12 @@ extension Worker {
         let settings = tenants[session.pointee.tenant].pointee.settings
         var adding: [Int] = []
         var replacing: [Int] = []
-        // The packet may name a filter twice: one command has both, since the intent of the first
-        // would hold up the second in another.
+        // The packet may contain a filter twice. Both occurrences must go into one command, because
+        // the intent of the first would block the second in a separate command.
         var isAdding: [[UInt8]: Bool] = [:]
         for position in open {
-            // With the granted QoS: the code may tell of a failure later.
+            // Save the granted QoS in the options, because the code may later be replaced by a
+            // failure code.
             let entry = task.entries[position]
             task.entries[position].options = SubscriptionOptions(
                 rawValue: entry.options.rawValue & 0xFC | entry.code.rawValue & 3)
@@ -52,7 +54,7 @@ extension Worker {
                 replacing.append(position)
             }
         }
-        // `noneNew` is another word.
+        // `noneNew` is a sentinel, so stay below it.
         let most = min(
             UInt32(clamping: settings.topicFiltersPerSessionMax), SubscribeCommand.noneNew - 1)
         putSubscriptions(task, adding, filtersMax: most, session)
@@ -81,7 +83,8 @@ extension Worker {
         }
     }
 
-    /// The inbox has the subscriptions and their intents; now the routes.
+    /// Called when the inbox has stored the subscriptions and their intents. Changes the routes
+    /// next.
     func storedSubscriptionDone(
         _ task: SubscribeTask, _ positions: [Int], _ tenant: TenantSlot,
         _ result: SubscriptionResult?
@@ -128,7 +131,8 @@ extension Worker {
         arrived(task)
     }
 
-    /// The packet is answered without them: their routes are changed later.
+    /// Defers the route changes of these filters to a later retry, so that the packet is
+    /// acknowledged without waiting for them.
     func leaveIntents(_ task: SubscribeTask, _ positions: [Int]) {
         if let intents = task.intents(positions) { carryOutLater(intents) }
         for position in positions { task.entries[position].intent = 0 }

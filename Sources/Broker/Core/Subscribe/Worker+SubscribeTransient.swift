@@ -2,8 +2,8 @@ import Base
 import Dist
 import MQTT
 
-/// A transient session subscribes: its filters go into the worker's filter table, and the worker
-/// itself is the receiver of their routes.
+/// SUBSCRIBE for a transient session. Its filters go into the worker's filter table, and their
+/// routes name the worker as the receiver.
 extension Worker {
     func subscribeTransient(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
@@ -36,7 +36,7 @@ extension Worker {
         arrived(task)
     }
 
-    /// Whether the filter is there already, so that a new subscription only replaces it.
+    /// Whether the session already has the filter, so that a new subscription only replaces it.
     private func isSubscribed(
         _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -66,8 +66,8 @@ extension Worker {
         }
     }
 
-    /// Puts the route of a filter into dist, or makes sure that it holds: another session's may be
-    /// on its way only. A route that is there already costs one command that changes nothing.
+    /// Adds a filter's route to dist. This is done even if another session has the filter, because
+    /// that session's route may still be in flight. An existing route costs one no-op command.
     private func addRoute(
         _ task: SubscribeTask, _ position: Int, _ token: FilterToken,
         _ session: UnsafeMutablePointer<Session>
@@ -87,8 +87,8 @@ extension Worker {
         }
     }
 
-    /// Filters whose route or group has refused them go from the table: the route of another
-    /// session's subscription would bring their messages.
+    /// Removes the filters that were rejected by dist or by their group from the filter table.
+    /// Otherwise the route of another session's subscription would deliver messages for them.
     func leaveRefused(_ task: SubscribeTask) {
         for entry in task.entries where entry.isEntered && entry.code.isFailure {
             guard !task.isGranted(entry.filter) else { continue }

@@ -3,7 +3,7 @@ import Inbox
 import MQTT
 import Policy
 
-/// UNSUBSCRIBE, and how a session that ends leaves its filters.
+/// Handles UNSUBSCRIBE, and removes the subscriptions of a session that ends.
 extension Worker {
     func handleUnsubscribe(
         _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
@@ -46,7 +46,8 @@ extension Worker {
         (try? TopicFilter.parse(bytes, filter, .protocolLimits)) != nil
     }
 
-    /// An UNSUBSCRIBE that is not permitted: 3.x has no word for it, so the connection ends.
+    /// Closes an MQTT 3.x connection whose UNSUBSCRIBE is denied, because its UNSUBACK has no
+    /// reason codes. Returns whether it did.
     private func endsForRefusal(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -77,7 +78,8 @@ extension Worker {
         arrived(task)
     }
 
-    /// A session leaves a filter, and its group. False if it did not have it.
+    /// Unsubscribes a session from a filter and from its shared group. Returns false if it was not
+    /// subscribed.
     func leaveFilter(
         _ filter: [UInt8], _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -106,7 +108,7 @@ extension Worker {
         }
     }
 
-    /// A session that ends leaves a filter.
+    /// Removes one subscription of a session that is ending.
     func dropFilter(
         _ slot: UInt32, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -119,7 +121,7 @@ extension Worker {
         }
     }
 
-    // MARK: Stored sessions
+    // MARK: Persistent sessions
 
     private func unsubscribeStored(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32

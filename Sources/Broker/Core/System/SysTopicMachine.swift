@@ -1,18 +1,19 @@
 import Base
 import Policy
 
-/// The $SYS topics in mosquitto's names: from the figures of all loops to the values that have
-/// changed since they were last published.
+/// Computes the $SYS topics, named as in mosquitto. Takes the metrics of all loops and returns the
+/// values that have changed since they were last published.
 ///
-/// One per node, used by one thread at a time. Pure: time comes as an argument.
+/// One per node, used by one thread at a time. Pure: the time is passed as an argument.
 package struct SysTopicMachine {
-    /// A topic below the machine's root and its value.
+    /// A $SYS topic and its value.
     package struct Value: Equatable, Sendable {
         package var topic: String
         package var text: String
     }
 
-    /// Counters whose averages are published as loads, with the name in the topic.
+    /// The counters whose moving averages are published as load topics, each with its name in the
+    /// topic.
     private static let loads: [(name: String, total: @Sendable (Totals) -> UInt64)] = [
         ("messages/received", { $0[.packetsIn] }),
         ("messages/sent", { $0.messagesSent }),
@@ -28,7 +29,8 @@ package struct SysTopicMachine {
 
     private let version: String
     private let startedAt: Instant
-    /// Of a node in a cluster: each publishes its own figures, and all see the same topics.
+    /// The node's ID, if it is in a cluster. It is part of the topic names, because each node
+    /// publishes its own metrics into a topic space that all nodes share.
     private let node: NodeID?
     private let root: String
     private var published: [String: String] = [:]
@@ -44,7 +46,7 @@ package struct SysTopicMachine {
         averages = Self.loads.flatMap { _ in Self.minutes.map { RateAverage(minutes: $0) } }
     }
 
-    /// What to publish now.
+    /// Takes the current metrics and returns the values to publish now.
     package mutating func receive(_ snapshot: [MetricsSnapshot], now: Instant) -> [Value] {
         let totals = Totals(snapshot)
         connectedMax = max(connectedMax, totals[.sessionsLive])
@@ -61,14 +63,15 @@ package struct SysTopicMachine {
         return changed
     }
 
-    /// A value could not be published: it is published again next time, changed or not.
+    /// Records that a value could not be published, so that it is published next time even if it
+    /// has not changed.
     package mutating func forget(_ value: Value) {
         guard value.topic.hasPrefix(root) else { return }
         published[String(value.topic.dropFirst(root.count))] = ""
     }
 
-    /// Empty messages for the topics of a node alone, or of an older release: what it left there
-    /// would stay for ever.
+    /// Empty messages that clear the topics of a standalone node or an older release. Their
+    /// retained values would otherwise stay forever.
     private static func cleared(_ topics: [String]) -> [Value] {
         (topics + ["clients/disconnected", "clients/inactive", "clients/total"]).map {
             Value(topic: "$SYS/broker/" + $0, text: "")
@@ -81,7 +84,8 @@ package struct SysTopicMachine {
             ("clients/connected", "\(connected)"), ("clients/active", "\(connected)"),
             ("clients/maximum", "\(connectedMax)"),
         ]
-        // Stored sessions are counted wherever they are connected, connected ones here alone.
+        // Omit the offline counts in a cluster: persistent sessions are counted wherever they are
+        // connected, but connected sessions only on this node.
         guard node == nil else { return values }
         let stored = totals[.storedSessions]
         let away = stored - min(stored, totals[.storedSessionsAttached])
@@ -91,8 +95,8 @@ package struct SysTopicMachine {
         ]
     }
 
-    /// Stored messages are the retained ones and those in queues, as in mosquitto; their bytes
-    /// here are those of queues alone.
+    /// As in mosquitto, the stored message count includes retained and queued messages. The stored
+    /// byte count here includes only queued messages.
     private func messageValues(_ totals: Totals) -> [(String, String)] {
         let stored = totals[.retainedTopics] + totals[.storedMessages]
         return [
@@ -130,7 +134,7 @@ package struct SysTopicMachine {
         return values
     }
 
-    /// The figures of all loops together.
+    /// The metrics summed over all loops.
     private struct Totals {
         private var values = [UInt64](repeating: 0, count: MetricID.allCases.count)
         var dropped: UInt64 = 0
@@ -152,9 +156,10 @@ package struct SysTopicMachine {
     }
 }
 
-/// A rate per minute, smoothed so that what was a time constant ago weighs a third.
+/// An exponential moving average of a rate per minute. A sample's weight decays to about a third
+/// after one time constant.
 ///
-/// `average += (rate - average) * (1 - e^(-time / constant))`, as mosquitto's loads.
+/// `average += (rate - average) * (1 - e^(-time / constant))`, as in mosquitto's load topics.
 struct RateAverage {
     private let minutes: Double
     private(set) var perMinute = 0.0
@@ -167,7 +172,8 @@ struct RateAverage {
         perMinute += (Double(count) / passed - perMinute) * (1 - Self.decay(passed / minutes))
     }
 
-    /// e to the power of -x, for x from 0 up: by halving, as there is no library below.
+    /// e to the power of -x, for x >= 0. Computed by a short series and repeated squaring, because
+    /// no math library is available at this layer.
     private static func decay(_ x: Double) -> Double {
         if x > 40 { return 0 }
         let part = x / 1_024
@@ -176,7 +182,7 @@ struct RateAverage {
         return value
     }
 
-    /// With two digits behind the point.
+    /// The rate with two decimal places.
     var text: String {
         let hundredths = UInt64(max(0, min(perMinute * 100, 9e17)).rounded())
         let rest = hundredths % 100

@@ -3,22 +3,23 @@ import KV
 import MQTT
 import Policy
 
-/// What a tenant may use in all: totals that are taken and given back, and rates.
+/// Tenant quotas: totals that are acquired and released, and rate limits.
 ///
-/// Connections, memory and subscriptions of transient sessions are counted here, as they come and
-/// go. What is stored is counted by the machines of its ranges (`UsageLedger`) and published here
-/// once per turn; a command that would add to it reserves its part until the answer comes, so that
-/// commands under way cannot pass the limit together.
+/// Connections, memory and the subscriptions of transient sessions are counted here as they change.
+/// Stored data is counted by the state machines of its ranges (`UsageLedger`) and published here
+/// once per turn. A command that would add stored data reserves its amount until the response
+/// arrives, so that commands in flight cannot exceed the limit together.
 extension Worker {
 
-    // MARK: Taking
+    // MARK: Acquiring quota
 
-    /// Takes some of a tenant's resource, if its settings leave any.
+    /// Acquires `amount` of a tenant's resource. Returns false if the tenant's limit does not allow
+    /// it.
     func take(_ resource: ResourceType, _ amount: Int, _ tenant: TenantSlot) -> Bool {
         tenants.take(resource, amount, tenant, now: now)
     }
 
-    /// Tells of a refusal for want of a resource; the packet's answer is the caller's.
+    /// Reports a rejection caused by an exhausted resource. The caller must respond to the packet.
     func reportExhausted(
         _ resource: ResourceType, _ session: UnsafeMutablePointer<Session>
     ) {
@@ -27,10 +28,10 @@ extension Worker {
         }
     }
 
-    // MARK: Stored sessions
+    // MARK: Persistent sessions
 
-    /// Whether one more stored session may come into being; a reservation for it is made. If not,
-    /// only a session that is there already can be taken up.
+    /// Reserves quota for one more persistent session. If this returns false, the client can only
+    /// resume an existing session.
     func reserveStoredSession(_ session: UnsafeMutablePointer<Session>) -> Bool {
         let tenant = session.pointee.tenant
         let settings = tenants[tenant]
@@ -48,7 +49,8 @@ extension Worker {
         return true
     }
 
-    /// The answer has come: the session is counted by its range, or is not there.
+    /// Releases the reservation once the attach has a response. By then the session is either
+    /// counted by its range or does not exist.
     func giveBackReservedSession(_ session: UnsafeMutablePointer<Session>) {
         guard let cold = session.pointee.cold, cold.hasReservedSession else { return }
         cold.hasReservedSession = false

@@ -3,15 +3,16 @@ import Inbox
 import MQTT
 import Policy
 
-/// Changed settings on their way to the sessions that live already.
+/// The progress of applying changed tenant settings to connected sessions.
 ///
-/// What is read from the tenant's record with each packet needs nothing. What a session keeps of
-/// the settings (its meters, its window, the bounds of its stored queue) is brought up to date by a
-/// walk through all sessions, some in each turn; what CONNACK announced stays (`AgreedLimits`).
+/// Settings that are read from the tenant's record for each packet need no update. Values that a
+/// session caches (its meters, its send window and the limits of its persistent queue) are updated
+/// by a sweep over all sessions, some in each turn. Values that CONNACK announced do not change
+/// (`AgreedLimits`).
 struct SettingsSweep {
-    /// Tenants that changed since their sessions were last looked at.
+    /// Tenants whose settings have changed since their sessions were last swept.
     var tenants: Set<TenantSlot> = []
-    /// The cell that is looked at next.
+    /// The index of the next session cell to visit.
     var next: Int32 = 0
 }
 
@@ -21,12 +22,12 @@ extension Worker {
         guard tenants.hasStaleSettings else { return }
         let changed = tenants.refreshSettings()
         guard !changed.isEmpty else { return }
-        // Another change meanwhile: the walk begins anew, for both.
+        // If a sweep is in progress, restart it so that it covers both changes.
         sweep.tenants.formUnion(changed)
         sweep.next = 0
     }
 
-    /// True if there is more to do at once.
+    /// Continues the sweep. Returns true if more work is ready.
     func sweepSettings() -> Bool {
         guard !sweep.tenants.isEmpty else { return false }
         var budget = WorkerLimits.sweptPerTurn
@@ -37,7 +38,8 @@ extension Worker {
                 if session.pointee.phase == .live, sweep.tenants.contains(session.pointee.tenant),
                     !applySettings(session, index)
                 {
-                    // Its range takes nothing now.
+                    // The session's range accepts no proposals at the moment. Retry in the next
+                    // turn.
                     return true
                 }
             }
@@ -48,7 +50,7 @@ extension Worker {
         return false
     }
 
-    /// False if it has to be tried again.
+    /// Returns false if the update must be retried.
     private func applySettings(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
@@ -57,7 +59,8 @@ extension Worker {
         return true
     }
 
-    /// What a live session keeps of its tenant's settings. False if its range takes nothing now.
+    /// Updates the tenant settings that a connected session caches. Returns false if its range
+    /// accepts no proposals at the moment.
     @discardableResult
     func bringUpToDate(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
@@ -83,7 +86,7 @@ extension Worker {
         }
     }
 
-    /// Tells the inbox of a stored session what its queue may hold from now on.
+    /// Sends the new queue limits of a persistent session to its inbox.
     private func applyQueueLimits(_ session: UnsafeMutablePointer<Session>) -> Bool {
         guard let stored = session.pointee.cold?.stored, session.pointee.windows.isStored else {
             return true
@@ -100,7 +103,8 @@ extension Worker {
         return isAccepted
     }
 
-    /// Which bytes of a session are counted: a flag each, so that nobody else pays for it.
+    /// Sets the flags that select which of a session's bytes are metered. Sessions without limits
+    /// pay nothing for metering.
     func refreshMeters(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let settings = tenants[session.pointee.tenant]
         let input =
@@ -110,7 +114,8 @@ extension Worker {
         let fanOut = settings.pointee.settings.totalTransientFanOutBytesPerSecond
         set(.metersInput, input != 0 || tenants.hasThrottler, session)
         set(.metersFanOut, fanOut != 0 && !session.pointee.windows.isStored, session)
-        // QoS 0 messages that wait keep their place before later ones.
+        // Keep metering while the queue is not empty, so that later QoS 0 messages do not overtake
+        // queued ones.
         set(
             .metersOutput,
             output != 0

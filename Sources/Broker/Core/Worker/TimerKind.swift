@@ -1,32 +1,33 @@
-/// What a timer of a session is for.
+/// The purpose of a timer.
 enum TimerKind: UInt32 {
     case connect = 1
     case keepAlive = 2
-    /// Messages of outboxes are tried again.
+    /// Retries outbox messages.
     case outbox = 3
-    /// The authoriser has not answered in time.
+    /// The timeout of a query to the authorizer.
     case access = 4
-    /// A look at what memory is left.
+    /// Checks the memory pressure.
     case overload = 5
-    /// What a range did not take is tried again.
+    /// Retries work that a range did not accept.
     case retry = 6
-    /// Members of groups say again what they may hold.
+    /// Resends the credit of shared group members.
     case groupCredit = 7
-    /// Publishes that wait for a lease on the routes are refused.
+    /// Rejects publishes that are still waiting for the route lease.
     case routeLease = 8
-    /// The bandwidth of a connection may have tokens again, in or out.
+    /// A connection's inbound or outbound bandwidth limit may have tokens again.
     case input = 10
     case output = 11
-    /// A client id that another user held is claimed again.
+    /// Retries the claim of a client id that another user held.
     case claim = 20
     /// The oldest acknowledgement that a clean session delays may have reached its deadline.
     case cleanDelays = 32
-    /// The next query about a congested queue, or a deadline.
+    /// The next query about a congested queue is due, or a deadline has been reached.
     case storedDelays = 33
-    /// The next query about a group's queue that has messages of this worker's publishers.
+    /// The next query is due about a group's queue that holds messages from this worker's
+    /// publishers.
     case diversion = 34
-    /// Paused clients that owe acknowledgements are read again.
+    /// Resumes reading from paused clients that have acknowledgements outstanding.
     case readAhead = 35
-    /// A QoS 2 publish may have missed the outcome from its outbox.
+    /// A QoS 2 publish may have missed the outcome that its outbox sent.
     case outboxOutcome = 36
 }

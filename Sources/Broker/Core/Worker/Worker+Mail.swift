@@ -4,7 +4,7 @@ import KV
 
 /// Dispatches mail from other loops and nodes by its kind.
 extension Worker {
-    /// One block of frames from another place, or from this one a turn ago.
+    /// Handles one block of frames from another worker, or from this worker's previous turn.
     package func mail(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             handle(kind, body, from: sender)
@@ -68,7 +68,7 @@ extension Worker {
         }
     }
 
-    /// Whether so much is on its way to a place that QoS 0 towards it is dropped.
+    /// Whether the mail backlog to a worker is so large that QoS 0 messages for it are dropped.
     func isCrowded(_ other: WorkerAddress) -> Bool {
         port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count
             > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)

@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// Timers: the time of CONNECT, keep alive, and what else a worker looks at again later.
+/// Timers: the connect timeout, keep alive, and the worker's other delayed work.
 extension Worker {
 
     func armConnectTimer(
@@ -12,7 +12,8 @@ extension Worker {
             token: connectionToken(session, index), kind: TimerKind.connect.rawValue)
     }
 
-    /// One timer per connection; activity only moves a time stamp, the timer follows when it fires.
+    /// Sets the connection's single timer for keep alive. Activity only updates a timestamp; the
+    /// timer is rescheduled when it fires.
     func armKeepAlive(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
@@ -28,7 +29,8 @@ extension Worker {
     }
 
     func fireTimers() {
-        // What clients sent while we were held up is still in their sockets.
+        // The worker was stalled, so packets that clients sent meanwhile are still unread in their
+        // sockets.
         if now - timers.nextDeadline >= WorkerLimits.heldUpMin {
             silenceCountsFrom = now + WorkerLimits.heldUpGrace
         }
@@ -46,10 +48,11 @@ extension Worker {
         }
     }
 
-    /// Timers that run, of sessions and of the worker.
+    /// The number of scheduled timers, of sessions and of the worker itself.
     package var timerCount: Int { timers.count }
 
-    /// A timer that is of no session; false if it is of one.
+    /// Handles a timer other than a session's connect or keep alive timer. Returns false for those
+    /// two kinds.
     private func carryOutTimer(_ due: DueTimer) -> Bool {
         switch TimerKind(rawValue: due.kind) {
         case .outbox: retryOutboxes()
@@ -77,7 +80,9 @@ extension Worker {
         return true
     }
 
-    /// Who has not said what it owes is closed without a word; whom we owe an answer gets one.
+    /// Handles the connect timeout. If the broker is waiting for the client, the connection is
+    /// closed without a response. If the client is waiting for the broker, it gets a CONNACK with
+    /// an error.
     private func connectTimedOut(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
@@ -100,7 +105,7 @@ extension Worker {
     }
 
     private func checkKeepAlive(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        // Keep alive does not run against a client that we do not read.
+        // Keep alive does not expire while the broker has paused the client's input.
         let isOutputBacklogged = session.pointee.pause.isFor(.outputBacklog)
         if session.pointee.pause.isPaused && !isOutputBacklogged
             || session.pointee.pause.isFor(.openPublishes)

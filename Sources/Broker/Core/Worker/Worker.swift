@@ -184,16 +184,17 @@ package final class Worker<Port: WorkerPort> {
 
     // MARK: Turn
 
-    /// The time of what follows, until the next call.
+    /// Sets the time that the worker uses until the next call.
     package func beginTurn(now: Instant, wallTime: WallTime) {
         if clock.advance(now: now, wallTime: wallTime) { noticeChangedRules() }
     }
 
-    /// Bytes of a client that follow were read by `time`, which may be long after the turn began.
+    /// Records that the client bytes passed in next were read no later than `time`, which may be
+    /// long after the turn began.
     package func recordRead(at time: Instant) { clock.recordRead(at: time) }
 
-    /// Carries out what the turn has collected; the outbox is complete afterwards. True if there
-    /// is more to do at once. `hasRead`: connections were read since the last call.
+    /// Processes the work collected in this turn. `outbox` is complete afterwards. Returns true if
+    /// more work is ready. `hasRead` says whether connections were read since the last call.
     package func endTurn(hasRead: Bool = true) -> Bool {
         clock.endTurn()
         if hasRead { carryOutEvictions() }
@@ -235,7 +236,7 @@ package final class Worker<Port: WorkerPort> {
             || evictions.contains { !isHeldBack($0) } || !groupOrder.freedOutboxes.isEmpty
     }
 
-    /// When `endTurn` is wanted although nothing happens.
+    /// The time at which `endTurn` must be called even if no event occurs.
     package var nextDeadline: Instant {
         min(
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, nextEviction,

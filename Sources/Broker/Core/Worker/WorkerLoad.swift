@@ -1,17 +1,17 @@
-/// What one worker holds at this moment, as counts. A worker without clients holds nothing of it:
-/// that is how tests prove that everything is given back.
+/// Counts of the resources that one worker currently holds. All are zero on a worker without
+/// clients, which tests use to prove that nothing leaks.
 package struct WorkerLoad: Equatable, Sendable {
-    /// Connections, those that are ending included.
+    /// Connections, including those that are closing.
     package var sessions = 0
-    /// Publishes whose groups of receivers have not all answered.
+    /// Publishes whose receiver groups have not all responded.
     package var trackers = 0
-    /// Messages that have not reached all of their receivers, by topic.
+    /// Topics with messages that have not yet reached all of their receivers.
     package var fanOuts = 0
-    /// Commands and questions without an answer.
+    /// Commands and queries that are waiting for a response.
     package var operations = 0
-    /// Topics whose routes are asked for.
+    /// Topics with a pending route query.
     package var queries = 0
-    /// Bytes of publishes that wait behind such a question.
+    /// Bytes of publishes that wait for a route query.
     package var parkedBytes = 0
     /// Filters that sessions of this worker subscribe to.
     package var subscriptions = 0

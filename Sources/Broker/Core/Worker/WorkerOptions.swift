@@ -2,11 +2,11 @@ import Base
 import KV
 import Policy
 
-/// What is the same for a worker's whole life.
+/// The configuration that stays constant for a worker's lifetime.
 package struct WorkerOptions: Sendable {
     package var address: WorkerAddress
     package var epoch: LivenessEpoch
-    /// Keys the tables in memory and feeds what needs chance.
+    /// Seeds the in-memory hash tables and the worker's random number generator.
     package var seed: UInt64
     package var tenants: TenantStore
     package var accounts: TenantAccountTable
@@ -15,14 +15,14 @@ package struct WorkerOptions: Sendable {
     package var load: NodeLoad
     package var fanOut = FanOutLimits()
     package var throttler: any Throttler = OpenThrottler()
-    /// Other nodes have replicas of the same ranges, or may come to have them.
+    /// Whether other nodes have replicas of the same ranges, or may have them later.
     package var isClustered = false
-    /// Where the nodes are that begin a cluster together, or this one alone; empty where nobody
-    /// asks.
+    /// The addresses of the initial members that bootstrap a cluster together, or of this node
+    /// alone. Empty if the addresses are not needed.
     package var initialMembers: [NodeID: ListenAddress] = [:]
-    /// Nodes that vote in each range of a new cluster.
+    /// The number of voters in each range of a new cluster.
     package var votersMax = 3
-    /// Nodes that have its routes and retained messages.
+    /// The number of nodes that hold a new cluster's routes and retained messages.
     package var copiesMax = NodeRegistry.usualCopies
     package var peerDirectory = PeerDirectory()
 

@@ -1,7 +1,8 @@
 import Base
 import KV
 
-/// The parts of a worker that are made apart, so that tests and simulator can prepare them.
+/// The components of a worker that are constructed separately, so that tests and the simulator can
+/// prepare them.
 package struct WorkerParts {
     package var now: Instant
     package var wallTime: WallTime

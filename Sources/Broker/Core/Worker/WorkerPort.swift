@@ -2,67 +2,71 @@ import Base
 import KV
 import Policy
 
-/// A connection as Core names it: what the shell gave at accept, with its registration number, so
-/// that a stale one is harmless.
+/// Identifies a connection in Core. The shell assigns the key at accept. It includes the
+/// registration number, so a stale key is harmless.
 package struct ConnectionKey: Hashable, Sendable {
     package var rawValue: UInt64
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     package static let none = ConnectionKey(0)
 }
 
-/// What a worker's Core may have done outside: to its connections, and by authenticators. Two
-/// conformers: the worker's loop, and the simulator.
+/// The effects that a worker's Core can request: operations on its connections, and calls to
+/// authenticators. There are two conformers, the worker's loop and the simulator.
 ///
-/// Every call with a key that is no longer open does nothing. All calls come on the worker's loop.
+/// A call with the key of a closed connection does nothing. All calls are made on the worker's
+/// loop.
 package protocol WorkerPort: AnyObject {
-    /// Memory for at least `count` bytes of output, the worker's until `commitOutput`; no other
-    /// call for the connection's output comes between.
+    /// Returns memory for at least `count` bytes of output, which the worker owns until
+    /// `commitOutput`. No other output call for the connection may be made in between.
     func claimOutput(
         _ connection: ConnectionKey, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer
-    /// The first `count` bytes claimed, at `start`, are output. `sharedCount` bytes of the last
-    /// packet follow by `appendShared`.
+    /// Commits the first `count` claimed bytes, beginning at `start`, as output. The final
+    /// `sharedCount` bytes of the last packet follow through `appendShared`.
     func commitOutput(
         _ connection: ConnectionKey, _ start: UnsafeMutableRawPointer, _ count: Int,
         sharedCount: Int)
-    /// Sends part of a shared block by reference; the port takes a reference of its own.
+    /// Sends part of a shared block by reference. The port retains the block.
     func appendShared(_ connection: ConnectionKey, _ block: SharedBlock, _ part: Range<Int>)
-    /// Bytes that the peer has not yet taken from us.
+    /// The number of output bytes that the peer has not yet accepted.
     func outputCount(_ connection: ConnectionKey) -> Int
     /// Closes now, or once everything appended has been sent.
     func close(_ connection: ConnectionKey, afterFlush: Bool)
-    /// Stops and resumes handing out input; what came in between is handed out then.
+    /// Pause and resume the delivery of input. Bytes that arrived during the pause are delivered on
+    /// resume.
     func pauseInput(_ connection: ConnectionKey)
     func resumeInput(_ connection: ConnectionKey)
-    /// The largest packet that may have to wait for its end.
+    /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
-    /// Bytes of earlier turns' mail that the place has not taken yet.
+    /// The bytes of mail from earlier turns that the destination worker has not consumed yet.
     func backlog(to address: WorkerAddress) -> Int
 
-    /// The cluster has ended this life of the node: another one must begin before it serves on.
+    /// The cluster has fenced this node's epoch. The node must start a new epoch before it can
+    /// serve again.
     func nodeWasFenced()
-    /// Who belongs to the cluster, and where they are.
+    /// Reports a change of the cluster's members or their addresses.
     func nodeRegistryChanged(_ nodeRegistry: NodeRegistry)
-    /// A node has greeted from there: the roster may not say so yet.
+    /// Reports that a node has completed a handshake from a new address, which the node registry
+    /// may not list yet.
     func nodeMoved(_ moved: MovedNode)
-    /// What a client may do.
+    /// Returns a client's permissions.
     func permissions(for client: ClientIdentity) -> Permissions
-    /// Rises when the rules change.
+    /// Increases when the access rules change.
     var authoriserEpoch: UInt64 { get }
-    /// Asks whether a client may do something: answers at once, or returns nil and the worker's
-    /// `completeAuthorization(token)` follows in a later turn.
+    /// Asks the authorizer whether a client may perform an action. Returns the verdict, or returns
+    /// nil and calls the worker's `completeAuthorization(token)` in a later turn.
     func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict?
-    /// What is known of a connection outside of Core.
+    /// Returns the details of a connection that are known only outside Core.
     func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView
     func listenerName(_ listener: UInt16) -> String
-    /// The answer to a request of the query door.
+    /// Sends the response to an admin request.
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
-    /// Adds what the loop counts to a worker's figures.
+    /// Adds the loop's own counters to a worker's metrics snapshot.
     func fill(_ snapshot: inout MetricsSnapshot)
-    /// Asks who a client is: answers at once, or returns nil and the worker's
-    /// `completeAuthentication(token)` follows in a later turn.
+    /// Authenticates a client. Returns the result, or returns nil and calls the worker's
+    /// `completeAuthentication(token)` in a later turn.
     func authenticate(_ request: AuthenticationRequest, token: UInt64) -> AuthenticationResult?
     /// The next step of an enhanced authentication.
     func continueAuthentication(
@@ -70,9 +74,9 @@ package protocol WorkerPort: AnyObject {
     ) -> AuthenticationResult?
 }
 
-/// A connection as the world outside of Core knows it.
+/// The details of a connection that are known only outside Core.
 package struct OutsideView: Equatable, Sendable {
-    /// With port; empty if it cannot be told.
+    /// The peer's address and port; empty if unknown.
     package var peer: String
     package var listener: String
     package var isWebSocket: Bool

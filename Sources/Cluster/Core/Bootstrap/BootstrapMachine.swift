@@ -1,12 +1,13 @@
 import Base
 
-/// How far a node is with founding its cluster.
+/// A node's progress in bootstrapping its cluster.
 package enum BootstrapStage: UInt8, Comparable, Sendable, CaseIterable {
-    /// Nothing of the cluster is on its disk.
+    /// The node has nothing about the cluster on disk.
     case willing = 1
-    /// Its disk says that it belongs to the cluster; nothing has been written to it yet.
+    /// The node has recorded on disk that it belongs to the cluster, but has stored no cluster data
+    /// yet.
     case consented = 2
-    /// It serves, or has done so.
+    /// The node is serving, or has served.
     case bootstrapped = 3
 
     package static func < (left: BootstrapStage, right: BootstrapStage) -> Bool {
@@ -14,24 +15,25 @@ package enum BootstrapStage: UInt8, Comparable, Sendable, CaseIterable {
     }
 }
 
-/// Decides when the nodes of a list may begin as one cluster.
+/// Decides when the configured initial members may start as one cluster.
 ///
 /// ```
-///  willing --all others are there--> consented (on disk) --all have consented--> founded
-///     |
-///     +--somebody has founded it--> refused: this node took part, and its data is gone
+///   willing --all others respond--> consented (on disk) --all have agreed--> founded
+///      |
+///      +--another node is founded--> refused: this node took part but has lost its data
 /// ```
-/// Consent is given once and by all: so whoever begins knows that nobody begins otherwise, and a
-/// node that lost its disk cannot vote a second time. Who has consented begins as soon as one of
-/// the others has, whoever is away then. Pure; repeats and losses do no harm.
+/// Every member must agree, and each agrees only once. A node that starts therefore knows that no
+/// member starts a different cluster, and a node that lost its disk cannot vote a second time. A
+/// node that has agreed starts as soon as any other member has started, even if some members are
+/// down. The state machine does no I/O and tolerates duplicate and lost messages.
 package struct BootstrapMachine: Sendable {
-    /// What the owner is to do.
+    /// The next action for the owner.
     package enum Step: Equatable, Sendable {
         case wait
-        /// Write to disk that this node belongs to the cluster, then call `consent`.
+        /// Record on disk that this node belongs to the cluster, then call `consent`.
         case consent
         case begin
-        /// The cluster exists, and knows this node with data that is not here.
+        /// The cluster already exists and includes this node, but this node's data is gone.
         case refuse
     }
 
@@ -44,7 +46,7 @@ package struct BootstrapMachine: Sendable {
         self.others = others
     }
 
-    /// Those of the list that have not been heard of.
+    /// The initial members from which no status has been received.
     package var missing: [NodeID] { others.filter { heard[$0] == nil } }
 
     package mutating func hear(_ node: NodeID, _ stage: BootstrapStage) {
@@ -56,7 +58,7 @@ package struct BootstrapMachine: Sendable {
 
     package var next: Step {
         let stages = others.compactMap { heard[$0] }
-        // Whoever has founded it knows that all have consented.
+        // A node that has finished bootstrapping has seen every member agree.
         if stages.contains(.bootstrapped) { return stage == .willing ? .refuse : .begin }
         guard stages.count == others.count else { return .wait }
         if stage == .willing { return .consent }
@@ -64,7 +66,7 @@ package struct BootstrapMachine: Sendable {
     }
 }
 
-/// What a node says of its stage, to the first loop of each other node.
+/// The bootstrap status that a node sends to the first loop of every other node.
 ///
 /// ```
 ///  frame:  length u32 = 3 | kind u8 | version u8 = 1 | stage u8
@@ -81,7 +83,7 @@ package enum BootstrapStatus {
         [0, 0, 0, 3, kind, formatVersion, stage.rawValue]
     }
 
-    /// Nil for bytes that say nothing known here.
+    /// Returns the stage in a status frame, or nil if the frame is not recognized.
     package static func stage(in frame: UnsafeRawBufferPointer, kind: UInt8) -> BootstrapStage? {
         guard frame.count == 7, frame[4] == kind, frame[5] == formatVersion else { return nil }
         return BootstrapStage(rawValue: frame[6])

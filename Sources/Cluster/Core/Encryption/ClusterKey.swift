@@ -1,14 +1,14 @@
 import Base
 
-/// A secret that all nodes of a cluster have: who knows it belongs to it.
+/// The secret that all nodes of a cluster share. Knowing it proves membership.
 package struct ClusterKey: Equatable, Sendable, CustomStringConvertible {
     package static let byteCount = AuthenticatedCipher.keyByteCount
 
     let bytes: [UInt8]
-    /// Names the key on the wire without telling anything of it.
+    /// Identifies the key on the wire without revealing anything about it.
     package let id: UInt32
 
-    /// Nil unless there are `byteCount` bytes.
+    /// Returns nil unless there are exactly `byteCount` bytes.
     package init?(_ bytes: [UInt8]) {
         guard bytes.count == Self.byteCount else { return nil }
         self.bytes = bytes
@@ -16,13 +16,14 @@ package struct ClusterKey: Equatable, Sendable, CustomStringConvertible {
             .reduce(0) { $0 << 8 | UInt32($1) }
     }
 
-    /// Reads Base64, as a configuration has it.
+    /// Parses a key in base64, as written in a configuration.
     package init?(base64 text: String) {
         guard let bytes = Base64.decode(Array(text.utf8)) else { return nil }
         self.init(bytes)
     }
 
-    /// The key of one life of one sender: numbers of different senders never meet under one key.
+    /// Derives the cipher for one run of one sender, so that different senders never use the same
+    /// nonce with the same key.
     func cipher(for session: CipherSession) -> AuthenticatedCipher {
         var label = Array("apus gossip 1".utf8)
         for part in [session.high, session.low] {
@@ -33,11 +34,11 @@ package struct ClusterKey: Equatable, Sendable, CustomStringConvertible {
         return AuthenticatedCipher(key: KeyedDigest.hmacSHA256(key: bytes, label))
     }
 
-    /// Never the secret.
+    /// Shows the key ID, never the secret.
     package var description: String { "key \(String(id, radix: 16))" }
 }
 
-/// One life of a sender, by 128 bits of chance.
+/// 128 random bits that identify one run of a sender.
 package struct CipherSession: Hashable, Sendable {
     package var high: UInt64
     package var low: UInt64

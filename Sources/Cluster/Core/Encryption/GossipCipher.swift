@@ -1,54 +1,59 @@
 import Base
 
-/// The bytes of a sealed message.
+/// The format of an encrypted gossip message.
 ///
 /// ```
-///  129 u8 | key id u32 | session u64 u64 | number u64 | sealed message | tag 16
+///   129 u8 | key ID u32 | session u64 u64 | number u64 | ciphertext | tag 16
 /// ```
-/// Everything in front of the message is bound to it, and so is how it travels. The first byte
-/// tells a sealed message from a plain one, which begins with its format (1 to 127).
+/// The header and the transport (datagram or stream) are authenticated as associated data. The
+/// first byte distinguishes an encrypted message from a plaintext one, which begins with its format
+/// number (1 to 127).
 package enum CipherFormat {
     package static let version: UInt8 = 129
     static let headByteCount = 29
-    /// What sealing adds.
+    /// The number of bytes that encryption adds.
     package static let overhead = headByteCount + AuthenticatedCipher.tagByteCount
 }
 
-/// How a message travels: what was sealed for one way is not opened on the other.
+/// The transport of a message. A message encrypted for one transport cannot be decrypted as the
+/// other.
 package enum GossipCarrier: UInt8, Sendable {
     case datagram = 1
     case stream = 2
 }
 
-/// What became of bytes that should be a sealed message.
+/// The result of decrypting a message.
 package enum CipherOutcome: Equatable, Sendable {
     case message([UInt8])
-    /// Plain, or cut off.
+    /// The message is plaintext or truncated.
     case notSealed
-    /// By a key that this node does not have.
+    /// The message was encrypted with a key that this node does not have.
     case unknownKey(UInt32)
-    /// Changed on the way, or made by somebody without the key.
+    /// Authentication failed: the message was modified in transit or made without the key.
     case forged
-    /// Came before, or much too late.
+    /// The message is a replay, or too old for the replay window.
     case replayed
 }
 
-/// Seals what a node says and opens what it hears, by keys that the cluster shares.
+/// Encrypts outgoing and decrypts incoming gossip with the cluster's shared keys.
 ///
-/// Rotation, by a restart of each node for each step: every node first accepts the new key (behind
-/// the old), then uses it (in front), then drops the old one. Numbers of each sender are taken once
-/// (`ReplayWindow`); after a restart a node has forgotten them, and what is played to it then is
-/// old news, which changes nothing. Owned by one loop. Limits: `keysMax`, `peersMax`.
+/// Keys are rotated in three steps, each of which needs a restart of every node: add the new key
+/// after the old one, move it to the front, then remove the old one.
+///
+/// Each sequence number of a sender is accepted once (`ReplayWindow`). A restarted node has lost
+/// its windows, but a message replayed to it contains only outdated updates, which have no effect.
+/// Owned by one loop. Bounded by `keysMax` and `peersMax`.
 package struct GossipCipher {
     package static let keysMax = 8
-    /// Senders whose numbers are remembered; the one that has been silent longest goes first.
+    /// The maximum number of senders whose replay windows are kept. The least recently heard sender
+    /// is evicted first.
     package static let peersMax = 2 * MembershipLimits.membersMax
 
     private struct Peer {
         var cipher: AuthenticatedCipher
         var datagrams = ReplayWindow()
         var streams = ReplayWindow()
-        /// Position in the order of use.
+        /// The value of `uses` at the last use, for LRU eviction.
         var lastUse: UInt64
     }
 
@@ -61,11 +66,12 @@ package struct GossipCipher {
     private let session: CipherSession
     private var cipher: AuthenticatedCipher
     private var number: UInt64 = 0
-    /// Looked up only: its order reaches nothing.
+    /// No result depends on this dictionary's iteration order.
     private var peers: [PeerKey: Peer] = [:]
     private var uses: UInt64 = 0
 
-    /// `keys`: the first seals, all open. `session`: 128 unpredictable bits, new with each start.
+    /// The first of `keys` encrypts, and all of them decrypt. `session` must be 128 unpredictable
+    /// bits, generated at each start.
     package init(keys: [ClusterKey], session: CipherSession) {
         invariant(
             !keys.isEmpty && keys.count <= Self.keysMax,
@@ -75,7 +81,7 @@ package struct GossipCipher {
         cipher = keys[0].cipher(for: session)
     }
 
-    /// Appends the message sealed.
+    /// Encrypts a message and appends it to `writer`.
     package mutating func seal(
         _ message: RawSpan, for carrier: GossipCarrier, into writer: inout ByteWriter
     ) {

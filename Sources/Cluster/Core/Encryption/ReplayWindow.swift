@@ -1,12 +1,13 @@
-/// Which numbers of a sender have come: each is taken once, and none that is far behind the latest.
+/// A sliding window over one sender's sequence numbers. It accepts each number once, and rejects
+/// numbers far behind the latest.
 ///
 /// ```
-///  taken, or too old to tell | last 960 numbers: a bit each | not come yet
-///                                                       latest
+///   too old, rejected | last 960 numbers: one bit each | not yet received
+///                                                latest
 /// ```
-/// A ring of bits; a word is cleared when the latest number enters it.
+/// The bits form a ring. A word is cleared when the latest number advances into it.
 package struct ReplayWindow: Equatable, Sendable {
-    /// A number may come so much later than a higher one.
+    /// How far behind the latest number a number may arrive.
     package static let reach = 960
     private static let words = 16
 
@@ -15,7 +16,8 @@ package struct ReplayWindow: Equatable, Sendable {
 
     package init() {}
 
-    /// Whether the number may still come. It is taken by `take`, once its bytes are proven genuine.
+    /// Returns whether the number is acceptable. Call `take` to record it once the message has been
+    /// authenticated.
     package func admits(_ number: UInt64) -> Bool {
         if number > latest { return true }
         guard number > 0, latest - number < UInt64(Self.reach) else { return false }

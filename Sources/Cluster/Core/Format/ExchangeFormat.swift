@@ -1,12 +1,13 @@
 import Base
 
-/// What a node knows of a member, in one line: enough to see who knows more.
+/// A summary of what a node knows about one member, sufficient to decide which of two nodes is more
+/// up to date.
 package struct DigestRow: Equatable, Sendable {
     package static let byteCount = 29
 
     package var node: NodeID
     package var rank: MemberRank
-    /// Up to which of the member's changes its facts are known.
+    /// The stamp up to which the member's metadata is known.
     package var metadata: HybridStamp
 
     package init(node: NodeID, rank: MemberRank, metadata: HybridStamp) {
@@ -16,7 +17,7 @@ package struct DigestRow: Equatable, Sendable {
     }
 }
 
-/// A member with what the other side does not know of it.
+/// A member's state, with the part of its metadata that the other side lacks.
 package struct MemberRow: Equatable, Sendable {
     package var memberUpdate: MemberUpdate
     package var metadata: MetadataDelta
@@ -27,27 +28,28 @@ package struct MemberRow: Equatable, Sendable {
     }
 }
 
-/// The content of a state exchange, behind the head (`GossipHead`).
+/// The body of a state exchange message, which follows the `GossipHead`.
 ///
 /// ```
-///  opener   -- exchangeOpen: digest --------------------->  who compares it with what it knows
-///           <- exchangeAnswer: rows, wanted --------------
-///           -- exchangeRest: rows ----------------------->
+///   initiator -- exchangeOpen: digest ------------->  responder compares it with its table
+///             <- exchangeAnswer: rows, wanted -----
+///             -- exchangeRest: rows -------------->
 ///
-///  digest: count u16, rows | members: count u16, rows
-///  digest row:  node u64 | epoch u64 | incarnation u32 | state u8 | facts known up to u64
-///  member row:  member news | whole u8 | complete u64 | cut u64 | count u8, facts
+///   digest: count u16, rows | members: count u16, rows
+///   digest row:  node u64 | epoch u64 | incarnation u32 | state u8 | metadata stamp u64
+///   member row:  member update | whole u8 | complete u64 | cut u64 | count u8, entries
 /// ```
-/// In an answer the digest names the members of which the answerer wants to know more. Nodes with
-/// equal tables exchange one line for each member, once. Limit: `exchangeBytesMax`; rows that do
-/// not fit are left out, and differ still at the next exchange.
+/// In a response, the digest lists the members for which the responder wants newer state. Nodes
+/// with identical tables exchange only one digest row per member, in one direction. A message is
+/// limited to `exchangeBytesMax`. Rows that do not fit are omitted, and the next exchange finds
+/// them still different.
 package struct ExchangeContent: Equatable, Sendable {
     package var digest: [DigestRow] = []
     package var members: [MemberRow] = []
 
     package init() {}
 
-    /// Bytes of the largest member row, with room to spare.
+    /// An upper bound on the size of a member row.
     private static let rowBytesMax =
         128 + 2 * (MembershipLimits.metadataBytesMax + MembershipLimits.metadataEntriesMax * 11)
 
@@ -82,7 +84,7 @@ package struct ExchangeContent: Equatable, Sendable {
         }
     }
 
-    /// Reads content that fills the rest of the bytes.
+    /// Parses content that extends to the end of `bytes`.
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         let lines = Int(try reader.readUInt16(bytes))
         guard lines <= MembershipLimits.membersMax, reader.remaining >= lines * DigestRow.byteCount

@@ -1,19 +1,19 @@
 import Base
 
-/// What a message between the gossips of two nodes is for.
+/// The type of a gossip message.
 package enum GossipKind: UInt8, Sendable {
-    /// "Do you live?" An `ack` with the same number answers it.
+    /// A direct probe. The receiver responds with an `ack` that has the same number.
     case ping = 1
-    /// "Ask that one for me."
+    /// Asks the receiver to probe another member on the sender's behalf.
     case pingRequest = 2
     case ack = 3
-    /// "I asked, and have heard nothing yet."
+    /// The indirect probe was sent, but its target has not responded yet.
     case nack = 4
-    /// News alone.
+    /// Carries only piggybacked updates.
     case update = 5
-    /// "I do not talk to you", with the reason.
+    /// The sender rejects the receiver, and gives a reason.
     case refusal = 6
-    /// The three messages of a state exchange: on a stream, never in a datagram.
+    /// The three messages of a state exchange. They are sent on a stream, never in a datagram.
     case exchangeOpen = 16
     case exchangeResponse = 17
     case exchangeRest = 18
@@ -21,7 +21,7 @@ package enum GossipKind: UInt8, Sendable {
     package var isForStream: Bool { rawValue >= 16 }
 }
 
-/// Why a node does not talk to another.
+/// The reason why one node rejects another.
 package enum RefusalReason: UInt8, Sendable {
     case otherCluster = 1
     case incompatible = 2
@@ -29,14 +29,15 @@ package enum RefusalReason: UInt8, Sendable {
     case duplicateNode = 3
 }
 
-/// The head of every message between gossips.
+/// The header of every gossip message.
 ///
 /// ```
-///  format u8 | oldest u8 | newest u8 | kind u8
-///  cluster u64 u64 | node u64 | epoch u64 | number u32
+///   format u8 | oldest u8 | newest u8 | kind u8
+///   cluster u64 u64 | node u64 | epoch u64 | number u32
 /// ```
-/// The first three bytes are the same in every version: by which format the message is written,
-/// and which the sender reads. The other side can so tell what is wrong, whatever follows.
+/// The first three bytes have the same meaning in every version: the format of this message, and
+/// the range of formats that the sender can read. The receiver can therefore diagnose a version
+/// mismatch, whatever follows.
 package struct GossipHead: Equatable, Sendable {
     package static let byteCount = 40
 
@@ -46,7 +47,7 @@ package struct GossipHead: Equatable, Sendable {
     package var cluster: ClusterID
     package var node: NodeID
     package var epoch: LivenessEpoch
-    /// Of a ping, and of what answers it.
+    /// The sequence number of a ping, repeated in its responses.
     package var number: UInt32
 
     package init(
@@ -74,7 +75,8 @@ package struct GossipHead: Equatable, Sendable {
         writer.append(bigEndian: number)
     }
 
-    /// The formats that the sender reads; nil if the bytes are no message of any version.
+    /// Returns the formats that the sender can read, or nil if the bytes are not a gossip message
+    /// of any version.
     package static func versions(of message: RawSpan) -> ProtocolVersions? {
         guard message.byteCount >= 3 else { return nil }
         let (format, oldest, newest) = message.withUnsafeBytes { ($0[0], $0[1], $0[2]) }
@@ -128,7 +130,7 @@ extension ByteReader {
         case 4: ip = IPAddress(v4: try readUInt32(bytes))
         case 6:
             ip = IPAddress(high: try readUInt64(bytes), low: try readUInt64(bytes))
-            // An address is written in one way only.
+            // Reject an IPv4-mapped address here, so that each address has exactly one encoding.
             guard !ip.isV4 else { throw ByteShortage() }
         default: throw ByteShortage()
         }

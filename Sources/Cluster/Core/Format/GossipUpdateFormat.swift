@@ -1,22 +1,23 @@
 import Base
 
-/// A piece of news: what is said of a member, or what a member says.
+/// One gossiped update: a change to a member's state or to its metadata.
 package enum GossipUpdate: Equatable, Sendable {
     case member(MemberUpdate)
     case metadataEntry(MetadataEntry, of: NodeID, epoch: LivenessEpoch)
 }
 
-/// The bytes of news, as they ride behind any datagram and, the first kind, in state exchanges.
+/// The encoding of gossip updates. They are piggybacked on datagrams, and member updates also
+/// appear in state exchanges.
 ///
 /// ```
-///  member:  1 u8 | state u8 | node u64 | epoch u64 | incarnation u32 | address
-///           oldest u8 | newest u8 | accuser u64, of a suspect only
-///  fact:    2 u8 | node u64 | epoch u64 | previous u64 | fact
-///  fact:    stamp u64 | name bytes8 | value: length + 1 u16, 0 if withdrawn | bytes
-///  address: 4 u8 | IPv4 u32 | port u16      or   6 u8 | IPv6 u64 u64 | port u16
+///   member:   1 u8 | state u8 | node u64 | epoch u64 | incarnation u32 | address
+///             oldest u8 | newest u8 | accuser u64, only for a suspect
+///   metadata: 2 u8 | node u64 | epoch u64 | previous u64 | entry
+///   entry:    stamp u64 | name bytes8 | value: length + 1 u16, 0 if deleted | bytes
+///   address:  4 u8 | IPv4 u32 | port u16      or   6 u8 | IPv6 u64 u64 | port u16
 /// ```
 package enum GossipUpdateFormat {
-    /// No piece of news is smaller.
+    /// A lower bound on the size of an encoded update.
     static let bytesMin = 30
     private static let member: UInt8 = 1
     private static let metadataEntry: UInt8 = 2
@@ -55,7 +56,7 @@ package enum GossipUpdateFormat {
         writer.append(value)
     }
 
-    /// Reads the next piece.
+    /// Parses the next update.
     package static func decode(
         _ bytes: RawSpan, reader: inout ByteReader
     ) throws(ByteShortage) -> GossipUpdate {
@@ -72,7 +73,7 @@ package enum GossipUpdateFormat {
         }
     }
 
-    /// Behind the kind.
+    /// Parses a member update whose kind byte has already been read.
     private static func readMemberUpdate(
         _ bytes: RawSpan, reader: inout ByteReader
     ) throws(ByteShortage) -> MemberUpdate {
@@ -90,7 +91,7 @@ package enum GossipUpdateFormat {
         memberUpdate.versions = ProtocolVersions(
             oldest: oldest, newest: try reader.readUInt8(bytes))
         if state == .suspect { memberUpdate.accuser = NodeID(try reader.readUInt64(bytes)) }
-        // The last numbers are nobody's: nothing could be said later.
+        // Reject the maximum epoch and incarnation, because no later update could supersede them.
         guard node.rawValue != 0, incarnation < .max, epoch.rawValue < .max,
             memberUpdate.versions.oldest <= memberUpdate.versions.newest
         else { throw ByteShortage() }

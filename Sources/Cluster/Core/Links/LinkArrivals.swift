@@ -1,12 +1,14 @@
 import Base
 
-/// What came from the loops of one node to this loop: tells new blocks from repeats.
+/// Deduplicates the blocks that this loop receives from the loops of one peer node.
 ///
-/// A sender repeats after a reconnect what this loop has not confirmed, and the old and the new
-/// connection may come through different loops of this node: so the numbers are judged here, where
-/// the blocks arrive. Owned by one peer's record; bounded by `LinkOptions.loopsMax`.
+/// After a reconnect, a sender retransmits every block that this loop has not acknowledged. The old
+/// and the new connection may be accepted by different loops of this node, so sequence numbers are
+/// checked here, on the destination loop. Owned by one `LinkPeer`; bounded by
+/// `LinkOptions.loopsMax`.
 package struct LinkArrivals {
-    /// The connection that a block came through: of which loop of this node, and its key there.
+    /// The connection on which a block arrived: the local loop that owns the connection, and its
+    /// key on that loop.
     package struct Ingress: Equatable, Sendable {
         package var worker: WorkerIndex
         package var key: LinkKey
@@ -17,23 +19,23 @@ package struct LinkArrivals {
         }
     }
 
-    /// What one loop of the node has sent to this one.
+    /// The receive state for one sending loop of the peer.
     struct SenderStream {
         let sender: WorkerIndex
         var stream: UInt64
-        /// Blocks up to this number have arrived.
+        /// All blocks up to this sequence number have arrived.
         var received: UInt64 = 0
-        /// The connection that the last one came through, which carries the confirmation.
+        /// The connection on which the last block arrived. The acknowledgement is sent on it.
         var ingress: Ingress
         var owesConfirmation = false
     }
 
-    /// What a block's number says of it.
+    /// The classification of a block by its sequence number.
     package enum Verdict: Equatable, Sendable {
         case new
-        /// It arrived before, or belongs to a stream that its sender has given up.
+        /// The block is a duplicate, or belongs to a stream that its sender has abandoned.
         case repeated
-        /// Something before it is missing: this loop has forgotten the stream.
+        /// An earlier block is missing, which means that this loop has lost the stream's state.
         case gap
     }
 
@@ -41,7 +43,8 @@ package struct LinkArrivals {
 
     package init() {}
 
-    /// Judges a block and notes it.
+    /// Classifies a block and records its arrival. `streamIndex` is -1 if no acknowledgement is
+    /// due.
     package mutating func note(
         from sender: WorkerIndex, stream: UInt64, number: UInt64, through ingress: Ingress
     ) -> (verdict: Verdict, streamIndex: Int) {
@@ -64,7 +67,8 @@ package struct LinkArrivals {
         return (.new, index)
     }
 
-    /// The sender's lane if it owes a confirmation through another door than this one.
+    /// Returns the sender's receive state if an acknowledgement is pending on a connection other
+    /// than `ingress`.
     func owing(to sender: WorkerIndex, stream: UInt64, besides ingress: Ingress) -> SenderStream? {
         streams.first {
             $0.owesConfirmation && $0.sender == sender && $0.stream == stream
@@ -72,7 +76,7 @@ package struct LinkArrivals {
         }
     }
 
-    /// Whether the lane's confirmation was not owed before.
+    /// Marks an acknowledgement as pending. Returns true if none was pending before.
     mutating func owe(_ streamIndex: Int) -> Bool {
         defer { streams[streamIndex].owesConfirmation = true }
         return !streams[streamIndex].owesConfirmation

@@ -1,43 +1,46 @@
 import Base
 
-/// What a loop's owner is told of its links, in the order in which it happened.
+/// The events that a loop's links report to their owner, in the order in which they occur.
 package enum LinkEvent: Equatable, Sendable {
-    /// The link to this life of the node is open.
+    /// The link to this epoch of the node is open.
     case reachable(NodeID, LivenessEpoch)
-    /// It is not, and will be tried again; told once until it is open again, and once more if a
-    /// wrong key shows later.
+    /// The link is down and will be retried. Reported once per outage, and once more if a later
+    /// failure suggests a wrong key.
     case unreachable(NodeID, LinkFailure)
-    /// What was sent to the node and not confirmed is dropped and may not have arrived: the node
-    /// was removed, has forgotten us, or is a new process. Told before the first block of a new
-    /// life. Nil if we never met it.
+    /// Unacknowledged blocks for the node were dropped and may not have arrived, because the node
+    /// was removed, lost its receive state, or restarted. Reported before the first block from a
+    /// new epoch. The epoch is nil if no link was ever established.
     case ended(NodeID, LivenessEpoch?)
-    /// The node turned us away, and who it is that did. Told once for each reason in a row.
+    /// The node rejected the handshake; the identity is that of the responder. Consecutive
+    /// rejections for the same reason are reported once.
     case refusedBy(NodeID, LinkVerdict, LinkIdentity)
-    /// A peer has opened a link to us and says where it listens.
+    /// A peer opened a link to this node and announced its listen address.
     case isHandshakeDone(NodeID, ListenAddress)
-    /// We turned somebody away; at most one in a second is told, `LinkCounters` has them all.
+    /// This node rejected an incoming connection. Reported at most once per second; `LinkCounters`
+    /// counts every rejection.
     case turnedAway(LinkHello?, LinkVerdict)
-    /// Blocks for a loop that this node does not have; they are lost. Told once for a connection.
+    /// A peer sent blocks to a loop that this node does not have, and they were discarded. Reported
+    /// once per connection.
     case misaddressed(from: WorkerAddress, to: WorkerIndex)
 }
 
-/// Why a link ended or could not be opened.
+/// The reason why a link closed or could not be opened.
 package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
-    /// In words of the system or of TLS.
+    /// An I/O error, with the message from the system or from TLS.
     case broken(String)
-    /// The TLS handshake failed, in these words.
+    /// The TLS handshake failed with this message.
     case handshake(String)
-    /// Nothing was heard for `LinkOptions.silenceMax`, or no greeting came.
+    /// Nothing was received for `LinkOptions.silenceMax`, or the link handshake timed out.
     case silent
-    /// Bytes that no node sends.
+    /// The peer sent bytes that are not valid in the link protocol.
     case damaged
     case refused(LinkVerdict)
-    /// We closed it: a new address, a new life, a newer connection.
+    /// This node closed the link because of a new address, a new node epoch or a newer connection.
     case replaced
 
     private static let keyHint = "check that both nodes have the same cluster.keyFile"
 
-    /// Whether the likely cause is a key that differs, or that only one node has.
+    /// True if the likely cause is that the cluster keys differ, or that only one node has a key.
     var suggestsWrongKey: Bool {
         if case .handshake = self { true } else { self == .damaged }
     }
@@ -54,23 +57,24 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// What a loop's links have done since its start.
+/// The cumulative counters of one loop's links.
 package struct LinkCounters: Equatable, Sendable {
     package var blocksOut: UInt64 = 0
     package var blocksIn: UInt64 = 0
     package var bytesOut: UInt64 = 0
     package var bytesIn: UInt64 = 0
-    /// Passing blocks that found no way.
+    /// Best-effort blocks that were dropped because the link was down or full.
     package var dropped: UInt64 = 0
-    /// Lasting blocks that were refused because too much was unconfirmed.
+    /// Reliable blocks that were rejected because too many bytes were unacknowledged.
     package var refused: UInt64 = 0
-    /// Bytes that a new connection sent again.
+    /// Bytes retransmitted on a new connection.
     package var resentBytes: UInt64 = 0
-    /// Blocks that came again and were dropped.
+    /// Duplicate blocks that were received and discarded.
     package var repeats: UInt64 = 0
-    /// Blocks that came to one loop and were handed to another.
+    /// Blocks that arrived on this loop and were forwarded to another.
     package var forwarded: UInt64 = 0
-    /// Links opened by us; ended, for whatever reason.
+    /// `opened` counts outgoing links that were established. `ended` counts connections that closed
+    /// for any reason.
     package var opened: UInt64 = 0
     package var ended: UInt64 = 0
     package var turnedAway: UInt64 = 0

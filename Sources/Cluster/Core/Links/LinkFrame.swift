@@ -1,42 +1,45 @@
 import Base
 
-/// What travels on a link behind the greetings.
+/// The types of frames that are sent on a link after the handshake.
 ///
 /// ```
-///  length u32 (of what follows) | check u32 (CRC32C of what follows it) | kind u8 | body
+///   length u32 (of what follows) | check u32 (CRC32C of what follows it) | kind u8 | body
 /// ```
 package enum LinkFrameKind: UInt8, Sendable, CaseIterable {
-    /// From who opened the link: the stream that its numbers belong to, u64. Comes first.
+    /// The initiator's first frame. Body: the stream ID (u64) to which its sequence numbers belong.
     case begin = 1
-    /// Worker u16, number u64, bytes.
+    /// A reliable block. Body: worker u16, sequence number u64, bytes.
     case block = 2
-    /// Worker u16, bytes: unnumbered, may be dropped.
+    /// A best-effort block, which has no sequence number and may be dropped. Body: worker u16,
+    /// bytes.
     case passing = 3
-    /// From who accepted the link: worker u16, number u64. Blocks to it up to this one arrived.
+    /// A cumulative acknowledgement from the acceptor. Body: worker u16, sequence number u64. That
+    /// worker has received all blocks up to the number.
     case confirm = 4
-    /// From who accepted the link: what came before is not known here; begin a new stream.
+    /// From the acceptor: it has no state for the earlier blocks, so the initiator must start a new
+    /// stream.
     case forgotten = 5
-    /// Either way: the sender lives. No body.
+    /// A heartbeat, in either direction. It has no body.
     case beat = 6
 }
 
-/// A frame as it lies in a buffer.
+/// A parsed frame whose body remains in the input buffer.
 package struct LinkFrame: Equatable {
     package var kind: LinkFrameKind
-    /// Zero where the kind has none.
+    /// Zero if the frame kind has no such field.
     package var worker = WorkerIndex(0)
     package var number: UInt64 = 0
-    /// Where its bytes begin and end, counted from the frame's start.
+    /// The range of the body, relative to the start of the frame.
     package var body: Range<Int>
 }
 
 extension LinkFrame {
-    /// Length, check and kind.
+    /// The size of the length, checksum and kind fields.
     static let headSize = 9
-    /// Bytes of a block's frame in front of the block.
+    /// The size of the header of a reliable block's frame.
     package static let blockHeadSize = headSize + 10
 
-    /// Writes the head of a numbered block, which lies in its place already.
+    /// Writes the header of a reliable block whose body is already in `frame`.
     static func seal(
         _ frame: UnsafeMutableRawBufferPointer, to worker: WorkerIndex, number: UInt64
     ) {
@@ -49,7 +52,8 @@ extension LinkFrame {
         start.storeBytes(of: check.bigEndian, toByteOffset: 4, as: UInt32.self)
     }
 
-    /// A frame, or what stands in front of the `body` that is sent right behind it.
+    /// Appends a frame. If `body` is given, appends only the header, and the caller must send
+    /// `body` directly after it.
     static func append(
         _ kind: LinkFrameKind, worker: WorkerIndex? = nil, number: UInt64? = nil,
         before body: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0),
@@ -67,7 +71,7 @@ extension LinkFrame {
         bytes.patch(bigEndian: check, at: start + 4)
     }
 
-    /// The frame at the front of the bytes.
+    /// Parses the frame at the start of `bytes`.
     package static func parse(
         _ bytes: UnsafeRawBufferPointer, bytesMax: Int
     ) -> LinkParse<LinkFrame> {

@@ -1,40 +1,42 @@
 import Base
 
-/// The answer to a greeting.
+/// The result of a link handshake.
 package enum LinkVerdict: UInt8, Sendable, CaseIterable {
     case welcome = 0
-    /// The versions of the two nodes have nothing in common.
+    /// The two nodes have no protocol version in common.
     case version = 1
     case foreignCluster = 2
-    /// The greeting is for another node: an address that has moved.
+    /// The hello is addressed to another node, which no longer has this address.
     case wrongNode = 3
-    /// Nobody has told the greeted loop of that node, yet or any more.
+    /// The accepting loop does not know the initiating node, either not yet or no longer.
     case unknownNode = 4
-    /// A later life of the greeting node is known.
+    /// A later epoch of the initiating node is already known.
     case outdated = 5
-    /// Somebody uses the greeted node's own id, or that of a node which runs elsewhere.
+    /// The initiator uses the acceptor's own node ID, or the ID of a node that is running
+    /// elsewhere.
     case duplicateID = 6
-    /// Too many links, or a loop number that no node has.
+    /// There are too many links, or the loop index is out of range.
     case limit = 7
-    /// The greeting node was removed from the cluster, or has left it.
+    /// The initiating node was removed from the cluster or has left it.
     case removed = 8
-    /// What came is no greeting. Never sent.
+    /// The received bytes are not a hello. This value is never sent.
     case noHandshake = 255
 }
 
-/// How a link begins: who opens it says who it is and whom it wants, and hears a `LinkWelcome`.
+/// The first message of the link handshake. The initiator identifies itself and the node that it
+/// wants to reach, and receives a `LinkWelcome`.
 ///
 /// ```
-///  magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
-///          | cluster 16 | node u64 | incarnation u64 | worker u16 | wanted node u64
-///          | where the greeting node listens: length u16, text
+///   magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
+///           | cluster 16 | node u64 | incarnation u64 | worker u16 | target node u64
+///           | the initiator's listen address: length u16, text
 /// ```
-/// Later versions may add fields behind these. Who wants to learn what cluster is at an address
-/// greets with none, and is turned away with a `LinkWelcome` that says it.
+/// Later versions may append fields. To discover which cluster is at an address, send a hello
+/// without a cluster ID. The rejecting `LinkWelcome` contains the cluster's ID.
 package struct LinkHello: Equatable, Sendable {
     package var identity: LinkIdentity
     package var target: NodeID
-    /// Nil if nobody is to open links to it.
+    /// The initiator's listen address, or nil if it accepts no links.
     package var address: ListenAddress?
     package var version = LinkFormat.version
     package var compatibleFrom = LinkFormat.compatibleFrom
@@ -46,12 +48,12 @@ package struct LinkHello: Equatable, Sendable {
     }
 }
 
-/// The answer to a `LinkHello`.
+/// The response to a `LinkHello`.
 ///
 /// ```
-///  magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
-///          | cluster 16 | node u64 | incarnation u64 | worker u16 | verdict u8
-///          | where the greeted node listens, if it says so: length u16, text
+///   magic 8 | version u16 | compatible from u16 | count u16 (of what follows)
+///           | cluster 16 | node u64 | incarnation u64 | worker u16 | verdict u8
+///           | optionally, the acceptor's listen address: length u16, text
 /// ```
 package struct LinkWelcome: Equatable, Sendable {
     package var identity: LinkIdentity
@@ -68,9 +70,9 @@ package struct LinkWelcome: Equatable, Sendable {
     }
 }
 
-/// What a reader made of the bytes at hand.
+/// The result of parsing the bytes received so far.
 package enum LinkParse<Value> {
-    /// More must come first.
+    /// More bytes are needed.
     case incomplete
     case damaged
     case whole(Value, size: Int)
@@ -78,20 +80,22 @@ package enum LinkParse<Value> {
 
 extension LinkParse: Equatable where Value: Equatable {}
 
-/// Versions and sizes of the links' bytes: Docs/FORMATS.md.
+/// The versions, sizes and handshake encoding of the link protocol. See Docs/FORMATS.md.
 package enum LinkFormat {
-    /// 2: messages that came together travel together, and retained ones name their outbox.
-    /// 3: not every node has every range; nodes are drained, and ranges recovered.
-    /// 4: inserts carry admission terms, queues are paged, and nodes report their backlog.
+    /// The protocol version.
+    /// - 2: messages that arrive together are sent as a batch, and retained messages name their
+    ///   outbox.
+    /// - 3: nodes need not host every range; nodes can be drained and ranges recovered.
+    /// - 4: inserts carry admission terms, queues are paged, and nodes report their backlog.
     package static let version: UInt16 = 4
-    /// The oldest version that this one can speak with.
+    /// The oldest version that this version can interoperate with.
     package static let compatibleFrom: UInt16 = 4
     static let magic: StaticString = "APUSLINK"
     static let openingSize = 14
     private static let identitySize = 34
-    /// Bytes behind the opening that any version may send.
+    /// The maximum size of a handshake message after its fixed prefix, in any version.
     private static let bodyMax = 242
-    /// What a connection may send before it has greeted.
+    /// The maximum number of bytes that a connection may buffer before the handshake completes.
     package static let handshakeMax = openingSize + bodyMax
 
     package static func encode(_ hello: LinkHello, into bytes: inout ByteWriter) {
@@ -155,7 +159,7 @@ package enum LinkFormat {
         }
     }
 
-    /// Damage shows with the first byte that cannot belong to a greeting.
+    /// Parses a handshake message. Reports damage at the first byte that cannot be part of one.
     private static func handshake<Value>(
         _ bytes: UnsafeRawBufferPointer,
         _ read: (RawSpan, inout ByteReader, (UInt16, UInt16)) throws(ByteShortage) -> Value
@@ -193,7 +197,7 @@ package enum LinkFormat {
             cluster: cluster)
     }
 
-    /// Whether two versions have one in common.
+    /// Returns whether a peer's version range overlaps this node's.
     static func isCompatible(_ version: UInt16, _ compatibleFrom: UInt16) -> Bool {
         version >= self.compatibleFrom && self.version >= compatibleFrom
     }

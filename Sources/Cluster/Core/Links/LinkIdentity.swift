@@ -1,10 +1,10 @@
 import Base
 
-/// Who speaks on a loop's links: fixed for the life of the process.
+/// The identity that a loop presents on its links. Constant for the lifetime of the process.
 package struct LinkIdentity: Equatable, Sendable {
-    /// The loop's own place; a cluster loop is `WorkerIndex.consensus`.
+    /// The loop's own address. The cluster loop uses `WorkerIndex.consensus`.
     package var address: WorkerAddress
-    /// This life of the node: higher than that of every life before.
+    /// The node epoch, which is higher than that of every earlier start of the node.
     package var incarnation: LivenessEpoch
     package var cluster: ClusterID
 
@@ -15,87 +15,95 @@ package struct LinkIdentity: Equatable, Sendable {
     }
 }
 
-/// Times and limits of a loop's links.
+/// The timeouts and limits of a loop's links.
 package struct LinkOptions: Sendable {
-    /// Where other nodes reach this one; nil if they need not.
+    /// The address at which other nodes reach this one, or nil if they need not connect to it.
     package var address: ListenAddress?
-    /// The nodes have yet to found their cluster.
+    /// True while the nodes are still bootstrapping their cluster.
     package var isBootstrapping = false
-    /// Bytes of one frame of mail with its head: a peer may have so much memory from us for what is
-    /// under way. The largest MQTT packet, 256 MiB, fits, also in an entry of a log.
+    /// The maximum size of one mail frame including its header. A peer can make this node buffer
+    /// that much for a partly received frame. The largest MQTT packet, 256 MiB, fits even when
+    /// wrapped in a log entry.
     package var blockBytesMax = 264 * 1024 * 1024
-    /// A longer block is cut between its frames, so that others can follow and nobody has to gather
-    /// all of it.
+    /// A longer block is split at frame boundaries, so that other blocks can be interleaved and the
+    /// receiver need not buffer all of it.
     package var partBytes = 256 * 1024
-    /// Unconfirmed bytes kept for one peer: beyond it `send` refuses. While half of it is free, a
-    /// block of any length is taken, or a very long one would be refused for ever.
+    /// The limit on unacknowledged bytes for one peer. Beyond it, `send` rejects blocks. While at
+    /// least half of it is free, a block of any size is accepted; otherwise a very large block
+    /// could never be sent.
     package var unconfirmedMax = 32 * 1024 * 1024
-    /// The same for all peers of a loop together; beyond it each may still have its share, so that
-    /// dead nodes do not cut off the living.
+    /// The limit on unacknowledged bytes for all peers of a loop together. Beyond it, each peer may
+    /// still use `unconfirmedShare`, so that dead nodes cannot starve live ones.
     package var unconfirmedTotalMax = 256 * 1024 * 1024
     package var unconfirmedShare = 1024 * 1024
-    /// What arrived is confirmed after so many bytes of one sender, or after this time.
+    /// Received blocks are acknowledged after `confirmBytes` bytes or after `confirmTime`,
+    /// whichever comes first.
     package var confirmBytes = 1024 * 1024
     package var confirmTime = Duration.milliseconds(10)
-    /// Mail that another loop of this node has not taken: beyond it we stop reading for it.
+    /// The limit on mail queued for another loop of this node. Beyond it, connections with blocks
+    /// for that loop stop reading (backpressure).
     package var mailBacklogMax = 8 * 1024 * 1024
-    /// Connecting, and the TLS handshake.
+    /// The timeout for connecting, including the TLS handshake.
     package var connectTime = Duration.seconds(5)
-    /// From there to the end of the greeting.
+    /// The timeout for the link handshake that follows.
     package var handshakeTime = Duration.seconds(5)
-    /// Each side says something at least this often.
+    /// The heartbeat interval: each side sends something at least this often.
     package var beatTime = Duration.seconds(1)
-    /// A link on which nothing is heard for so long is closed and opened again.
+    /// A link that receives nothing for this long is closed and reopened.
     package var silenceMax = Duration.seconds(5)
-    /// The pause before a link is opened again: doubled from the first to the last with every
-    /// failure, and cut by chance to between half and all of it.
+    /// The reconnect backoff. It doubles with every failure from `retryMin` up to `retryMax`, and
+    /// is jittered to between half and all of that value.
     package var retryMin = Duration.milliseconds(20)
     package var retryMax = Duration.seconds(2)
-    /// The longest such pause while the peer says that it does not know us yet.
+    /// The maximum backoff while the peer rejects this node as unknown.
     package var unknownRetryMax = Duration.milliseconds(200)
-    /// A node that sends before this loop was told of it must be set within this time.
+    /// If a node sends blocks before `setPeer` has been called for it on this loop, that call must
+    /// follow within this time.
     package var unsetTime = Duration.seconds(10)
-    /// Nodes that a loop knows.
+    /// The maximum number of peers of a loop.
     package var peersMax = 4096
-    /// Connections to a loop that have not greeted yet, and those that have.
+    /// The maximum number of a loop's connections that are still in the handshake
+    /// (`pendingHandshakesMax`), and of all its connections (`incomingMax`).
     package var pendingHandshakesMax = 256
     package var incomingMax = 8192
-    /// Loops of one node.
+    /// The maximum number of loops per node.
     package var loopsMax = 1024
 
     package init() {}
 
-    /// Relations that the code relies on.
+    /// Checks the relations between options that the code relies on.
     func check() {
-        // Offsets into output are of 32 bits.
+        // Output buffer offsets are 32 bits wide.
         invariant(blockBytesMax < 1 << 30, "blockBytesMax \(blockBytesMax) must be below 1 GiB")
-        // Else a sound link is taken for a silent one.
+        // Otherwise a healthy link could time out between two heartbeats.
         invariant(
             beatTime * 2 <= silenceMax,
             "heartbeat \(beatTime) exceeds half the timeout \(silenceMax)")
     }
 }
 
-/// Whether a block must arrive.
+/// The delivery guarantee of a block.
 package enum LinkDelivery: Sendable {
-    /// Arrives once and in order, or its peer is reported as ended.
+    /// Reliable: the block arrives exactly once and in order, unless the peer is reported as
+    /// `ended`.
     case lasting
-    /// Sent once if the link is up and takes it, else dropped: heartbeats, messages that are
-    /// repeated by who sends them. May overtake lasting blocks.
+    /// Best effort: the block is sent once if the link is up and has room, and is dropped
+    /// otherwise. Used for heartbeats and for messages that their sender retries. It may overtake
+    /// reliable blocks.
     case passing
 }
 
-/// What became of a block that was to be sent. A lasting one that was not `taken` is still the
-/// caller's.
+/// The result of sending a block. If a reliable block was not `taken`, the caller remains
+/// responsible for it.
 package enum LinkResult: Equatable, Sendable {
     case taken
-    /// As many bytes are unconfirmed as may be. To be tried again at the end of a later turn: what
-    /// makes room, a confirmation or the peer's end, begins one.
+    /// The limit of unacknowledged bytes is reached. Retry at the end of a later turn. Each event
+    /// that frees room, an acknowledgement or the end of the peer, starts a turn.
     case full
-    /// Nobody told this loop of such a node, or it was removed.
+    /// The node was never added to this loop, or it was removed.
     case unknownPeer
-    /// One of its frames has more than `LinkOptions.blockBytesMax`.
+    /// One of the block's frames is larger than `LinkOptions.blockBytesMax`.
     case tooLarge
-    /// A passing block found no open link, or a full one.
+    /// A best-effort block was dropped because the link is not open or is full.
     case dropped
 }

@@ -1,16 +1,17 @@
 import Base
 
-/// What arrives: through a connection of this loop, or through another loop's, by mail.
+/// The receive path. A block arrives either on one of this loop's connections, or by mail from the
+/// loop that owns the connection.
 ///
 /// ```
-///  mail between loops:  operation u8 | body
-///    1 block     node u64, worker u16, incarnation u64, stream u64, number u64 (0: passing),
-///                door worker u16, connection u64, bytes
-///    2 confirm   connection u64, worker u16, number u64
-///    3 forgotten connection u64
+///   mail between loops:  operation u8 | body
+///     1 block     node u64, worker u16, incarnation u64, stream u64,
+///                 number u64 (0: best effort), ingress worker u16, connection u64, bytes
+///     2 confirm   connection u64, worker u16, number u64
+///     3 forgotten connection u64
 /// ```
 extension LinkMachine {
-    /// Bytes of a connection. Returns how many were consumed.
+    /// Handles bytes received on a connection. Returns the number of bytes consumed.
     package func received(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Int {
         let connection = connections[pointer: slot]
         connection.pointee.heardAt = now
@@ -34,7 +35,8 @@ extension LinkMachine {
         return offset
     }
 
-    /// Returns the size of the frame, or 0 if it must be presented again.
+    /// Handles one frame and returns its size. Returns 0 if the bytes must be presented again
+    /// later.
     private func readFrame(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Int {
         let limit = options.blockBytesMax + LinkFrame.blockHeadSize
         switch LinkFrame.parse(bytes, bytesMax: limit) {
@@ -67,7 +69,7 @@ extension LinkMachine {
         return bytes.count
     }
 
-    // MARK: What we sent
+    // MARK: Responses to sent blocks
 
     private func confirm(_ slot: Int32, _ frame: LinkFrame) -> Bool {
         let peer = peers[pointer: connections[pointer: slot].pointee.peer]
@@ -77,7 +79,8 @@ extension LinkMachine {
         return true
     }
 
-    /// The peer lives, but knows nothing of what we sent before: as if it were a new one.
+    /// Handles a peer that is alive but has lost its state for this stream. It is treated like a
+    /// restarted peer.
     private func beginAnew(_ slot: Int32) {
         let index = connections[pointer: slot].pointee.peer
         let peer = peers[pointer: index]
@@ -87,9 +90,10 @@ extension LinkMachine {
         events.append(.ended(node, incarnation))
     }
 
-    // MARK: What they sent
+    // MARK: Received blocks
 
-    /// A block came through a connection of this loop. False if it must wait for another loop.
+    /// Handles a block received on one of this loop's connections. Returns false if it must wait
+    /// because the destination loop is backlogged.
     private func take(
         _ slot: Int32, _ frame: LinkFrame, _ body: UnsafeRawBufferPointer
     ) -> Bool {
@@ -119,7 +123,8 @@ extension LinkMachine {
         return true
     }
 
-    /// A loop that we do not have takes nothing: confirmed, so that the sender goes on.
+    /// Discards a block addressed to a loop that does not exist. The block is acknowledged, so that
+    /// the sender does not stall.
     private func misaddressed(_ slot: Int32, _ frame: LinkFrame) {
         let connection = connections[pointer: slot]
         if frame.kind == .block { confirm(connection.pointee.key, frame.worker, frame.number) }
@@ -148,7 +153,7 @@ extension LinkMachine {
         }
     }
 
-    /// A block for this loop, whatever way it came.
+    /// Handles a block addressed to this loop, whether it arrived directly or by mail.
     private func take(_ arrival: Arrival, _ body: UnsafeRawBufferPointer) {
         let node = arrival.sender.node
         guard let index = find(node) ?? addUnset(arrival) else {
@@ -158,8 +163,9 @@ extension LinkMachine {
         guard meet(index, arrival.incarnation) else { return }
         if arrival.number > 0 {
             let peer = peers[pointer: index]
-            // Late repeats of a dead connection would take the confirmation along that the living
-            // one waits for: each door hears of what it brought.
+            // Acknowledge on the previous connection before switching. Otherwise late duplicates
+            // from a dead connection would divert the acknowledgement that the live connection is
+            // waiting for.
             if let owing = peer.pointee.arrivals.owing(
                 to: arrival.sender.worker, stream: arrival.stream, besides: arrival.ingress)
             {
@@ -179,13 +185,15 @@ extension LinkMachine {
         }
         counters.blocksIn += 1
         counters.bytesIn += UInt64(body.count)
-        // The owner learns of a new life before it hears of it, and may want none of it.
+        // Report events first: the owner must learn of a new node epoch before receiving its
+        // blocks, and may remove the peer in response.
         tell()
         guard find(node) != nil else { return }
         port.deliver(body, from: arrival.sender)
     }
 
-    /// The node was set on the loop that let it in, and will be here soon.
+    /// Adds a provisional peer. The loop that accepted the connection already knows the node, so
+    /// `setPeer` will soon be called on this loop too.
     private func addUnset(_ arrival: Arrival) -> Int32? {
         guard arrival.number == 1, let index = addPeer(arrival.sender.node) else { return nil }
         peers[pointer: index].pointee.unsetDeadline = now + options.unsetTime
@@ -194,7 +202,7 @@ extension LinkMachine {
         return index
     }
 
-    // MARK: Confirming
+    // MARK: Acknowledgements
 
     private func owe(_ index: Int32, _ senderStream: Int, _ count: Int) {
         let peer = peers[pointer: index]
@@ -206,7 +214,7 @@ extension LinkMachine {
         if owedBytes >= options.confirmBytes { confirmDeadline = now }
     }
 
-    /// Confirms what has arrived since the last time, each through the door that it came by.
+    /// Sends all pending acknowledgements, each on the connection on which its blocks arrived.
     func confirmArrivals() {
         confirmDeadline = .distantFuture
         owedBytes = 0
@@ -224,7 +232,7 @@ extension LinkMachine {
         owed.removeAll(keepingCapacity: true)
     }
 
-    /// Confirms through the lane's door what has arrived.
+    /// Acknowledges one sender's blocks on the connection on which the last one arrived.
     private func confirm(_ senderStream: LinkArrivals.SenderStream) {
         guard senderStream.ingress.worker != identity.address.worker else {
             return confirm(senderStream.ingress.key, identity.address.worker, senderStream.received)
@@ -241,14 +249,14 @@ extension LinkMachine {
 
     private func confirm(_ key: LinkKey, _ worker: WorkerIndex, _ number: UInt64) {
         guard let slot = openSlot(key) else { return }
-        // Who sends and never reads what we answer is cut off.
+        // Disconnect a peer that keeps sending but never reads its acknowledgements.
         guard port.takesOutput(key) else { return hangUp(slot, .silent) }
         control.removeAll()
         LinkFrame.append(.confirm, worker: worker, number: number, to: &control)
         say(slot)
     }
 
-    /// The connection if it is still good for something.
+    /// Returns the connection's slot if the connection is still open.
     private func openSlot(_ key: LinkKey) -> Int32? {
         let slot = port.slot(of: key)
         return slot >= 0 && connections[pointer: slot].pointee.phase == .open ? slot : nil
@@ -272,7 +280,7 @@ extension LinkMachine {
 
     // MARK: Mail between the loops of this node
 
-    /// One piece of mail that `LinkPort.mail` took on another loop.
+    /// Handles one message that another loop sent with `LinkPort.mail`.
     package func takeMail(_ bytes: UnsafeRawBufferPointer) {
         let span = RawSpan(_unsafeBytes: bytes)
         var reader = ByteReader(span)
@@ -295,19 +303,21 @@ extension LinkMachine {
     }
 }
 
-/// What the links of two loops of a node say to each other. Never leaves the process.
+/// The operations that the link machines of one node's loops send to each other. Never leaves the
+/// process.
 private enum LinkMail: UInt8 {
     case block = 1
     case confirm = 2
     case forgotten = 3
 }
 
-/// A block on its way to its loop, with everything that this loop judges it by.
+/// The header of a received block: everything that the destination loop needs to deduplicate and
+/// acknowledge it.
 private struct Arrival {
     var sender: WorkerAddress
     var incarnation: LivenessEpoch
     var stream: UInt64
-    /// Zero for passing blocks.
+    /// The sequence number, or zero for a best-effort block.
     var number: UInt64
     var ingress: LinkArrivals.Ingress
 }

@@ -1,21 +1,22 @@
 import Base
 
-/// Links open and end.
+/// The life cycle of link connections.
 ///
 /// ```
-///  ours:      retryAt -> dial -> opening -> greeting: hello sent -> open: begin, old blocks
-///  accepted:                                greeting: hello read -> open: welcome
-///  either:    silent, damaged, refused, broken -> ending; ours is opened again after a pause
+///   outgoing:  retryAt -> dial -> opening -> greeting (hello sent) -> open (begin, resend)
+///   accepted:                                greeting (hello read) -> open (welcome)
+///   both:      silent, damaged, refused, broken -> ending; outgoing links retry with backoff
 /// ```
 extension LinkMachine {
-    /// How long a link must have been open before its end counts as the first failure.
+    /// A link that was open for at least this long resets the reconnect backoff when it closes.
     private var steadyTime: Duration { .seconds(1) }
-    /// A tick that comes so late judges nobody's silence: what they said waits in the sockets.
+    /// If a tick is later than this, no link is timed out, because the peers' data may be waiting
+    /// unread in the sockets.
     private var latenessMax: Duration { .milliseconds(500) }
 
-    // MARK: Time
+    // MARK: Timers
 
-    /// Opens links that are due, speaks where we were silent, ends those where the peer was.
+    /// Opens links that are due, sends heartbeats on idle links, and closes links that timed out.
     func tick() {
         let isLate = now - deadline > latenessMax
         deadline = .distantFuture
@@ -43,14 +44,14 @@ extension LinkMachine {
 
     private func beat(_ slot: Int32) {
         connections[pointer: slot].pointee.saidAt = now
-        // Bytes that wait to be read say as much.
+        // If output is still queued, it serves as the heartbeat.
         guard port.takesOutput(connections[pointer: slot].pointee.key) else { return }
         control.removeAll()
         LinkFrame.append(.beat, to: &control)
         say(slot)
     }
 
-    /// A peer without a connection gets one, when its pause is over.
+    /// Dials a peer that has no connection, once its backoff has elapsed.
     private func attend(_ index: Int32) {
         let peer = peers[pointer: index]
         guard peer.pointee.isSet, peer.pointee.connection < 0 else { return }
@@ -61,7 +62,7 @@ extension LinkMachine {
         peer.pointee.connection = add(LinkConnection(key: key, peer: index, phase: .opening))
     }
 
-    /// Nodes that came to us first and that the owner has never named.
+    /// Removes provisional peers for which the owner did not call `setPeer` in time.
     private func forgetUnset() {
         hasUnset = false
         for node in peerList.map({ peers[pointer: $0].pointee.node }) {
@@ -85,7 +86,7 @@ extension LinkMachine {
         return slot
     }
 
-    /// A connection came to the links' listener.
+    /// Handles a connection accepted by the links listener.
     package func accepted(_ key: LinkKey) {
         let handshake = connectionList.count {
             connections[pointer: $0].pointee.phase == .handshake
@@ -102,7 +103,7 @@ extension LinkMachine {
         }
     }
 
-    /// The connection that `dial` has begun is open.
+    /// Handles the completion of a connection that `dial` started.
     package func connected(_ slot: Int32) {
         let connection = connections[pointer: slot]
         guard connection.pointee.phase == .opening else { return }
@@ -116,7 +117,7 @@ extension LinkMachine {
         say(slot)
     }
 
-    /// A connection has ended, or could not be opened. Its slot is free from now on.
+    /// Handles a connection that closed or failed to open. Frees its slot.
     package func closed(_ slot: Int32, _ failure: LinkFailure) {
         let connection = connections.remove(slot)
         connectionList.removeAll { $0 == slot }
@@ -131,7 +132,7 @@ extension LinkMachine {
         connection.phase == .open && now - connection.openedAt >= steadyTime
     }
 
-    /// Closes a connection; nothing that it brings counts any more.
+    /// Closes a connection. Any further input from it is ignored.
     func hangUp(_ slot: Int32, _ failure: LinkFailure, afterFlush: Bool = false) {
         let connection = connections[pointer: slot]
         guard connection.pointee.phase != .ending else { return }
@@ -143,7 +144,8 @@ extension LinkMachine {
         }
     }
 
-    /// Our connection to a peer is gone: what is unconfirmed goes out on the next one.
+    /// Handles the loss of the outgoing connection to a peer. Unacknowledged blocks are
+    /// retransmitted on the next connection.
     private func lost(_ index: Int32, _ failure: LinkFailure, wasSteady: Bool) {
         let peer = peers[pointer: index]
         peer.pointee.connection = -1
@@ -152,7 +154,8 @@ extension LinkMachine {
         peer.pointee.retryAt = now + pause(peer.pointee.failures, failure)
         peer.pointee.failures += 1
         due(peer.pointee.retryAt)
-        // A peer that starts later is first unreachable for another reason.
+        // Report a wrong key even if the peer is already unreachable: a peer that starts later
+        // first fails for another reason.
         let isNewCause = failure.suggestsWrongKey && !peer.pointee.hasReportedWrongKey
         guard peer.pointee.isReachable != false || isNewCause else { return }
         if isNewCause { peer.pointee.hasReportedWrongKey = true }
@@ -168,9 +171,9 @@ extension LinkMachine {
         return .nanoseconds(most / 2 + Int64(random.below(Int(most / 2) + 1)))
     }
 
-    // MARK: Greetings
+    // MARK: Handshake
 
-    /// Reads the greeting on a connection that was accepted. Returns how many bytes it took.
+    /// Reads the hello on an accepted connection. Returns the number of bytes consumed.
     func readHello(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Int {
         switch LinkFormat.hello(bytes) {
         case .incomplete: return 0
@@ -208,9 +211,9 @@ extension LinkMachine {
         return isOver(peers[pointer: index], hello.identity.incarnation) ? .outdated : .welcome
     }
 
-    /// The node answers at another address right now: its data directory was copied. Two processes
-    /// that acknowledge entries under one id would make a false majority. A node that has moved is
-    /// let in once the link to its old place has ended.
+    /// Returns true if the node is currently connected at another address, which means that its
+    /// data directory was copied. Two processes that acknowledge entries under one ID would form a
+    /// false quorum. A node that has moved is accepted once the link to its old address has closed.
     private func isCopy(_ hello: LinkHello, of peer: UnsafeMutablePointer<LinkPeer>) -> Bool {
         let slot = peer.pointee.connection
         return slot >= 0 && connections[pointer: slot].pointee.phase == .open
@@ -232,7 +235,7 @@ extension LinkMachine {
     }
 
     private func welcome(_ slot: Int32, _ sender: LinkIdentity) {
-        // A newer connection of the same loop: the older one is dead, whether it knows or not.
+        // The same remote loop has opened a newer connection, so close the older one.
         for other in connectionList where other != slot {
             let connection = connections[pointer: other].pointee
             if !connection.isOutgoing, connection.phase == .open,
@@ -244,7 +247,7 @@ extension LinkMachine {
         enterOpen(slot, sender)
         guard let index = find(sender.address.node) else { return }
         _ = meet(index, sender.incarnation)
-        // Whoever speaks to us can be reached, it seems: do not wait for the end of a long pause.
+        // A peer that connects to this node is probably reachable, so cut a long backoff short.
         let soon = now + options.retryMin
         if peers[pointer: index].pointee.connection < 0,
             peers[pointer: index].pointee.retryAt > soon
@@ -266,7 +269,7 @@ extension LinkMachine {
             connection.pointee.key, options.blockBytesMax + LinkFrame.blockHeadSize)
     }
 
-    /// Reads the answer to our hello.
+    /// Reads the response to this node's hello.
     func readWelcome(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Int {
         switch LinkFormat.welcome(bytes) {
         case .incomplete: return 0
@@ -280,7 +283,8 @@ extension LinkMachine {
                 return size
             }
             let node = peers[pointer: index].pointee.node
-            // What we hold against the node is no refusal of its own.
+            // Report only rejections by the peer, not this node's own rejection of the peer's
+            // welcome.
             let isNew =
                 verdict == welcome.verdict && peers[pointer: index].pointee.refusal != verdict
             if isNew { peers[pointer: index].pointee.refusal = verdict }
@@ -316,17 +320,18 @@ extension LinkMachine {
         events.append(.reachable(sender.address.node, sender.incarnation))
     }
 
-    // MARK: Lives
+    // MARK: Node epochs
 
-    /// Whether a life of a node ended before one that we have met. Before there is a cluster a node
-    /// may begin anew, and counts its lives from 1 again.
+    /// Returns whether `life` is older than the latest known epoch of the peer. Always false during
+    /// bootstrap, when a node may start from scratch and count its epochs from 1 again.
     private func isOver(_ peer: UnsafeMutablePointer<LinkPeer>, _ life: LivenessEpoch) -> Bool {
         guard !options.isBootstrapping, let known = peer.pointee.incarnation else { return false }
         return life < known
     }
 
-    /// A life of a node spoke to us. If it is a new one, what the old one had not confirmed is
-    /// dropped and the owner told. False if that life is over.
+    /// Records the epoch of a peer that sent something. If the epoch is new, drops the blocks that
+    /// the old epoch had not acknowledged and notifies the owner. Returns false if the epoch is
+    /// outdated.
     func meet(_ index: Int32, _ incarnation: LivenessEpoch) -> Bool {
         let peer = peers[pointer: index]
         guard let known = peer.pointee.incarnation else {

@@ -1,64 +1,68 @@
 import Base
 
-/// The links of one loop to all other nodes: who is connected, what must be sent again, what has
-/// arrived already.
+/// The state machine for one loop's links to all other nodes. It handles connections,
+/// retransmission and deduplication.
 ///
 /// ```
-///  node A, loop 1                              node B, any loop          B, loop 2
-///   send ─ LinkQueue ── our connection ──────────> accepted ── mail ──> LinkArrivals ─ deliver
-///              ^                                        |                    |
-///              └── confirm ─────────────────────────────┴──── mail ──────────┘
+///   node A, loop 1                         node B, any loop       B, loop 2
+///    send ─ LinkQueue ── connection ──────> accepted ── mail ──> LinkArrivals ─ deliver
+///               ^                              |                    |
+///               └── confirm ───────────────────┴──── mail ──────────┘
 /// ```
-/// A loop opens one connection to each node and sends on it alone; what it accepts it reads. The
-/// kernel chooses the loop that accepts, so blocks for others are handed on, and each loop judges
-/// by itself what is new. A lasting block arrives exactly once and in the order of sending while
-/// both processes live and neither removes the other. Owned by one loop. Bounds: `LinkOptions`.
-/// Leaves sockets, TLS, addresses and timers to its port; calls come between `now` being set and
-/// `endTurn`.
+/// A loop opens one connection to each node and sends blocks only on that connection. It receives
+/// blocks on the connections that it accepts. The kernel chooses which loop accepts, so blocks for
+/// other loops are forwarded by mail, and each loop deduplicates its own blocks. A reliable block
+/// arrives exactly once and in order, as long as both processes keep running and neither removes
+/// the other.
+///
+/// Owned by one loop and bounded by `LinkOptions`. Sockets, TLS, addresses and timers are left to
+/// the port. In each turn, set `now` first and call `endTurn` last.
 package final class LinkMachine<Port: LinkPort> {
     package let identity: LinkIdentity
     package let options: LinkOptions
-    /// Owns this machine, or lives as long.
+    /// The port owns this machine or outlives it.
     unowned(unsafe) let port: Port
-    /// Set before every other call.
+    /// The current time. Must be set before any other call.
     package var now: Instant
     var random: SeededRandom
 
     var peers = Slab<LinkPeer>()
-    /// Peers in the order in which they came: what is walked.
+    /// The indexes of all peers in insertion order, for iteration.
     var peerList: [Int32] = []
     private var peerOfNode: [NodeID: Int32] = [:]
-    /// The peer asked for last.
+    /// The index of the peer that was looked up last, as a cache.
     private var lastPeer: Int32 = -1
 
     var connections = Slab<LinkConnection>()
     var connectionList: [Int32] = []
-    /// Peers with something to send; lanes that owe a confirmation; connections that wait.
+    /// The peers with data to send. `owed` lists the senders with a pending acknowledgement, and
+    /// `waiting` the connections paused by backpressure.
     private var dirty: [Int32] = []
     var owed: [(node: NodeID, stream: WorkerIndex)] = []
-    /// Bytes that arrived since the last confirmation.
+    /// The number of bytes received since the last acknowledgement.
     var owedBytes = 0
     var waiting: [Int32] = []
     var confirmDeadline = Instant.distantFuture
-    /// The earliest time at which a peer or a connection wants something.
+    /// The earliest timer deadline of any peer or connection.
     var deadline = Instant.distantFuture
-    /// Whether a peer may be there that the owner has not named.
+    /// True if there may be a provisional peer, one for which the owner has not called `setPeer`.
     var hasUnset = false
     var turnedAwayTold: Instant?
-    /// Nodes that are never let in again. As many as the owner knows.
+    /// Nodes that are permanently rejected. Bounded by the number of removed nodes that the owner
+    /// knows.
     var removed: Set<NodeID> = []
 
-    /// What the owner is to be told once nothing here is half done.
+    /// Events that are reported to the owner once the machine's state is consistent.
     var events: [LinkEvent] = []
     private var isTelling = false
     private var lastStream: UInt64
-    /// Unconfirmed bytes for all peers.
+    /// The total number of unacknowledged bytes for all peers.
     package internal(set) var unconfirmed = 0
     package internal(set) var counters = LinkCounters()
     var control = ByteWriter(capacity: 128)
 
-    /// Streams are numbered from `firstStream` on. Numbers that are higher than in all lives before
-    /// keep links going even if the incarnation has not risen as it should have.
+    /// Stream IDs start at `firstStream`. If they are higher than in all earlier runs, links keep
+    /// working even if the node epoch failed to increase.
     package init(
         _ identity: LinkIdentity, port: Port, options: LinkOptions, seed: UInt64, now: Instant,
         firstStream: UInt64 = 1
@@ -78,7 +82,8 @@ package final class LinkMachine<Port: LinkPort> {
 
     // MARK: Peers
 
-    /// The node is to be reached, at an address that the port knows. Again: at another address.
+    /// Adds a peer, whose address the port must know. Call again after the address changes, to
+    /// reconnect.
     package func setPeer(_ node: NodeID) {
         guard node != identity.address.node else { return }
         guard let index = find(node) ?? addPeer(node) else {
@@ -98,8 +103,8 @@ package final class LinkMachine<Port: LinkPort> {
         return peers[pointer: index].pointee.isReachable == true
     }
 
-    /// The cluster has taken in a life of the node: what is sent from now on is for that one. If an
-    /// earlier one was known, what it has not confirmed is dropped.
+    /// Records that the cluster has admitted a new epoch of the node. Blocks sent from now on are
+    /// for that epoch. Blocks that an earlier epoch has not acknowledged are dropped.
     package func meet(_ node: NodeID, _ incarnation: LivenessEpoch) {
         guard let index = find(node) else { return }
         if let known = peers[pointer: index].pointee.incarnation, known >= incarnation { return }
@@ -108,7 +113,8 @@ package final class LinkMachine<Port: LinkPort> {
         tell()
     }
 
-    /// A peer without a connection gets one at the end of the turn, however often that has failed.
+    /// Resets the peer's backoff, so that it is dialed at the end of this turn if it has no
+    /// connection.
     private func openAnew(_ index: Int32) {
         let peer = peers[pointer: index]
         peer.pointee.failures = 0
@@ -116,7 +122,8 @@ package final class LinkMachine<Port: LinkPort> {
         due(now)
     }
 
-    /// Drops what the node has not confirmed, closes its links and hears it no more.
+    /// Removes a peer: drops its unacknowledged blocks, closes its links and ignores further input
+    /// from it.
     package func removePeer(_ node: NodeID) {
         guard let index = find(node) else { return }
         for slot in connectionList {
@@ -136,7 +143,7 @@ package final class LinkMachine<Port: LinkPort> {
         tell()
     }
 
-    /// Removes a peer for good: whoever comes under its id is told so.
+    /// Removes a peer permanently. Later handshakes with its ID are rejected as `removed`.
     package func ban(_ node: NodeID) {
         guard removed.insert(node).inserted else { return }
         removePeer(node)
@@ -157,20 +164,21 @@ package final class LinkMachine<Port: LinkPort> {
         return index
     }
 
-    /// Rises over all peers, so that a node that is removed and set again gets no number twice.
+    /// Returns a new stream ID. One counter serves all peers, so a node that is removed and added
+    /// again never sees an ID twice.
     func nextStream() -> UInt64 {
         lastStream += 1
         return lastStream
     }
 
-    /// A peer or a connection wants something then.
+    /// Requests a tick at `time` or earlier.
     func due(_ time: Instant) { deadline = min(deadline, time) }
 
-    /// When `endTurn` wants to be called at the latest.
+    /// The latest time at which `endTurn` must next be called.
     package var nextDeadline: Instant { min(deadline, confirmDeadline) }
 
-    /// Tells the owner what has happened, who may answer by any call: so this comes last, or before
-    /// everything is looked up anew.
+    /// Reports the queued events to the owner. The owner may re-enter the machine with any call, so
+    /// call this last or look up all state again afterwards.
     func tell() {
         if events.isEmpty || isTelling { return }
         isTelling = true
@@ -185,13 +193,13 @@ package final class LinkMachine<Port: LinkPort> {
 
     // MARK: Sending
 
-    /// Bytes for a node that it has not confirmed, as they travel.
+    /// Returns the number of unacknowledged bytes for a node, including frame headers.
     package func backlog(to node: NodeID) -> Int {
         find(node).map { peers[pointer: $0].pointee.queue.byteCount } ?? 0
     }
 
-    /// Sends a block to a loop of another node; the bytes are copied. Lasting ones leave in
-    /// `endTurn`.
+    /// Sends a block to a loop of another node. The bytes are copied. Reliable blocks are flushed
+    /// in `endTurn`.
     package func send(
         _ block: UnsafeRawBufferPointer, to address: WorkerAddress, _ delivery: LinkDelivery
     ) -> LinkResult {
@@ -247,7 +255,7 @@ package final class LinkMachine<Port: LinkPort> {
         return .taken
     }
 
-    /// Sends what `control` holds.
+    /// Sends the contents of `control` on a connection.
     func say(_ slot: Int32) {
         let connection = connections[pointer: slot]
         connection.pointee.saidAt = now
@@ -260,7 +268,7 @@ package final class LinkMachine<Port: LinkPort> {
         dirty.append(index)
     }
 
-    /// The end of a turn: opens links that are due, hands over what is to be sent and confirmed.
+    /// Ends a turn: opens links that are due, and flushes queued blocks and acknowledgements.
     package func endTurn() {
         if now >= deadline { tick() }
         if !waiting.isEmpty { resumeWaiting() }
@@ -286,7 +294,7 @@ package final class LinkMachine<Port: LinkPort> {
         }
     }
 
-    /// The connection takes output again.
+    /// Called when the connection accepts output again.
     package func outputDrained(_ slot: Int32) {
         let peer = connections[pointer: slot].pointee.peer
         if peer >= 0, connections[pointer: slot].pointee.phase == .open { markDirty(peer) }

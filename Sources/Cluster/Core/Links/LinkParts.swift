@@ -1,16 +1,17 @@
 import Base
 
-/// A block as it travels: whole, or cut between its frames if it is long.
+/// Splits a long block into parts at frame boundaries. A short block is a single part.
 ///
 /// ```
-///  block:  length u32 (of what follows) | ...     length u32 | ...     length u32 | ...
-///          part ─────────────────────────────────────────────────┤ part ────────────┤
+///   block:  length u32 (of what follows) | ...     length u32 | ...     length u32 | ...
+///           part ─────────────────────────────────────────────────┤ part ────────────┤
 /// ```
-/// Bytes behind the last whole frame belong to the last part. A view, valid as long as the bytes.
+/// Bytes after the last complete frame belong to the last part. This is a view, valid only as long
+/// as the bytes are.
 struct LinkParts {
     let bytes: UnsafeRawBufferPointer
     private let bytesMax: Int
-    /// Parts, and bytes of the largest.
+    /// The number of parts. `largest` is the size of the largest part.
     let count: Int
     private let largest: Int
 

@@ -1,30 +1,32 @@
 import Base
 
-/// What a loop knows of another node: the way to it, what it has not confirmed, and what its loops
-/// have sent here.
+/// One loop's state for another node: the outgoing connection, the unacknowledged blocks, and the
+/// receive state for that node's loops.
 struct LinkPeer: ~Copyable {
     let node: NodeID
-    /// The owner has named it; else it came to us first, and is forgotten at `unsetDeadline`.
+    /// True once the owner has called `setPeer`. Otherwise the peer is provisional: it sent a block
+    /// first, and it is removed at `unsetDeadline`.
     var isSet = false
     var unsetDeadline = Instant.distantFuture
-    /// The latest life that we have met.
+    /// The latest known epoch of the node.
     var incarnation: LivenessEpoch?
-    /// Our connection to it, or -1.
+    /// The slot of the outgoing connection, or -1 if there is none.
     var connection: Int32 = -1
-    /// Where it said that it listens when it last welcomed us.
+    /// The listen address that the peer announced in its last welcome.
     var address: ListenAddress?
-    /// When a new one is opened, while there is none.
+    /// When to dial again, if there is no connection.
     var retryAt = Instant.zero
-    /// Attempts in a row that came to nothing.
+    /// The number of consecutive failed connection attempts.
     var failures = 0
-    /// What the owner was told; nil before the first attempt has ended.
+    /// The reachability last reported to the owner. Nil until the first attempt has finished.
     var isReachable: Bool?
-    /// A failure that suggests a wrong key has been reported since it was last reachable.
+    /// True if a failure that suggests a wrong key has been reported since the peer was last
+    /// reachable.
     var hasReportedWrongKey = false
-    /// The verdict that the owner was told last.
+    /// The rejection last reported to the owner.
     var refusal: LinkVerdict?
     var queue: LinkQueue
-    /// On the list of queues with something to send.
+    /// True if the peer is in the list of peers with data to send.
     var isDirty = false
     var arrivals = LinkArrivals()
 
@@ -37,30 +39,31 @@ struct LinkPeer: ~Copyable {
 /// One connection of a loop's links.
 struct LinkConnection {
     enum Phase {
-        /// Ours, not connected yet.
+        /// An outgoing connection that is not established yet.
         case opening
-        /// Nothing is believed yet.
+        /// The handshake is in progress, so the peer is not trusted yet.
         case handshake
         case open
-        /// Closed by us: nothing of it counts any more.
+        /// Closed by this node. Further input is ignored.
         case ending
     }
 
     let key: LinkKey
-    /// The peer to which we opened it; -1 if it was accepted.
+    /// The index of the peer that was dialed, or -1 for an accepted connection.
     let peer: Int32
     var phase: Phase
-    /// Who speaks, and in which life. Of an accepted one the loop that opened it.
+    /// The remote loop and its node epoch. For an accepted connection, this is the loop that opened
+    /// it.
     var sender = WorkerAddress(node: NodeID(0), worker: WorkerIndex(0))
     var incarnation = LivenessEpoch(0)
-    /// Of accepted ones: what `begin` said; 0 before it.
+    /// For an accepted connection, the stream ID from its `begin` frame, or 0 before that frame.
     var stream: UInt64 = 0
-    /// When the greeting must be over.
+    /// The handshake deadline.
     var deadline = Instant.distantFuture
     var openedAt = Instant.zero
     var heardAt = Instant.zero
     var saidAt = Instant.zero
-    /// Another loop of this node takes no more for now.
+    /// The backlogged local loop for which reading is paused, if any.
     var waitsFor: WorkerIndex?
     var isMisaddressingTold = false
 

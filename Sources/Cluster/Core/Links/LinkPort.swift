@@ -1,43 +1,45 @@
 import Base
 
-/// A connection of this loop, as its shell knows it. Never used again.
+/// The shell's identifier for a connection of this loop. Keys are never reused.
 package struct LinkKey: Hashable, Sendable {
     package var rawValue: UInt64
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// What `LinkMachine` asks of its surroundings: the shell over an event loop, or a simulator.
+/// The I/O interface of `LinkMachine`, implemented by the event loop shell and by the simulator.
 ///
-/// No call of it calls the machine back, but for `deliver` and `report`, from which the owner may
-/// send and set or remove peers.
+/// Only `deliver` and `report` may re-enter the machine. From those, the owner may send blocks and
+/// add or remove peers.
 package protocol LinkPort: AnyObject {
-    /// Begins to open a connection to a peer, which `setPeer` has told the port of; nil if there is
-    /// no room. `connected` or `closed` follows.
+    /// Starts connecting to a peer that was added with `setPeer`. Returns nil if no connection can
+    /// be opened. Otherwise the port later calls `connected` or `closed`.
     func dial(_ node: NodeID) -> LinkKey?
-    /// `closed` follows.
+    /// Closes a connection. The port later calls `closed`.
     func close(_ connection: LinkKey, afterFlush: Bool)
-    /// The machine's own index of a connection, -1 if it has ended.
+    /// Returns the machine's slot for a connection, or -1 if the connection has closed.
     func slot(of connection: LinkKey) -> Int32
     func setSlot(_ connection: LinkKey, _ slot: Int32)
-    /// Bytes that the connection may keep unconsumed.
+    /// Sets the maximum number of unconsumed input bytes that the connection may buffer.
     func setInputLimit(_ connection: LinkKey, _ count: Int)
     func pauseReading(_ connection: LinkKey)
     func resumeReading(_ connection: LinkKey)
 
-    /// Whether the connection's output is short enough for more. After a no, `outputDrained`
-    /// follows.
+    /// Returns whether the connection's output buffer has room for more. After returning false, the
+    /// port calls `outputDrained` when it has.
     func takesOutput(_ connection: LinkKey) -> Bool
     func append(_ connection: LinkKey, _ bytes: UnsafeRawBufferPointer)
     func appendShared(_ connection: LinkKey, _ block: SharedBlock, _ part: Range<Int>)
 
-    /// Whether this node has such a loop.
+    /// Returns whether this node has a loop with that index.
     func hasLoop(_ worker: WorkerIndex) -> Bool
-    /// One piece of mail to another loop of this node, in two parts; comes out at `takeMail` there.
+    /// Sends one message, given as two parts, to another loop of this node. That loop receives it
+    /// in `takeMail`.
     func mail(_ head: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer, to: WorkerIndex)
-    /// Bytes that the other loop had no room for since an earlier turn.
+    /// Returns the number of bytes from earlier turns that are still waiting for room in the other
+    /// loop's mailbox.
     func mailBacklog(to worker: WorkerIndex) -> Int
 
-    /// A block for this loop.
+    /// Delivers a block addressed to this loop.
     func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress)
     func report(_ event: LinkEvent)
 }

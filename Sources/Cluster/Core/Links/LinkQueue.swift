@@ -1,18 +1,18 @@
 import Base
 
-/// Blocks for one peer that it has not confirmed: kept as the frames that go out, so that they are
-/// written once and sent again as they are.
+/// The retransmission queue for one peer. Unacknowledged blocks are stored as encoded frames, so
+/// they are encoded once and can be resent unchanged.
 ///
 /// ```
-///  chunk: | confirmed | unconfirmed, sent | not sent | room |      chunk -> chunk -> chunk
-///                     ^ start             ^ cursor   ^ end
+///   chunk: | acked | sent, not acked | not sent | room |      chunk -> chunk -> chunk
+///                  ^ start           ^ cursor   ^ end
 /// ```
-/// Frames are numbered for each worker of the peer, from 1, within a stream: dropping what is
-/// unconfirmed begins a new stream, whose number is higher than that of every earlier one to the
-/// same peer. A chunk holds whole frames. Owned by one link; who appends
-/// bounds `byteCount`.
+/// Within a stream, frames are numbered from 1 for each worker of the peer. Dropping the
+/// unacknowledged frames starts a new stream, whose ID is higher than that of every earlier stream
+/// to the same peer. A chunk holds only whole frames. Owned by one link. The caller of `append`
+/// must bound `byteCount`.
 package struct LinkQueue: ~Copyable {
-    /// A block of frames; offsets into its bytes.
+    /// A buffer of frames. `start` and `end` are offsets into it.
     struct Chunk: BitwiseCopyable {
         var block: SharedBlock
         var start = 0
@@ -22,15 +22,15 @@ package struct LinkQueue: ~Copyable {
         var isEmpty: Bool { start == end }
     }
 
-    /// The numbers towards one worker of the peer.
+    /// The sequence numbers for one worker of the peer.
     private struct SenderStream {
         let worker: WorkerIndex
-        /// The last number that was given, and the last one confirmed.
+        /// The last sequence number assigned. `confirmed` is the last one acknowledged.
         var last: UInt64 = 0
         var confirmed: UInt64 = 0
     }
 
-    /// Bytes to be sent as they are.
+    /// A range of encoded frames that is ready to send.
     package struct Part {
         package let block: SharedBlock
         package let range: Range<Int>
@@ -38,14 +38,14 @@ package struct LinkQueue: ~Copyable {
 
     private static var chunkMin: Int { 4096 }
     private static var chunkMax: Int { 256 * 1024 }
-    /// The largest chunk that an empty queue keeps.
+    /// The size of the largest chunk that an empty queue keeps for reuse.
     private static var keptMax: Int { 16 * 1024 }
 
     private var chunks = RingQueue<Chunk>()
-    /// Next to send: the chunk, counted from the first, and the offset in it.
+    /// The next byte to send: the index of its chunk, and its offset in that chunk.
     private var cursor = (chunk: 0, offset: 0)
     private var streams: [SenderStream] = []
-    /// Bytes unconfirmed.
+    /// The number of unacknowledged bytes.
     package private(set) var byteCount = 0
     package private(set) var stream: UInt64
 
@@ -57,7 +57,7 @@ package struct LinkQueue: ~Copyable {
 
     package var isEmpty: Bool { byteCount == 0 }
 
-    /// Copies a block to the end.
+    /// Copies a block to the end of the queue.
     package mutating func append(_ bytes: UnsafeRawBufferPointer, to worker: WorkerIndex) {
         let size = LinkFrame.blockHeadSize + bytes.count
         let position = chunkWithRoom(size)
@@ -96,7 +96,8 @@ package struct LinkQueue: ~Copyable {
 
     // MARK: Sending
 
-    /// The next bytes to send: whole frames. They count as sent. The queue keeps its reference.
+    /// Returns the next whole frames to send, and marks them as sent. The queue keeps its reference
+    /// to the buffer.
     package mutating func nextPart() -> Part? {
         while cursor.chunk < chunks.count {
             let chunk = chunks[cursor.chunk]
@@ -111,8 +112,8 @@ package struct LinkQueue: ~Copyable {
         return nil
     }
 
-    /// A new connection sends everything that is not confirmed. Returns how many bytes of it were
-    /// sent before.
+    /// Rewinds so that a new connection sends all unacknowledged frames. Returns how many of those
+    /// bytes had already been sent.
     package mutating func rewind() -> Int {
         var sent = 0
         for position in 0..<min(cursor.chunk + 1, chunks.count) {
@@ -124,9 +125,10 @@ package struct LinkQueue: ~Copyable {
         return sent
     }
 
-    // MARK: Confirming
+    // MARK: Acknowledgements
 
-    /// The peer's worker has everything up to `number`. False if that was never sent.
+    /// Records that the peer's worker has received all frames up to `number`. Returns false if that
+    /// number was never assigned.
     package mutating func confirm(_ worker: WorkerIndex, _ number: UInt64) -> Bool {
         guard let stream = streams.firstIndex(where: { $0.worker == worker }),
             number <= streams[stream].last
@@ -137,7 +139,7 @@ package struct LinkQueue: ~Copyable {
         return true
     }
 
-    /// Frees what is confirmed at the front.
+    /// Frees the acknowledged frames at the front of the queue.
     private mutating func trim() {
         while !chunks.isEmpty {
             var chunk = chunks[0]
@@ -153,7 +155,7 @@ package struct LinkQueue: ~Copyable {
         }
     }
 
-    /// The size of the chunk's first frame if it is confirmed.
+    /// Returns the size of the chunk's first frame, or nil if that frame is not acknowledged.
     private func confirmedSize(_ chunk: Chunk) -> Int? {
         let bytes = chunk.block.bytes
         let worker = WorkerIndex(LinkFrame.load(bytes, chunk.start + 9, UInt16.self))
@@ -163,8 +165,8 @@ package struct LinkQueue: ~Copyable {
         return 4 + Int(LinkFrame.load(bytes, chunk.start, UInt32.self))
     }
 
-    /// The last chunk is empty: a small one is filled from its beginning again, once no output
-    /// refers to it.
+    /// Handles the last chunk becoming empty. A large chunk is freed. A small one is reused from
+    /// its start, once no output buffer refers to it.
     private mutating func recycle(_ chunk: Chunk) {
         if chunk.block.count > Self.keptMax {
             removeOnlyChunk()
@@ -179,7 +181,7 @@ package struct LinkQueue: ~Copyable {
         cursor = (0, 0)
     }
 
-    /// Forgets everything, and begins a new stream.
+    /// Drops all frames and starts a new stream.
     package mutating func drop(beginning stream: UInt64) {
         while !chunks.isEmpty { chunks.removeFirst().block.release() }
         cursor = (0, 0)

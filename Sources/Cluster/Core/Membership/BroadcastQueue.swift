@@ -1,16 +1,17 @@
 import Base
 
-/// What is still to be passed on, each piece a bounded number of times (SWIM, section 4.1).
+/// The gossip updates that are waiting to be broadcast. Each is transmitted a bounded number of
+/// times (SWIM, section 4.1).
 ///
 /// ```
-///  members:  sent 0 times | sent once | twice ...     the least sent go first, of these the newest
-///  facts:    sent 0 times | ...                       have what room members leave
+///   members:   sent 0 times | sent once | twice ...    least sent first, then newest first
+///   metadata:  sent 0 times | ...                      uses the room that members leave
 /// ```
-/// Who lives and who does not goes before what members tell about themselves. A later piece about
-/// the same thing replaces the earlier. Limit: `MembershipLimits.updatesMax` of each kind; the most
-/// often sent are dropped.
+/// Member updates take priority over metadata updates. A newer update about the same subject
+/// replaces the older one. The queue holds at most `MembershipLimits.updatesMax` updates of each
+/// kind, and drops the most often transmitted when it is full.
 struct BroadcastQueue {
-    /// What a piece is about: a member, or one of its facts.
+    /// The subject of an update: a member, or one of its metadata entries.
     struct Subject: Equatable {
         var node: NodeID
         var metadataEntry: String?
@@ -21,7 +22,7 @@ struct BroadcastQueue {
         var bytes: [UInt8]
     }
 
-    /// News by how often they were sent.
+    /// Updates, grouped by how many times they have been transmitted.
     private struct Levels {
         var levels: [[Piece]] = []
         var count = 0
@@ -51,7 +52,8 @@ struct BroadcastQueue {
             count += 1
         }
 
-        /// Writes what fits, and forgets what has been sent `repetitions` times.
+        /// Writes the updates that fit, and removes those that have been transmitted `repetitions`
+        /// times.
         mutating func take(into writer: inout ByteWriter, limit: Int, repetitions: Int) {
             guard count > 0 else { return }
             var sent: [(update: Piece, level: Int)] = []
@@ -99,7 +101,7 @@ struct BroadcastQueue {
             ))
     }
 
-    /// Appends news to a message up to a size.
+    /// Appends updates to a message until it reaches `limit` bytes.
     mutating func take(into writer: inout ByteWriter, limit: Int, repetitions: Int) {
         members.take(into: &writer, limit: limit, repetitions: repetitions)
         metadata.take(into: &writer, limit: limit, repetitions: repetitions)

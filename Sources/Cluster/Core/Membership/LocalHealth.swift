@@ -1,15 +1,17 @@
 import Base
 
-/// How far a node may trust its own judgement (Lifeguard: local health awareness).
+/// A score of how much this node should distrust its own failure detection (Lifeguard's local
+/// health awareness).
 ///
-/// A node that is slow, or cut off, finds everybody else dead. What it sees of itself tells it so:
-/// pings that nobody answers, helpers who do not even say that they failed, suspicions that it had
-/// to deny, a loop that runs late. Each adds a point, each answered ping takes one away, and with
-/// each point its timers are longer by their whole length. Others notice the dead meanwhile.
+/// A node that is slow or partitioned would consider every other node dead. It can detect this from
+/// several signs: pings without an ack, indirect probers that do not even send a nack, suspicions
+/// that it had to refute, and a loop that runs late. Each sign adds a point, and each acknowledged
+/// ping removes one. Probe timers are multiplied by `points + 1`. Meanwhile, healthy nodes detect
+/// the real failures.
 package struct LocalHealth: Equatable, Sendable {
     package static let pointsMax = 8
 
-    /// 0: healthy.
+    /// The score. 0 means healthy.
     package private(set) var points = 0
 
     package init() {}
@@ -21,10 +23,10 @@ package struct LocalHealth: Equatable, Sendable {
     package func stretched(_ span: Duration) -> Duration { span * (points + 1) }
 }
 
-/// How times and repetitions grow with a cluster.
+/// Scales timeouts and retransmission counts with the cluster size.
 package enum MemberScale {
-    /// The decimal logarithm in thousandths, between powers of two by a straight line: at most 27
-    /// too low.
+    /// Returns the decimal logarithm in thousandths. It is interpolated linearly between powers of
+    /// two, so the result is at most 27 too low.
     static func logarithm(_ count: Int) -> Int {
         guard count > 1 else { return 0 }
         let bits = Int.bitWidth - 1 - count.leadingZeroBitCount
@@ -32,7 +34,7 @@ package enum MemberScale {
         return (bits * 1_000 + part) * 30_103 / 100_000
     }
 
-    /// How often a piece of news is sent.
+    /// Returns how many times an update is transmitted.
     package static func repetitions(members count: Int, factor: Int) -> Int {
         var decades = 1
         var reach = 10
@@ -43,7 +45,7 @@ package enum MemberScale {
         return factor * decades
     }
 
-    /// Time between state exchanges: more members, fewer exchanges of each.
+    /// Returns the interval between state exchanges, which grows with the number of members.
     package static func exchangeInterval(members count: Int, _ interval: Duration) -> Duration {
         guard count > 32 else { return interval }
         let bits = Int.bitWidth - (count - 1).leadingZeroBitCount

@@ -1,6 +1,6 @@
 import Base
 
-/// Where a node's gossip listens: datagrams and streams on one port.
+/// A node's gossip address. Datagrams and streams use the same port.
 package struct MemberAddress: Hashable, Sendable, CustomStringConvertible {
     package var ip: IPAddress
     package var port: UInt16
@@ -10,10 +10,10 @@ package struct MemberAddress: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Leads nowhere.
+    /// A placeholder that is not reachable.
     package static let unknown = MemberAddress(IPAddress(high: 0, low: 0), port: 0)
 
-    /// Whether this leads to a machine: "any address" does not.
+    /// True if the address identifies a host and a port. A wildcard address does not.
     package var isReachable: Bool {
         port != 0 && !(ip.high == 0 && ip.low == 0) && ip != IPAddress(v4: 0)
     }
@@ -21,17 +21,19 @@ package struct MemberAddress: Hashable, Sendable, CustomStringConvertible {
     package var description: String { ip.isV4 ? "\(ip):\(port)" : "[\(ip)]:\(port)" }
 }
 
-/// How a member is. Of two statements about one incarnation the higher value is the later.
+/// The state of a member. Of two updates with the same incarnation, the one with the higher state
+/// wins.
 package enum MemberState: UInt8, Comparable, Sendable {
     case alive = 1
-    /// Did not answer, and may still say that it lives.
+    /// The member failed a probe, but can still refute the suspicion.
     case suspect = 2
-    /// Did not answer, and did not object in time. It is tried again: see `healTime`.
+    /// The member failed a probe and did not refute in time. It is still probed occasionally; see
+    /// `healTime`.
     case dead = 3
-    /// Has said that it goes.
+    /// The member announced that it is leaving.
     case left = 4
 
-    /// Whether it counts as a member now.
+    /// True if a node in this state currently counts as a member.
     package var isPresent: Bool { self == .alive || self == .suspect }
 
     package static func < (left: MemberState, right: MemberState) -> Bool {
@@ -39,7 +41,7 @@ package enum MemberState: UInt8, Comparable, Sendable {
     }
 }
 
-/// The formats that a node reads, from the oldest to the newest.
+/// The range of gossip formats that a node can read.
 package struct ProtocolVersions: Hashable, Sendable {
     package var oldest: UInt8
     package var newest: UInt8
@@ -49,28 +51,29 @@ package struct ProtocolVersions: Hashable, Sendable {
         self.newest = newest
     }
 
-    /// Those of this release.
+    /// The formats of this release.
     package static let current = ProtocolVersions(oldest: 1, newest: 1)
 
-    /// The newest that both read, or nil if there is none: they cannot be in one cluster.
+    /// Returns the newest format that both sides can read. If there is none, returns nil, and the
+    /// nodes cannot be in one cluster.
     package func common(with other: ProtocolVersions) -> UInt8? {
         let version = min(newest, other.newest)
         return version >= max(oldest, other.oldest) ? version : nil
     }
 }
 
-/// What is said about a member. Of two statements the later in the order (epoch, incarnation,
-/// state) holds, on every node and in whatever order they arrive.
+/// An update to a member's state. Updates are ordered by (epoch, incarnation, state). The highest
+/// wins on every node, regardless of arrival order.
 package struct MemberUpdate: Equatable, Sendable {
     package var node: NodeID
-    /// Which life of the node: rises with every start.
+    /// The node epoch, which increases with every start of the node.
     package var epoch: LivenessEpoch
-    /// Raised by the member itself alone, to object to what is said about it.
+    /// Incremented only by the member itself, to refute an update about it.
     package var incarnation: UInt32 = 0
     package var state = MemberState.alive
     package var address: MemberAddress
     package var versions = ProtocolVersions.current
-    /// Who suspects it; nobody in other states.
+    /// The node that suspects the member. Zero in other states.
     package var accuser = NodeID(0)
 
     package init(node: NodeID, epoch: LivenessEpoch, address: MemberAddress) {
@@ -86,7 +89,7 @@ package struct MemberUpdate: Equatable, Sendable {
     }
 }
 
-/// The order of statements about one member.
+/// The sort key of the updates about one member.
 package struct MemberRank: Comparable, Sendable {
     package var epoch: LivenessEpoch
     package var incarnation: UInt32
@@ -104,14 +107,14 @@ package struct MemberRank: Comparable, Sendable {
     }
 }
 
-/// A member as others see it: what the module shows.
+/// A member as this module exposes it to its users.
 package struct Member: Equatable, Sendable {
     package var node: NodeID
     package var epoch: LivenessEpoch
     package var state: MemberState
     package var address: MemberAddress
     package var versions: ProtocolVersions
-    /// What it tells about itself, by name.
+    /// The member's metadata entries.
     package var metadata: [MetadataEntry]
 
     package func metadataEntry(_ name: String) -> [UInt8]? {

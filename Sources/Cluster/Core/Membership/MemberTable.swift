@@ -1,11 +1,11 @@
 import Base
 
-/// What a node knows of one member.
+/// The local state for one member.
 struct MemberRecord {
     var memberUpdate: MemberUpdate
-    /// When it came to its state, by this node's clock.
+    /// When the member entered its current state, by the local clock.
     var since: Instant
-    /// While it is suspect.
+    /// Set while the member is suspect.
     var suspicion: Suspicion?
     var metadata: NodeMetadata
 
@@ -19,13 +19,13 @@ struct MemberRecord {
     }
 }
 
-/// Every member that a node knows, itself included, ascending by id.
+/// All known members, including this node, sorted by ID.
 ///
-/// An array in order, so that every run of the same events finds the same members at the same
-/// places; members come and go rarely. Limit: `MembershipLimits.membersMax`.
+/// A sorted array keeps the order deterministic, so the same events always produce the same table.
+/// Insertions and removals are rare. Bounded by `MembershipLimits.membersMax`.
 struct MemberTable {
     private(set) var records: [MemberRecord] = []
-    /// Members that are alive or suspect.
+    /// The number of members that are alive or suspect.
     private(set) var presentCount = 0
     private(set) var suspectCount = 0
 
@@ -33,7 +33,7 @@ struct MemberTable {
 
     subscript(index: Int) -> MemberRecord { records[index] }
 
-    /// Where the node's record is, or would be.
+    /// Returns the index of the node's record, or the index at which it would be inserted.
     private func sortedIndex(of node: NodeID) -> Int {
         var low = 0
         var high = records.count
@@ -51,7 +51,7 @@ struct MemberTable {
 
     func find(_ node: NodeID) -> MemberRecord? { index(of: node).map { records[$0] } }
 
-    /// Nil if the table is full.
+    /// Inserts a record and returns its index, or nil if the table is full.
     mutating func insert(_ record: MemberRecord) -> Int? {
         guard records.count < MembershipLimits.membersMax else { return nil }
         let position = sortedIndex(of: record.node)
@@ -60,7 +60,7 @@ struct MemberTable {
         return position
     }
 
-    /// Changes a record in place; its node stays the same.
+    /// Modifies a record in place. `body` must not change the record's node ID.
     mutating func change<R>(_ index: Int, _ body: (inout MemberRecord) -> R) -> R {
         note(records[index].state, -1)
         defer { note(records[index].state, 1) }
@@ -80,13 +80,14 @@ struct MemberTable {
         for record in records { note(record.state, 1) }
     }
 
-    /// Up to `count` different members by chance that `isWanted` accepts.
+    /// Returns up to `count` distinct random members that `isWanted` accepts.
     func pick(
         _ count: Int, _ random: inout SeededRandom, where isWanted: (MemberRecord) -> Bool
     ) -> [MemberRecord] {
         var picked: [MemberRecord] = []
         guard count > 0, !records.isEmpty else { return picked }
-        // In a large table a few draws are enough; in a small one every member is looked at.
+        // In a large table, try a few random draws first. Otherwise, or if they fail, filter the
+        // whole table.
         for _ in 0..<(records.count > 32 ? 8 * count : 0) where picked.count < count {
             let record = records[random.below(records.count)]
             if isWanted(record), !picked.contains(where: { $0.node == record.node }) {
@@ -104,13 +105,13 @@ struct MemberTable {
     }
 }
 
-/// The order in which members are pinged (SWIM, section 4.3): each once in a round, in a new order
-/// every round, so that a member that has failed is found after two rounds at the latest.
+/// The order in which members are probed (SWIM, section 4.3). Each member is probed once per round,
+/// and the order is shuffled for every round, so a failed member is probed within two rounds.
 struct ProbeRing {
     private var nodes: [NodeID] = []
     private var position = 0
 
-    /// A new member comes somewhere into the present round.
+    /// Inserts a new member at a random position in the current round.
     mutating func insert(_ node: NodeID, _ random: inout SeededRandom) {
         let slot = random.below(nodes.count + 1)
         nodes.insert(node, at: slot)

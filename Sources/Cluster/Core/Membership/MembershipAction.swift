@@ -1,43 +1,44 @@
 import Base
 
-/// What the machine wants done, or told, in this order.
+/// An output of `MembershipMachine`. Actions must be carried out in order.
 package enum MembershipAction: Equatable, Sendable {
-    /// A datagram; lost ones are expected.
+    /// Send a datagram. It may be lost.
     case send([UInt8], to: MemberAddress)
-    /// A state exchange over a stream: `openExchange` gives its first message.
+    /// Start a state exchange over a stream. `openExchange` returns its first message.
     case exchange(with: MemberAddress)
     case tell(MembershipEvent)
 }
 
-/// What the owner learns.
+/// An event that is reported to the machine's owner.
 package enum MembershipEvent: Equatable, Sendable {
-    /// A member came, went, came back, or moved: its new state, and the one before if it was known.
+    /// A member joined, left, came back or changed its address. Carries the new state, and the
+    /// previous state if the member was known.
     case member(Member, before: MemberState?)
-    /// A member tells something else about itself.
+    /// A member's metadata changed.
     case metadata(Member)
-    /// A member that had failed or left long ago is not remembered any more.
+    /// A member that failed or left long ago was removed from the table.
     case forgotten(NodeID)
-    /// This node belonged to no cluster and now belongs to this one. For the owner to keep.
+    /// This node had no cluster ID and has adopted this one. The owner must persist it.
     case joined(ClusterID)
-    /// The others know that this node leaves.
+    /// This node has finished announcing that it is leaving.
     case hasLeft
     case warning(MembershipWarning)
 }
 
-/// Something that an operator should see. The same warning comes once in a minute at most.
+/// A problem that an operator should see. The same warning is reported at most once per minute.
 package enum MembershipWarning: Hashable, Sendable, CustomStringConvertible {
     case otherCluster(ClusterID, at: MemberAddress)
     case incompatible(ProtocolVersions, at: MemberAddress)
-    /// Two processes have one node id.
+    /// Two processes have the same node ID.
     case duplicateNode(NodeID, MemberAddress, MemberAddress)
-    /// Another process has this node's id. With `isSuperseded` it began later, and this one keeps
-    /// silent from now on.
+    /// Another process has this node's ID. If `isSuperseded` is true, the other process started
+    /// later, and this one stops gossiping.
     case ownNodeTaken(by: MemberAddress, isSuperseded: Bool)
-    /// The other side does not talk to this node.
+    /// The other node rejects this node.
     case refused(RefusalReason, by: MemberAddress)
-    /// What comes from there is not sealed as this node wants it.
+    /// Messages from this address are not encrypted as this node requires.
     case unsealed(CipherFault, at: MemberAddress)
-    /// A member is not taken: `membersMax` are known.
+    /// A member was not added because the table already holds `membersMax` members.
     case tableFull(NodeID)
 
     package var description: String {
@@ -65,12 +66,12 @@ package enum MembershipWarning: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Why a message was not opened.
+/// The reason why a gossip message could not be decrypted.
 package enum CipherFault: Hashable, Sendable {
     case plain
     case unknownKey
     case forged
-    /// It is sealed, and this node has no key.
+    /// The message is encrypted, but this node has no key.
     case noKeyHere
 
     fileprivate var text: String {
@@ -93,23 +94,23 @@ extension RefusalReason {
     }
 }
 
-/// What the machine has done since its start.
+/// The cumulative counters of `MembershipMachine`.
 package struct MembershipCounters: Equatable, Sendable {
     package var datagramsIn: UInt64 = 0
     package var datagramsOut: UInt64 = 0
     package var bytesIn: UInt64 = 0
     package var bytesOut: UInt64 = 0
-    /// Messages that made no sense.
+    /// Messages that could not be parsed.
     package var malformed: UInt64 = 0
-    /// Messages from other clusters, incompatible nodes, and for other nodes.
+    /// Messages from other clusters, from incompatible nodes, or addressed to other nodes.
     package var refused: UInt64 = 0
     package var probes: UInt64 = 0
     package var probesFailed: UInt64 = 0
-    /// Times that this node had to say that it lives.
+    /// The number of times that this node refuted an update about itself.
     package var refutations: UInt64 = 0
-    /// Stamps too far ahead of this node's wall clock.
+    /// Stamps that were too far ahead of this node's wall clock.
     package var stampsAhead: UInt64 = 0
     package var exchanges: UInt64 = 0
-    /// Ticks that came so late that timers were extended.
+    /// Ticks that were so late that timers were extended.
     package var lateTicks: UInt64 = 0
 }

@@ -1,32 +1,33 @@
 import Base
 
-/// State exchanges: two nodes compare what they know of everybody, and each learns what the other
-/// knows better. They repair what gossip has lost, bring a new node up to date, and join what a cut
-/// has parted.
+/// State exchanges (anti-entropy): two nodes compare their member tables, and each takes the
+/// other's newer state. Exchanges repair lost gossip, bring a new node up to date, and merge the
+/// two sides of a healed partition.
 extension MembershipMachine {
     /// What to do with a stream after a message.
     package enum ExchangeStep: Equatable, Sendable {
-        /// Send this, and wait for the answer, if it asks for one.
+        /// Send these bytes. Unless `isLast` is true, then wait for the next message.
         case response([UInt8], isLast: Bool)
-        /// Everything is said.
+        /// The exchange is finished.
         case end
     }
 
-    // MARK: When
+    // MARK: Scheduling
 
     mutating func exchangeNow(_ now: Instant) {
         guard now >= nextExchange else { return }
         let interval = MemberScale.exchangeInterval(
             members: table.presentCount, options.exchangeInterval)
-        // Jitter: nodes that started together do not exchange together.
+        // Add jitter, so that nodes that started together do not all exchange at the same time.
         nextExchange = now + interval * (75 + random.below(50)) / 100
         let own = own.node
         let partner = table.pick(1, &random) { $0.node != own && $0.state == .alive }
         for record in partner { actions.append(.exchange(with: record.memberUpdate.address)) }
     }
 
-    /// While nobody else is known, a seed is tried, at growing intervals. Later only those that are
-    /// no members: perhaps the cluster was parted, and each part has forgotten the other.
+    /// Contacts a seed. While no other member is known, seeds are tried with exponential backoff.
+    /// Afterwards only seeds that are not members are tried, in case the cluster was partitioned
+    /// and each side has forgotten the other.
     mutating func trySeeds(_ now: Instant) {
         guard now >= nextSeed, !seeds.isEmpty else { return }
         var pause = options.seedIntervalMax
@@ -43,8 +44,8 @@ extension MembershipMachine {
         actions.append(.exchange(with: missing[random.below(missing.count)]))
     }
 
-    /// A member that has failed is tried now and then: when a cut has healed, the two halves find
-    /// each other by it. Members that ended long ago are forgotten.
+    /// Periodically pings one dead member, so that the two sides of a healed partition find each
+    /// other. Also removes members that died or left long ago.
     mutating func tryFailed(_ now: Instant) {
         guard now >= nextHeal else { return }
         nextHeal = now + options.healInterval
@@ -66,7 +67,8 @@ extension MembershipMachine {
 
     // MARK: Messages
 
-    /// The first message of an exchange that this node opens: its table in lines, and itself.
+    /// Returns the first message of an exchange that this node initiates: a digest of its table,
+    /// and its own member row.
     package mutating func openExchange() -> [UInt8] {
         counters.exchanges += 1
         var content = ExchangeContent()
@@ -75,7 +77,7 @@ extension MembershipMachine {
         return message(.exchangeOpen, content, for: nil)
     }
 
-    /// A message of an exchange; `isOpener` says whether this node began it.
+    /// Handles a state exchange message. `isOpener` is true if this node initiated the exchange.
     package mutating func receiveExchange(
         _ bytes: RawSpan, from address: MemberAddress, isOpener: Bool, _ now: Instant,
         _ wallTime: WallTime
@@ -115,7 +117,8 @@ extension MembershipMachine {
         }
     }
 
-    /// The other side is told why, if it asked and if it is known.
+    /// Handles a rejected message. Responds with the reason if the other side initiated the
+    /// exchange and the reason is known.
     private func refusalStep(_ bytes: RawSpan, isOpener: Bool) -> ExchangeStep {
         guard !isOpener, let versions = GossipHead.versions(of: bytes) else { return .end }
         guard options.versions.common(with: versions) != nil else {
@@ -128,8 +131,8 @@ extension MembershipMachine {
         return .response(refusal(head, .otherCluster), isLast: true)
     }
 
-    /// The other side has this node's id: it is this very process (its own address is among the
-    /// seeds), or another one with a copy of its data.
+    /// Handles a peer with this node's ID. It is either this very process (its own address is among
+    /// the seeds), or another process with a copy of its data directory.
     private mutating func meetOwn(
         _ head: GossipHead, _ address: MemberAddress, isOpener: Bool, _ now: Instant
     ) -> ExchangeStep {
@@ -141,8 +144,8 @@ extension MembershipMachine {
             ? .end : .response(refusal(head, .duplicateNode), isLast: true)
     }
 
-    /// Takes what the opener says of itself. False if another process that lives has said the same
-    /// of itself from elsewhere.
+    /// Merges the initiator's own member row. Returns false if a live process at another address
+    /// has the same node ID and epoch.
     private mutating func greet(
         _ rows: [MemberRow], of head: GossipHead, _ now: Instant, _ wallTime: WallTime
     ) -> Bool {
@@ -167,7 +170,8 @@ extension MembershipMachine {
             node: record.node, rank: record.memberUpdate.rank, metadata: record.metadata.complete)
     }
 
-    /// What the opener does not know, and a line for each member that it knows better.
+    /// Builds the response: the rows that the initiator lacks, and a digest row for each member for
+    /// which the initiator has newer state.
     private func respond(_ content: ExchangeContent, to head: GossipHead) -> [UInt8] {
         var theirs: [NodeID: DigestRow] = [:]
         for row in content.digest { theirs[row.node] = row }
@@ -211,8 +215,8 @@ extension MembershipMachine {
                 since: row?.metadata ?? .none, epoch: row?.rank.epoch ?? LivenessEpoch(0)))
     }
 
-    /// What the other side knows better holds here too, and is passed on to this side; but a node
-    /// that has just joined has nobody to pass it on to.
+    /// Applies the peer's newer state and queues it for broadcast. A node that has just joined does
+    /// not rebroadcast it, because the other members already have it.
     private mutating func merge(
         _ rows: [MemberRow], from teller: NodeID, _ now: Instant, _ wallTime: WallTime
     ) {
@@ -234,7 +238,8 @@ extension MembershipMachine {
         guard wasAlone, table.presentCount > 1 else { return }
         update = before
         sayOwn()
-        // Who joined at the same moment may not have been in the table, and knows as little of us.
+        // Exchange again soon: a node that joined at the same time may be missing from the received
+        // table, and does not know this node either.
         nextExchange = min(nextExchange, now + options.seedInterval * 2)
     }
 }

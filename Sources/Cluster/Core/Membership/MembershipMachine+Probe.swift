@@ -1,15 +1,15 @@
 import Base
 
-/// Pings: of one member in each interval, and on behalf of others.
+/// Probing: one direct probe per interval, and indirect probes on behalf of other nodes.
 extension MembershipMachine {
-    /// A ping that another node asked for.
+    /// An indirect probe that this node performs for another node.
     struct Relay {
         var number: UInt32
         var target: NodeID
         var origin: MemberAddress
         var originNode: NodeID
         var originNumber: UInt32
-        /// When the origin is told that there is no answer yet; nil once it has been.
+        /// When to send a nack to the origin if the target has not responded. Nil once it was sent.
         var nackAt: Instant?
         var endAt: Instant
     }
@@ -58,8 +58,8 @@ extension MembershipMachine {
         probe?.silentHelpers = helpers.count
     }
 
-    /// Nobody has heard from the member. Helpers that answered prove that this node is well; if
-    /// they are silent too, it may be the one that is cut off.
+    /// Handles a probe that got no ack. Nacks from indirect probers show that this node is healthy.
+    /// If they are silent too, this node may be the one that is partitioned.
     private mutating func endProbe(_ failed: Probe, _ now: Instant) {
         probe = nil
         counters.probesFailed += 1
@@ -71,9 +71,9 @@ extension MembershipMachine {
         accuse(memberUpdate, index, now)
     }
 
-    // MARK: What others send
+    // MARK: Received probe messages
 
-    /// `node` lives: it says so itself, or a helper has heard from it.
+    /// Handles an ack for `node`, sent either by that node or by an indirect prober.
     mutating func acked(_ head: GossipHead, about node: NodeID) {
         if let current = probe, current.number == head.number, current.node == node {
             probe = nil
@@ -86,7 +86,7 @@ extension MembershipMachine {
         }
     }
 
-    /// Tells the origin, under its own number, what became of its request.
+    /// Sends the result of an indirect probe to its origin, with the origin's sequence number.
     private mutating func forward(_ kind: GossipKind, _ relay: Relay) {
         send(kind, relay.originNumber, to: relay.origin, relay.originNode) {
             $0.append(bigEndian: relay.target.rawValue)

@@ -1,14 +1,14 @@
 import Base
 
-/// What arrives in datagrams.
+/// Handles received datagrams.
 ///
 /// ```
-///  head (GossipHead) | body by kind | news to the end (NewsFormat)
+///   head (GossipHead) | body by kind | updates to the end (NewsFormat)
 ///
-///  ping         node u64: who is meant; 0 for whoever is there
-///  pingRequest  node u64 | its address
-///  ack, nack    node u64: who it is about
-///  refusal      reason u8, and no news
+///   ping         node u64: the target; 0 for any node at this address
+///   pingRequest  node u64 | its address
+///   ack, nack    node u64: the probed node
+///   refusal      reason u8, and no updates
 /// ```
 extension MembershipMachine {
     /// The body of a datagram.
@@ -28,7 +28,8 @@ extension MembershipMachine {
         guard let (head, body) = read(bytes, from: address, now) else { return }
         if let reason = body.reason { return warn(.refused(reason, by: address), now) }
         let wasDead = table.find(head.node)?.state == .dead
-        // First what is said, then what is asked: an answer then holds this node's objection.
+        // Apply the updates before handling the request, so that the response can carry this node's
+        // refutation.
         for piece in body.update {
             switch piece {
             case .member(let memberUpdate): hear(memberUpdate, now)
@@ -36,10 +37,9 @@ extension MembershipMachine {
                 hear(metadataEntry, of: node, epoch: epoch, now, wallTime)
             }
         }
-        // It may have learned just now that it is not the one.
+        // An update may just have shown that a newer process has this node's ID.
         guard phase != .superseded else { return }
-        // Somebody who had failed is back: both sides learn from each other what happened
-        // meanwhile.
+        // A member that was considered dead is back. Exchange state, so that both sides catch up.
         if wasDead, now >= nextReunion {
             actions.append(.exchange(with: address))
             nextReunion = now + options.seedInterval
@@ -47,11 +47,12 @@ extension MembershipMachine {
         switch head.kind {
         case .ping:
             guard body.node == own.node || body.node.rawValue == 0 else {
-                // Somebody else had this address before.
+                // The ping is for another node that had this address before.
                 counters.refused += 1
                 return
             }
-            // Who asks and thinks ill of this node gets the objection at once, heard before or not.
+            // If the prober does not consider this node alive, include the refutation in the ack,
+            // even if it was already broadcast.
             let isDoubted = body.update.contains { update in
                 if case .member(let said) = update {
                     said.node == own.node && said.state != .alive
@@ -80,7 +81,7 @@ extension MembershipMachine {
         guard let head, !head.kind.isForStream else { return nil }
         do throws(ByteShortage) {
             let body = try Self.readBody(head.kind, bytes, reader: &reader)
-            // Another process with this node's id, or an echo: neither is a member that talks.
+            // Ignore another process with this node's ID, and echoes of this node's own messages.
             if head.node == own.node, body.reason == nil {
                 counters.refused += 1
                 return nil
@@ -113,8 +114,9 @@ extension MembershipMachine {
         return body
     }
 
-    /// Reads the head and decides whether the sender is to be talked to: a common version, the same
-    /// cluster. A node without a cluster takes that of whom it sought out, or knows.
+    /// Parses the header and checks that the sender has a common version and the same cluster ID. A
+    /// node without a cluster ID adopts that of a peer that it contacted itself or already knows as
+    /// a member.
     mutating func admit(
         _ bytes: RawSpan, reader: inout ByteReader, from address: MemberAddress, isSought: Bool,
         _ now: Instant
@@ -148,7 +150,8 @@ extension MembershipMachine {
         return nil
     }
 
-    /// Not longer than what it answers, so that nobody can be flooded through this node.
+    /// Sends a rejection. It is no longer than the message that caused it, so this node cannot be
+    /// used to amplify a flood.
     private mutating func refuse(
         _ head: GossipHead, _ reason: RefusalReason, to address: MemberAddress
     ) {

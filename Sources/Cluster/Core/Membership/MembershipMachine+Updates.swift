@@ -1,9 +1,10 @@
 import Base
 
-/// What is said of members, and what follows from it.
+/// Applies member updates.
 extension MembershipMachine {
-    /// Somebody's statement. In a state exchange (`teller` is who sent the table) a death is old
-    /// news, perhaps from the other side of a cut: the member may object first.
+    /// Applies a received member update. In a state exchange (`teller` is the peer), a `dead`
+    /// update may be stale or come from the other side of a partition. It is downgraded to
+    /// `suspect`, so that the member can refute it.
     mutating func hear(_ heard: MemberUpdate, exchangedBy teller: NodeID? = nil, _ now: Instant) {
         if heard.node == own.node { return hearOfOwn(heard, now) }
         guard options.versions.common(with: heard.versions) != nil else {
@@ -32,8 +33,8 @@ extension MembershipMachine {
         }
     }
 
-    /// A member that was not known. Nobody is met by the news of its end: else the dead would be
-    /// handed on for ever, forgotten here and learned again there.
+    /// Adds an unknown member. Updates that say `dead` or `left` add nothing. Otherwise nodes would
+    /// keep relearning dead members from each other after forgetting them.
     private mutating func admit(_ memberUpdate: MemberUpdate, _ now: Instant) {
         guard memberUpdate.state.isPresent, memberUpdate.address.isReachable else { return }
         var first = memberUpdate
@@ -48,8 +49,9 @@ extension MembershipMachine {
         if memberUpdate.state == .suspect { accuse(memberUpdate, index, now) }
     }
 
-    /// A suspicion: the first begins the time in which the member may object, others shorten it.
-    /// Only what is new is passed on (Lifeguard).
+    /// Applies a suspicion. The first one starts the timer within which the member can refute it,
+    /// and confirmations by other nodes shorten that timer. Only new confirmations are rebroadcast
+    /// (Lifeguard).
     mutating func accuse(_ memberUpdate: MemberUpdate, _ index: Int, _ now: Instant) {
         guard table[index].suspicion == nil || table[index].memberUpdate.rank != memberUpdate.rank
         else {
@@ -67,7 +69,7 @@ extension MembershipMachine {
         }
     }
 
-    /// The statement holds from now on, and is passed on.
+    /// Stores the update and queues it for broadcast.
     mutating func apply(_ memberUpdate: MemberUpdate, to index: Int, _ now: Instant) {
         let before = table[index].memberUpdate
         table.change(index) { record in
@@ -83,7 +85,8 @@ extension MembershipMachine {
         } else if before.state.isPresent, !memberUpdate.state.isPresent {
             ring.remove(memberUpdate.node)
         }
-        // A ping to its former life proves nothing about this one.
+        // Cancel a probe of a member that is gone. A probe of an earlier epoch proves nothing about
+        // the new one either.
         if probe?.node == memberUpdate.node,
             !memberUpdate.state.isPresent || memberUpdate.epoch != before.epoch
         {
@@ -99,7 +102,8 @@ extension MembershipMachine {
 
     // MARK: This node
 
-    /// Others say something about this node: it objects, unless they mean another process.
+    /// Handles an update about this node. Refutes it, unless it refers to another process with the
+    /// same ID.
     private mutating func hearOfOwn(_ heard: MemberUpdate, _ now: Instant) {
         if heard.epoch > own.epoch {
             phase = .superseded
@@ -116,7 +120,7 @@ extension MembershipMachine {
         sayOwn()
     }
 
-    /// This node's own statement has changed.
+    /// Stores and broadcasts this node's own state after it has changed.
     mutating func sayOwn() {
         guard let index = table.index(of: own.node) else { return }
         let own = own
@@ -124,7 +128,7 @@ extension MembershipMachine {
         update.insert(own)
     }
 
-    // MARK: Facts
+    // MARK: Node metadata
 
     mutating func hear(
         _ metadataEntry: MetadataEntry, of node: NodeID, epoch: LivenessEpoch, _ now: Instant,

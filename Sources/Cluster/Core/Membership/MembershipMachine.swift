@@ -1,42 +1,43 @@
 import Base
 
-/// Decides who is a member of the cluster and who is not any more: SWIM (Das, Gupta, Motivala) with
-/// the extensions of Lifeguard (Dadgar, Phillips, Currey).
+/// The gossip membership protocol and failure detector: SWIM (Das, Gupta, Motivala) with the
+/// Lifeguard extensions (Dadgar, Phillips, Currey).
 ///
 /// ```
-///  probeInterval:  ping one member -- ack: it lives
-///                       | no ack within probeTimeout
-///                  ask others to ping it -- ack: it lives;  nack: at least they live
-///                       | no ack within the interval
-///                  suspect -- it objects with a higher incarnation: it lives
-///                       | no objection until the suspicion's deadline
-///                  dead: tried again now and then, so that a cluster that was parted is one again
+///   probeInterval:  ping one member -- ack: alive
+///                        | no ack within probeTimeout
+///                   indirect probes -- ack: alive;  nack: the indirect prober is reachable
+///                        | no ack within the interval
+///                   suspect -- the member refutes with a higher incarnation: alive
+///                        | no refutation before the suspicion's deadline
+///                   dead: still pinged occasionally, so that a partition can heal
 /// ```
-/// A value: datagrams, messages of exchanges and ticks go in, actions come out; the same calls with
-/// the same seed do the same. Owned by one loop. It says who answers, not who may act: death that
-/// matters is a committed fact elsewhere. Limits: `MembershipLimits`.
+/// A deterministic value type: datagrams, exchange messages and ticks go in, and actions come out.
+/// The same calls with the same seed give the same actions. Owned by one loop. It reports only
+/// which nodes respond, not which may act: the authoritative decision that a node is dead is
+/// committed elsewhere. Bounded by `MembershipLimits`.
 package struct MembershipMachine: Sendable {
-    /// Where a node stands with its cluster.
+    /// This node's own membership phase.
     enum Phase: Equatable {
         case member
-        /// Tells the others until then.
+        /// The node announces that it is leaving until the given time.
         case leaving(until: Instant)
         case ended
-        /// A later process has this node's id: this one is silent.
+        /// A newer process has this node's ID, so this one has stopped gossiping.
         case superseded
     }
 
-    /// The member that is being pinged.
+    /// The probe in flight.
     struct Probe {
         var number: UInt32
         var node: NodeID
-        /// When others are asked to help.
+        /// When to start indirect probes.
         var askAt: Instant
-        /// When it counts as failed.
+        /// When the probe fails.
         var endAt: Instant
         var hasAsked = false
         var helpers = 0
-        /// Helpers who have said nothing at all.
+        /// The number of indirect probers that have sent neither an ack nor a nack.
         var silentHelpers = 0
     }
 
@@ -45,18 +46,18 @@ package struct MembershipMachine: Sendable {
     package internal(set) var counters = MembershipCounters()
     package internal(set) var health = LocalHealth()
     var phase = Phase.member
-    /// What this node says of itself; the table has the same.
+    /// This node's own state. The table holds a copy.
     var own: MemberUpdate
     var table = MemberTable()
     var ring = ProbeRing()
     var update = BroadcastQueue()
     var clock = HybridClock()
     var random: SeededRandom
-    /// Tells this process from another with the same id.
+    /// A random value that distinguishes this process from another with the same node ID.
     let token: UInt32
     var probe: Probe?
     var relays: [Relay] = []
-    /// Of the last ping.
+    /// The sequence number of the last ping.
     var number: UInt32
     var seeds: [MemberAddress] = []
     var actions: [MembershipAction] = []
@@ -68,9 +69,9 @@ package struct MembershipMachine: Sendable {
     var nextExchange: Instant
     var nextSeed: Instant
     var nextHeal: Instant
-    /// Not before then is a state exchanged with another member that is back.
+    /// The earliest time of the next state exchange with a member that came back from `dead`.
     var nextReunion: Instant
-    /// Seeds that were tried without finding anybody.
+    /// The number of seed attempts made without finding another member.
     var lonelyTries = 0
 
     package init(options: MembershipOptions, now: Instant, seed: UInt64) {
@@ -93,46 +94,47 @@ package struct MembershipMachine: Sendable {
             MemberRecord(memberUpdate: own, since: now, metadata: NodeMetadata(epoch: own.epoch)))
     }
 
-    // MARK: What the owner sees and says
+    // MARK: Interface for the owner
 
     package var node: NodeID { own.node }
     package var address: MemberAddress { own.address }
 
-    /// False once it has left, or another process has its id.
+    /// False once this node has left, or was superseded by another process with its ID.
     package var isTalking: Bool { phase != .superseded && phase != .ended }
 
-    /// Every member that is known, this node included, ascending by id.
+    /// All known members, including this node, sorted by ID.
     package var members: [Member] { table.records.map(\.member) }
 
-    /// Members that are alive or suspect, this node included.
+    /// The number of members that are alive or suspect, including this node.
     package var presentCount: Int { table.presentCount }
 
     package func member(_ node: NodeID) -> Member? { table.find(node)?.member }
 
-    /// Takes the actions decided since the last call.
+    /// Removes and returns the actions produced since the last call.
     package mutating func takeActions() -> [MembershipAction] {
         defer { actions.removeAll(keepingCapacity: true) }
         return actions
     }
 
-    /// Where others may be found: tried while nobody is, and now and then if none of them is a
-    /// member.
+    /// Sets the seed addresses. They are tried while no other member is known, and occasionally
+    /// afterwards if they are not members.
     package mutating func setSeeds(_ addresses: [MemberAddress]) {
         seeds = Array(addresses.filter(\.isReachable).prefix(MembershipLimits.seedsMax))
     }
 
-    /// Bytes that were no message of this cluster's keys.
+    /// Records a message that could not be decrypted with this cluster's keys.
     package mutating func reject(_ fault: CipherFault, from address: MemberAddress, at now: Instant)
     {
         counters.refused += 1
         warn(.unsealed(fault, at: address), now)
     }
 
-    /// The cluster that this node founded or joined by other means.
+    /// Sets the ID of the cluster that this node bootstrapped or joined outside gossip.
     package mutating func setCluster(_ cluster: ClusterID) { self.cluster = cluster }
 
-    /// Tells something about this node, or withdraws it (nil). Every change goes to every member:
-    /// what changes all the time is rounded first. False if it exceeds a limit.
+    /// Sets one of this node's metadata entries, or deletes it if `value` is nil. Every change is
+    /// sent to every member, so round values that change constantly. Returns false if a limit would
+    /// be exceeded.
     package mutating func setMetadataEntry(_ name: String, _ value: [UInt8]?, _ wallTime: WallTime)
         -> Bool
     {
@@ -144,8 +146,8 @@ package struct MembershipMachine: Sendable {
         return table[index].metadata.present.first { $0.name == name }?.value == value
     }
 
-    /// Says goodbye; `hasLeft` follows when it has been told for `leaveTime`. The node does not
-    /// come back in this life.
+    /// Starts leaving the cluster. `hasLeft` is reported after the departure has been announced for
+    /// `leaveTime`. The node cannot rejoin in the same epoch.
     package mutating func leave(at now: Instant) {
         guard phase == .member else { return }
         phase = .leaving(until: now + (table.presentCount > 1 ? options.leaveTime : .zero))
@@ -156,9 +158,9 @@ package struct MembershipMachine: Sendable {
         spreadUpdate(now)
     }
 
-    // MARK: Time
+    // MARK: Timers
 
-    /// To be called every `options.tick`.
+    /// Call every `options.tick`.
     package mutating func tick(_ now: Instant) {
         forgiveLateness(now)
         lastTick = now
@@ -180,8 +182,9 @@ package struct MembershipMachine: Sendable {
         }
     }
 
-    /// While this node did not run (stopped, starved, suspended), it heard no answers and no
-    /// objections: that time counts for nobody.
+    /// Extends timers after a late tick. While this node was not running (stopped, starved or
+    /// suspended), it could not receive acks or refutations, so that time must not count against
+    /// any member.
     private mutating func forgiveLateness(_ now: Instant) {
         let late = now - (lastTick + options.tick)
         guard late >= options.tick else { return }
@@ -197,8 +200,8 @@ package struct MembershipMachine: Sendable {
         }
     }
 
-    /// A suspect that this node still suspects after a while is asked by itself, once: its
-    /// objection may have been lost on the way here alone.
+    /// Declares suspects dead at their deadline. Before that, pings each suspect once directly, in
+    /// case only this node missed its refutation.
     private mutating func advanceSuspicions(_ now: Instant) {
         guard table.suspectCount > 0 else { return }
         for index in 0..<table.count {
@@ -218,7 +221,8 @@ package struct MembershipMachine: Sendable {
 
     // MARK: Sending
 
-    /// The format for a node: the newest that both read, and for strangers the oldest.
+    /// Returns the format to use for a node: the newest that both can read, or the oldest if the
+    /// node is unknown.
     func format(for other: MemberUpdate?) -> UInt8 {
         other.flatMap { options.versions.common(with: $0.versions) } ?? options.versions.oldest
     }
@@ -229,8 +233,9 @@ package struct MembershipMachine: Sendable {
             node: own.node, epoch: own.epoch, number: number)
     }
 
-    /// A datagram with as much news as it has room for. What is said of the receiver itself, if
-    /// that is not "alive", goes first: it must be able to object (Lifeguard: buddy system).
+    /// Sends a datagram with as many piggybacked updates as fit. If the receiver is not considered
+    /// alive, the update about the receiver goes first, so that it can refute it (Lifeguard's buddy
+    /// system).
     mutating func send(
         _ kind: GossipKind, _ number: UInt32, to address: MemberAddress, _ node: NodeID?,
         body: (inout ByteWriter) -> Void = { _ in }
@@ -251,8 +256,8 @@ package struct MembershipMachine: Sendable {
         actions.append(.send(writer.array, to: address))
     }
 
-    /// Waiting news go to a few members by chance: the living, and those who may not be as dead as
-    /// they seem.
+    /// Sends queued updates to a few random members. Recently dead members are included, because
+    /// they may in fact be alive.
     mutating func spreadUpdate(_ now: Instant) {
         guard now >= nextGossip, !update.isEmpty else { return }
         nextGossip = now + options.gossipInterval

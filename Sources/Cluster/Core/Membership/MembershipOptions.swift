@@ -1,50 +1,59 @@
 import Base
 
-/// Who a node is and how it watches the others. Times are for a healthy node in a network of
-/// milliseconds; `LocalHealth` stretches them.
+/// A node's identity and its failure detection parameters. The times assume a healthy node and a
+/// network with millisecond latency. `LocalHealth` scales them up.
 package struct MembershipOptions: Sendable {
-    /// The node's id and its present life, as its data directory keeps them.
+    /// The node's ID and current epoch, as stored in its data directory.
     package var node: NodeID
     package var epoch: LivenessEpoch
-    /// `none` until the node has joined or founded one.
+    /// The cluster ID, or `none` until the node has joined or bootstrapped a cluster.
     package var cluster = ClusterID.none
-    /// Where others reach it.
+    /// The gossip address at which other nodes reach this one.
     package var address: MemberAddress
     package var versions = ProtocolVersions.current
 
     /// How often `tick` is called.
     package var tick = Duration.milliseconds(100)
-    /// One member is pinged in each interval, which is also how long it may take to answer.
+    /// One member is probed per interval. This is also the deadline for its ack.
     package var probeInterval = Duration.milliseconds(500)
-    /// After this, others are asked to ping it too.
+    /// The timeout of the direct ping, after which indirect probes start.
     package var probeTimeout = Duration.milliseconds(200)
-    /// How many are asked.
+    /// The number of indirect probers.
     package var indirectProbes = 3
 
-    /// The shortest suspicion, in probe intervals, for up to ten members; grows with the logarithm.
+    /// The minimum suspicion timeout, in probe intervals, for up to ten members. It grows with the
+    /// logarithm of the cluster size.
     package var suspicionFactor = 4
-    /// The longest, in shortest ones: while nobody confirms it.
+    /// The maximum suspicion timeout, as a multiple of the minimum. It applies while no other node
+    /// confirms the suspicion.
     package var suspicionSpread = 6
 
-    /// Waiting news go to `gossipFanout` members in each interval, besides riding on pings.
+    /// In each interval, queued updates are sent to `gossipFanout` members, in addition to being
+    /// piggybacked on probes.
     package var gossipInterval = Duration.milliseconds(200)
     package var gossipFanout = 3
-    /// Each piece of news is sent so many times, for up to nine members; grows with the logarithm.
+    /// The number of times that each update is transmitted, for up to nine members. It grows with
+    /// the logarithm of the cluster size.
     package var repeatFactor = 4
-    /// A member that has died still gets news for so long, to learn of it if it lives.
+    /// A dead member still receives gossip for this long, so that it can refute its death if it is
+    /// alive.
     package var deadGossipTime = Duration.seconds(30)
 
-    /// A whole state is exchanged with one member so often; more rarely with more than 32 members.
+    /// The interval between full state exchanges with a random member. It is longer with more than
+    /// 32 members.
     package var exchangeInterval = Duration.seconds(30)
-    /// A node that sees nobody else tries its seeds so often, and one that does, more rarely.
+    /// The interval between seed attempts: initially `seedInterval` while no other member is known,
+    /// and `seedIntervalMax` otherwise.
     package var seedInterval = Duration.seconds(1)
     package var seedIntervalMax = Duration.seconds(60)
-    /// One member that has failed is tried again so often, for `healTime` after it failed.
+    /// The interval at which one dead member is pinged. A member is eligible for `healTime` after
+    /// it was declared dead.
     package var healInterval = Duration.seconds(2)
     package var healTime = Duration.seconds(24 * 3600)
-    /// A member that has left is forgotten after this: the news of it is older everywhere.
+    /// A member that has left is forgotten after this time, by which the update has reached every
+    /// node.
     package var leftTime = Duration.seconds(600)
-    /// A node that leaves tells it for so long.
+    /// How long a leaving node announces its departure.
     package var leaveTime = Duration.seconds(1)
 
     package init(node: NodeID, epoch: LivenessEpoch, address: MemberAddress) {
@@ -53,7 +62,7 @@ package struct MembershipOptions: Sendable {
         self.address = address
     }
 
-    /// Relations that the machine relies on.
+    /// Checks the relations between options that the machine relies on.
     func check() {
         invariant(
             probeTimeout < probeInterval && tick <= probeTimeout && tick > .zero,

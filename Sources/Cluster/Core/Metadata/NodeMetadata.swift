@@ -1,13 +1,16 @@
 import Base
 
-/// One thing that a node tells about itself: an address for clients, its version, its load.
+/// One entry of the metadata that a node publishes about itself, such as its client address, its
+/// version or its load.
 package struct MetadataEntry: Equatable, Sendable {
     package var name: String
-    /// Nil once it is withdrawn.
+    /// The value, or nil for a tombstone (a deleted entry).
     package var value: [UInt8]?
-    /// When the node said it; rises with every change of any of its facts.
+    /// When the node made this change. The stamp increases with every change to any of the node's
+    /// entries.
     package var stamp: HybridStamp
-    /// The change before this one: who has not heard of it knows that something is missing.
+    /// The stamp of the node's previous change. A receiver that has not seen that stamp knows that
+    /// it missed an update.
     package var previous: HybridStamp
 
     package init(
@@ -28,44 +31,46 @@ package struct MetadataEntry: Equatable, Sendable {
     }
 }
 
-/// Facts of one node on their way to another: what is later than a stamp, or all.
+/// A node's metadata as sent in a state exchange: either the entries after some stamp, or all
+/// entries.
 package struct MetadataDelta: Equatable, Sendable {
-    /// Facts that are not named do not exist (any more).
+    /// If true, this is a full snapshot: entries that are not listed do not exist.
     package var isWhole = false
-    /// Whoever has this page knows every change up to here.
+    /// After merging this delta, the receiver has every change up to this stamp.
     package var complete = HybridStamp.none
-    /// Withdrawals up to here are in no page.
+    /// Tombstones up to this stamp have been discarded and appear in no delta.
     package var cut = HybridStamp.none
     package var metadata: [MetadataEntry] = []
 
     package init() {}
 }
 
-/// What one node tells about itself, as another knows it. The last word on each name holds.
+/// The metadata that one node publishes about itself, as known locally. For each name, the last
+/// write wins.
 ///
 /// ```
-///  changes of the node:   1 a=x   2 b=y   3 a withdrawn   4 c=z
-///  facts here:                    2 b=y   3 a withdrawn   4 c=z      complete 4, cut 0
+///   changes by the node:   1 a=x   2 b=y   3 a deleted   4 c=z
+///   entries here:                  2 b=y   3 a deleted   4 c=z      complete 4, cut 0
 /// ```
-/// Only the node itself changes them, so their stamps have one order. A change that overtakes
-/// another by gossip counts at once, but `complete` stays behind the gap, and the next state
-/// exchange fills it. Bounded history: of withdrawn facts the last few are kept; who is behind
-/// the `cut` gets a whole page. A new life of the node begins with nothing.
+/// Only the owning node changes its entries, so their stamps are totally ordered. A change that
+/// arrives out of order by gossip is applied immediately, but `complete` stays before the gap until
+/// the next state exchange fills it. History is bounded: only the last few tombstones are kept, and
+/// a peer that is behind `cut` gets a full snapshot. A new node epoch starts with no entries.
 package struct NodeMetadata: Equatable, Sendable {
     package private(set) var epoch: LivenessEpoch
-    /// Ascending by stamp, each name once.
+    /// The entries in ascending stamp order. Each name appears once.
     package private(set) var metadata: [MetadataEntry] = []
-    /// No change up to here is missing.
+    /// No change up to this stamp is missing.
     package private(set) var complete = HybridStamp.none
-    /// Withdrawals up to here are forgotten.
+    /// Tombstones up to this stamp have been discarded.
     package private(set) var cut = HybridStamp.none
 
     package init(epoch: LivenessEpoch) { self.epoch = epoch }
 
     package var present: [MetadataEntry] { metadata.filter { $0.value != nil } }
 
-    /// The node's own: says something new, or withdraws it (nil). Nil if it is known already, or
-    /// too much.
+    /// Sets one of the local node's own entries, or deletes it if `value` is nil. Returns the
+    /// change, or nil if the value is unchanged or a limit would be exceeded.
     package mutating func set(
         _ name: String, _ value: [UInt8]?, stamp: () -> HybridStamp
     ) -> MetadataEntry? {
@@ -82,14 +87,14 @@ package struct NodeMetadata: Equatable, Sendable {
         return metadataEntry
     }
 
-    /// A change heard of by gossip. False if it is nothing new.
+    /// Applies a change received by gossip. Returns false if it is not new.
     package mutating func hear(_ metadataEntry: MetadataEntry, epoch: LivenessEpoch) -> Bool {
         guard begin(epoch), put(metadataEntry) else { return false }
         if metadataEntry.previous <= complete { complete = max(complete, metadataEntry.stamp) }
         return true
     }
 
-    /// What whoever is complete up to `stamp` of `epoch` does not know.
+    /// Returns the delta for a peer that has all changes up to `stamp` in `epoch`.
     package func page(since stamp: HybridStamp, epoch: LivenessEpoch) -> MetadataDelta {
         var page = MetadataDelta()
         page.isWhole = epoch != self.epoch || stamp < cut
@@ -99,7 +104,7 @@ package struct NodeMetadata: Equatable, Sendable {
         return page
     }
 
-    /// A page of a state exchange. False if it holds nothing new.
+    /// Merges a delta from a state exchange. Returns false if it contains nothing new.
     package mutating func merge(_ page: MetadataDelta, epoch: LivenessEpoch) -> Bool {
         guard begin(epoch) else { return false }
         var isNew = false
@@ -117,15 +122,15 @@ package struct NodeMetadata: Equatable, Sendable {
         return isNew
     }
 
-    /// Starts anew with a later life. False for an earlier one.
+    /// Resets the map if `epoch` is newer than the current one. Returns false if it is older.
     private mutating func begin(_ epoch: LivenessEpoch) -> Bool {
         if epoch > self.epoch { self = NodeMetadata(epoch: epoch) }
         return epoch == self.epoch
     }
 
-    /// False if a later word is known, or there is no room.
+    /// Stores an entry. Returns false if a newer one is known or there is no room.
     private mutating func put(_ metadataEntry: MetadataEntry) -> Bool {
-        // What is not here of the changes up to `complete` was withdrawn since.
+        // A change up to `complete` that is not stored here has since been deleted.
         guard metadataEntry.stamp > complete, metadataEntry.isWithinLimits else { return false }
         let known = metadata.first { $0.name == metadataEntry.name }
         if let known, known.stamp >= metadataEntry.stamp { return false }
@@ -133,7 +138,7 @@ package struct NodeMetadata: Equatable, Sendable {
             metadata.removeAll { $0.name == metadataEntry.name }
             return known != nil
         }
-        // While changes are missing, old facts and new ones may be here together: twice the room.
+        // While changes are missing, stale and new entries can coexist, so allow twice the limits.
         guard hasRoom(for: metadataEntry, times: 2) else { return false }
         insert(metadataEntry)
         return true

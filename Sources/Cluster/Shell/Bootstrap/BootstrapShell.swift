@@ -1,22 +1,24 @@
 import Base
 import EventLoops
 
-/// The time before a cluster exists: one loop on which a node finds the others of its list.
+/// Runs the cluster bootstrap: a single loop on which a node contacts the other initial members.
 ///
-/// Runs and ends before the node's own loops begin; the calling thread waits. Nobody is served.
+/// It finishes before the node's own loops start, and the calling thread waits for it. No clients
+/// are served meanwhile.
 package final class BootstrapShell: LoopHandler, LinkOwner {
-    /// What came of it.
+    /// The result of the bootstrap.
     package enum Outcome: Sendable {
         case begin
-        /// See `BootstrapMachine.Step.refuse`; also if links are refused for that reason.
+        /// See `BootstrapMachine.Step.refuse`. Also used if a peer rejects the link for the same
+        /// reason.
         case refused
-        /// The disk did not take this node's consent.
+        /// This node's agreement could not be written to disk.
         case failed(String)
-        /// The addresses of the other nodes have changed: the caller starts again.
+        /// The addresses of the other nodes have changed, so the caller must start again.
         case outdated
     }
 
-    /// For the thread that waits.
+    /// Passes the responses to the waiting thread.
     private final class Result: @unchecked Sendable {
         // Safe to share: written by the loop before the latch opens, read after the loop has ended.
         var outcome: Outcome?
@@ -25,7 +27,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
 
     private static let tickToken: UInt64 = 1
     private static let tick = Duration.milliseconds(100)
-    /// How often the missing nodes are told of.
+    /// The number of ticks between notices about missing nodes.
     private static let noticeTicks = 50
     private static let lookupInterval = Duration.seconds(2)
 
@@ -37,7 +39,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
     private let result: Result
     private var machine: BootstrapMachine
     private var links: LinkEndpoint?
-    /// Why others cannot be heard, as far as that is known.
+    /// The reason why each node is unreachable, where known.
     private var problems: [NodeID: String] = [:]
     private var ticks = 0
 
@@ -56,10 +58,14 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
         machine = BootstrapMachine(stage: stage, others: plan.peers.keys.sorted())
     }
 
-    /// Waits until all nodes of the list agree. `consent` writes to disk that this node belongs
-    /// to the cluster and returns what went wrong; `notice` hears now and then who is missing, and
-    /// why. Both are called on the loop's thread. `kinds`: numbers of the frames of links and of
-    /// this. `isOutdated` is asked now and then on the calling thread, and may block.
+    /// Blocks until all initial members agree.
+    ///
+    /// - `kinds`: the frame kinds for link mail and for bootstrap status.
+    /// - `consent`: records on disk that this node belongs to the cluster, and returns an error
+    ///   message on failure. Called on the loop's thread.
+    /// - `notice`: periodically receives the missing nodes with the reasons. Called on the loop's
+    ///   thread.
+    /// - `isOutdated`: polled on the calling thread, and may block.
     package static func found(
         _ plan: ClusterLinks, stage: BootstrapStage, kinds: (linked: UInt8, bootstrap: UInt8),
         consent: @escaping @Sendable () -> String?,
@@ -140,7 +146,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
 
     package func linkEvent(_ event: LinkEvent) {
         switch event {
-        // Whoever says so knows this node from a time that its disk does not know of.
+        // The peer knows this node from an earlier run of which this node's disk has no record.
         case .refusedBy(_, .removed, _), .refusedBy(_, .outdated, _): finish(.refused)
         case .refusedBy(let node, let verdict, _):
             problems[node] = LinkFailure.refused(verdict).description
@@ -152,7 +158,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
 
     package func turnEnding() { links?.endTurn() }
 
-    // MARK: Its connections are links
+    // MARK: Forwarding connection events to the links
 
     package func accepted(
         _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress

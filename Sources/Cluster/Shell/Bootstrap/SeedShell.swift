@@ -1,31 +1,32 @@
 import Base
 import EventLoops
 
-/// Asks running nodes which cluster they are, and which nodes of it.
+/// Queries seed nodes for their cluster ID and node ID.
 ///
 /// ```
-///  hello: no cluster, nobody's id --> seed
-///  foreign cluster: the seed's id, and that of its cluster <-- seed
+///   hello with no cluster ID and a placeholder node ID --> seed
+///   foreignCluster, with the seed's node ID and cluster ID <-- seed
 /// ```
-/// One loop, apart from the node's own; the calling thread waits.
+/// Runs on one loop, separate from the node's own loops. The calling thread waits for it.
 package final class SeedShell: LoopHandler, LinkOwner {
-    /// Whom a seed has turned out to be.
+    /// The identity that a seed reported.
     package struct Response: Equatable, Sendable {
         package let cluster: ClusterID
         package let node: NodeID
         package let address: ListenAddress
     }
 
-    /// Which answers to wait for.
+    /// Which responses to wait for.
     package enum Wanted: Sendable {
         case first
-        /// Those that come until the time limit.
+        /// All responses that arrive before the timeout.
         case all
     }
 
-    /// For the thread that waits.
+    /// Passes the responses to the waiting thread.
     private final class Result: @unchecked Sendable {
-        // Safe to share: written by the loop before the latch opens, and read behind it.
+        // Safe to share: the loop writes before it opens the latch, and the caller reads
+        // afterwards.
         var responses: [Response] = []
         let gate = Latch()
     }
@@ -38,7 +39,8 @@ package final class SeedShell: LoopHandler, LinkOwner {
 
     private unowned(unsafe) let loop: EventLoop
     private let plan: ClusterLinks
-    /// Seeds stand for nodes whose ids are not known yet: their places count from 1.
+    /// The seeds' node IDs are not known yet, so each seed gets its 1-based index as a placeholder
+    /// ID.
     private let seeds: [ListenAddress]
     private let kind: UInt8
     private let wanted: Wanted
@@ -66,9 +68,9 @@ package final class SeedShell: LoopHandler, LinkOwner {
         self.result = result
     }
 
-    /// Waits for seeds to answer; empty if none does within `limit`, or before
-    /// `isCancelled`. `notice` hears now and then why it takes so long. `kind`: the number of the
-    /// links' frames.
+    /// Blocks until seeds respond. Returns an empty list if none responds within `limit` or before
+    /// `isCancelled` returns true. `notice` periodically receives the reason for the wait. `kind`
+    /// is the frame kind for link mail.
     package static func ask(
         _ seeds: [ListenAddress], _ plan: ClusterLinks, kind: UInt8, for wanted: Wanted,
         within limit: Duration?, isCancelled: @escaping @Sendable () -> Bool,
@@ -129,7 +131,7 @@ package final class SeedShell: LoopHandler, LinkOwner {
     package func linkEvent(_ event: LinkEvent) {
         switch event {
         case .refusedBy(let node, _, let identity):
-            // A node that is still looking for its own cluster knows no more than we do.
+            // Ignore a seed that has no cluster yet either.
             guard identity.cluster != .none, !isOver else { return }
             let address = seeds[Int(node.rawValue) - 1]
             result.responses.removeAll { $0.address == address }
@@ -144,7 +146,7 @@ package final class SeedShell: LoopHandler, LinkOwner {
     package func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {}
     package func turnEnding() { links?.endTurn() }
 
-    // MARK: Its connections are links
+    // MARK: Forwarding connection events to the links
 
     package func accepted(
         _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress

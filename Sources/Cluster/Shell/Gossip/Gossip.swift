@@ -1,20 +1,20 @@
 import Base
 import EventLoops
 
-/// A node's part in the cluster's gossip: who is a member, and what members say of themselves.
+/// The I/O shell of a node's gossip, which spreads cluster membership and node metadata.
 ///
 /// ```
-///  datagrams, streams, time, names --> Gossip --> MembershipMachine --> datagrams, streams, events
-///                                      seals and opens what travels
+///   datagrams, streams, time, DNS -> Gossip -> MembershipMachine -> datagrams, streams,
+///                             (encrypts and decrypts)               events
 /// ```
-/// Lives on one loop, whose handler it is not: the owner of the loop passes on what concerns it.
-/// Calls for sockets and timers of others are answered with false. Decides nothing: that is the
-/// machine's. Limits: `GossipOptions`, `MembershipLimits`.
+/// Confined to one loop, but is not that loop's handler: the handler forwards events to it. Each
+/// such method returns false if the socket or timer belongs to someone else. All decisions are made
+/// by `MembershipMachine`. Bounded by `GossipOptions` and `MembershipLimits`.
 package final class Gossip {
-    /// The token of its timer on the loop.
+    /// The token of the gossip timer on the loop.
     static let timerToken: UInt64 = 0x676F_7373_6970
 
-    /// Owns this through its handler, and so outlives it.
+    /// The loop owns this object through its handler, and so outlives it.
     private unowned(unsafe) let loop: EventLoop
     private let options: GossipOptions
     private let tell: (MembershipEvent) -> Void
@@ -26,17 +26,17 @@ package final class Gossip {
     private var streams: [ConnectionID: GossipStream] = [:]
     private var nextLookup: Instant
     private var nextMetadata = Instant.zero
-    /// Where the gossip of other nodes is, as they said by other means.
+    /// Gossip addresses that other nodes announced outside gossip.
     private var heardOf: [MemberAddress] = []
     private var isClosed = false
     private var output = ByteWriter(capacity: MembershipLimits.datagramBytesMax)
 
-    /// Where it listens, with the port that the kernel chose.
+    /// The bound address, including the port that the kernel chose.
     package let address: PeerAddress
-    /// Where others reach it.
+    /// The address at which other nodes reach this one.
     package let advertised: MemberAddress
 
-    /// Starts on the loop's own thread. `tell` is called there, for every event.
+    /// Must be called on the loop's thread. `tell` is called on that thread for every event.
     package init(
         on loop: EventLoop, _ options: GossipOptions, tell: @escaping (MembershipEvent) -> Void
     ) throws(GossipError) {
@@ -74,8 +74,8 @@ package final class Gossip {
         scheduleTick()
     }
 
-    /// One port for both: where the kernel chooses, it may choose one for streams that is taken for
-    /// datagrams, and is asked again.
+    /// Binds TCP and UDP to the same port. If the kernel chooses a TCP port that is already taken
+    /// for UDP, tries again.
     private static func listen(
         on loop: EventLoop, _ wanted: PeerAddress
     ) throws(GossipError) -> (socket: Int, listener: Int, address: PeerAddress) {
@@ -101,19 +101,20 @@ package final class Gossip {
         }
     }
 
-    // MARK: What the owner sees and says
+    // MARK: Interface for the owner
 
-    /// Every member that is known, this node included, ascending by id.
+    /// All known members, including this node, sorted by ID.
     package var members: [Member] { machine.members }
 
     package func member(_ node: NodeID) -> Member? { machine.member(node) }
 
-    /// False once it has left, or another process has this node's id.
+    /// False once this node has left, or was superseded by another process with its ID.
     package var isTalking: Bool { machine.isTalking }
 
     package var counters: MembershipCounters { machine.counters }
 
-    /// Tells the cluster something about this node; nil withdraws it. False if a limit is exceeded.
+    /// Publishes metadata entries of this node. A nil value deletes an entry. Returns false if a
+    /// limit is exceeded.
     @discardableResult
     package func setMetadata(_ metadata: [(name: String, value: [UInt8]?)]) -> Bool {
         metadata.reduce(true) { isFine, metadataEntry in
@@ -122,7 +123,8 @@ package final class Gossip {
         }
     }
 
-    /// Another node has said, by a link, where its gossip is: so no seed need be configured.
+    /// Adds a gossip address that another node announced over a link, so that no gossip seeds need
+    /// to be configured.
     package func hear(of address: MemberAddress) {
         heardOf.removeAll { $0 == address }
         heardOf.insert(address, at: 0)
@@ -130,25 +132,26 @@ package final class Gossip {
         machine.setSeeds(lookup.addresses + heardOf)
     }
 
-    /// The cluster that this node founded or joined by other means.
+    /// Sets the ID of the cluster that this node bootstrapped or joined outside gossip.
     package func setCluster(_ cluster: ClusterID) { machine.setCluster(cluster) }
 
-    /// Says goodbye to the cluster; `hasLeft` is told when the others know.
+    /// Announces that this node is leaving. `hasLeft` is reported when the announcement is
+    /// complete.
     package func leave() {
         machine.leave(at: loop.now)
         carryOut()
     }
 
-    /// Stops without a word; the others will notice.
+    /// Stops without an announcement. The other nodes will detect a failure.
     package func close() {
         isClosed = true
         lookup.end()
         for connection in streams.keys { loop.close(connection, afterFlush: false) }
     }
 
-    // MARK: What the loop's handler passes on
+    // MARK: Events forwarded by the loop's handler
 
-    /// A timer of the loop is due.
+    /// Handles a timer of the loop.
     package func fired(_ token: UInt64) -> Bool {
         guard token == Self.timerToken else { return false }
         if isClosed { return true }
@@ -169,7 +172,7 @@ package final class Gossip {
         return true
     }
 
-    /// To be called in every turn's end: names may have been found.
+    /// Call at the end of every turn, to pick up completed DNS lookups.
     package func turnEnding() {
         if lookup.take() { machine.setSeeds(lookup.addresses + heardOf) }
     }
@@ -220,7 +223,8 @@ package final class Gossip {
         streams.removeValue(forKey: connection) != nil
     }
 
-    /// Bytes of a stream: how many were consumed, or nil if it is none of these.
+    /// Handles bytes received on a stream. Returns the number consumed, or nil if the connection is
+    /// not a gossip stream.
     package func received(
         _ connection: ConnectionID, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int? {
@@ -249,8 +253,8 @@ package final class Gossip {
         if !isOpener { loop.setInputLimit(connection, limit + GossipStream.lengthByteCount) }
     }
 
-    /// Every stream that others open takes a place. When all are taken the oldest goes: an honest
-    /// exchange is over in milliseconds, and whoever holds streams open keeps nobody else out.
+    /// Closes the oldest inbound stream if the limit is reached. A legitimate exchange takes
+    /// milliseconds, so a peer that holds streams open cannot lock others out.
     private func makeRoom() {
         let inbound = streams.filter { !$0.value.isOpener && !$0.value.isEnding }
         guard inbound.count >= options.streamsMax,
@@ -291,7 +295,7 @@ package final class Gossip {
         switch step {
         case .response(let response, let isLast):
             write(response, to: connection)
-            // It has shown that it belongs here.
+            // The peer has sent a valid message, so raise its size limit.
             streams[connection]?.limit = GossipStream.messageBytesMax
             loop.setInputLimit(
                 connection, GossipStream.messageBytesMax + GossipStream.lengthByteCount)
@@ -309,9 +313,9 @@ package final class Gossip {
         loop.append(connection, output.bytes)
     }
 
-    // MARK: Sealing
+    // MARK: Encryption
 
-    /// Appends a message to the output, sealed if there is a key.
+    /// Appends a message to the output, encrypted if a key is configured.
     private func put(_ message: RawSpan, _ carrier: GossipCarrier) {
         guard seal != nil else { return output.append(message) }
         seal?.seal(message, for: carrier, into: &output)
@@ -326,7 +330,7 @@ package final class Gossip {
         }
         switch outcome {
         case .message(let message): return message
-        // Networks repeat datagrams by themselves.
+        // Do not warn: networks can duplicate datagrams.
         case .replayed: return nil
         case .notSealed: machine.reject(.plain, from: address, at: loop.now)
         case .unknownKey: machine.reject(.unknownKey, from: address, at: loop.now)

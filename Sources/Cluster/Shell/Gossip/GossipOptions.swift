@@ -1,34 +1,37 @@
 import Base
 import EventLoops
 
-/// Where a node's gossip listens, whom it asks first, and by which keys the cluster knows itself.
+/// The configuration of a node's gossip: its addresses, its seeds and the cluster keys.
 package struct GossipOptions: Sendable {
     package static let defaultPort: UInt16 = 7946
 
     package var membership: MembershipOptions
-    /// Datagrams and streams on one port; with port 0 the kernel chooses one that is free for both.
+    /// The address for both datagrams and streams. With port 0, a port that is free for both is
+    /// chosen.
     package var listen: PeerAddress
-    /// How others reach this node, if that is not where it listens. For a node that listens on
-    /// every address, unless told, the one from which the machine talks to others.
+    /// The address at which others reach this node, if it differs from `listen`. If this is nil and
+    /// `listen` is a wildcard, the host's outbound address is used.
     package var advertised: MemberAddress?
-    /// The same with the port that gossip binds; `advertised` takes precedence.
+    /// Like `advertised`, but combined with the port that gossip binds. `advertised` takes
+    /// precedence.
     package var advertisedHost: IPAddress?
-    /// `host`, `host:port`, `address:port`, `[address]:port`. Names are looked up again and again.
+    /// Seeds as `host`, `host:port`, `address:port` or `[address]:port`. DNS names are resolved
+    /// periodically.
     package var seeds: [String] = []
-    /// The first seals, all are accepted.
+    /// The first key encrypts. All keys are accepted for decryption.
     package var keys: [ClusterKey] = []
-    /// Whether gossip may go beyond loopback without a key.
+    /// Whether gossip may listen beyond loopback without a key.
     package var isInsecure = false
 
-    /// What the node says of itself: asked on the loop, at the start and every `metadataInterval`.
+    /// Returns this node's metadata. Called on the loop at startup and every `metadataInterval`.
     package var metadata: @Sendable () -> [(name: String, value: [UInt8]?)] = { [] }
     package var metadataInterval = Duration.seconds(5)
 
-    /// Streams that others have open here, those that this node has open, and how long one may
-    /// take.
+    /// The maximum number of inbound streams, and separately of outbound streams. `streamTime` is
+    /// the timeout of one stream.
     package var streamsMax = 64
     package var streamTime = Duration.seconds(10)
-    /// How often names of seeds are looked up.
+    /// How often the DNS names of seeds are resolved.
     package var lookupInterval = Duration.seconds(30)
 
     package init(node: NodeID, epoch: LivenessEpoch, cluster: ClusterID, listen: PeerAddress) {
@@ -38,12 +41,12 @@ package struct GossipOptions: Sendable {
     }
 }
 
-/// Gossip for a loop that is still to be made.
+/// The options and callbacks with which to start gossip on a loop that does not exist yet.
 package struct GossipPart: Sendable {
     package var options: GossipOptions
-    /// Called on the loop, for every event.
+    /// Called on the loop for every event.
     package var tell: @Sendable (MembershipEvent) -> Void
-    /// It does not start: the node goes on without it. Called on the loop.
+    /// Called on the loop if gossip fails to start. The node continues without gossip.
     package var failed: @Sendable (GossipError) -> Void
 
     package init(
@@ -56,9 +59,9 @@ package struct GossipPart: Sendable {
     }
 }
 
-/// Why gossip does not start: for the operator, with the remedy.
+/// The reason why gossip cannot start, with advice for the operator.
 package enum GossipError: Error, Equatable, CustomStringConvertible {
-    /// Anybody could join and listen.
+    /// There is no key, so anyone could join and eavesdrop.
     case unsecured(PeerAddress)
     case badSeed(String)
     case tooManyKeys(Int)
@@ -77,12 +80,12 @@ package enum GossipError: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// A host that may know the cluster, as the configuration names it.
+/// A configured seed: a host that may belong to the cluster.
 struct GossipSeed: Equatable, Sendable {
     var host: String
     var port: UInt16
 
-    /// Nil for what cannot be meant.
+    /// Returns nil if the text is not a valid seed.
     init?(_ text: String) {
         let colons = text.utf8.filter { $0 == UInt8(ascii: ":") }.count
         var host = Substring(text)
@@ -99,7 +102,7 @@ struct GossipSeed: Equatable, Sendable {
                 port = number
             }
         }
-        // A name of the system has at most 253 bytes, none of them blank.
+        // A DNS name has at most 253 bytes and contains no whitespace.
         guard !host.isEmpty, host.utf8.count <= 253, !host.utf8.contains(where: { $0 <= 32 }) else {
             return nil
         }

@@ -1,32 +1,33 @@
 import Base
 import EventLoops
 
-/// One state exchange on its way.
+/// The stream of one state exchange in progress.
 struct GossipStream {
     let isOpener: Bool
-    /// Where it leads to, or comes from.
+    /// The peer's address.
     let address: MemberAddress
-    /// It is given up then.
+    /// The deadline after which the stream is closed.
     let endAt: Instant
 
-    /// Messages of a stream: `length u32 | message`. The first message of a stranger is held to
-    /// what an honest one needs, so that nobody fills memory before a key has shown who it is.
+    /// Each message on a stream is framed as `length u32 | message`. The first inbound message is
+    /// limited to the size that a legitimate one needs, so that an unauthenticated peer cannot
+    /// exhaust memory.
     static let handshakeBytesMax =
         4_096 + MembershipLimits.membersMax * DigestRow.byteCount + 4
         * MembershipLimits.metadataBytesMax
     static let messageBytesMax = MembershipLimits.exchangeBytesMax + CipherFormat.overhead
     static let lengthByteCount = 4
 
-    /// Bytes that the next message may have.
+    /// The maximum size of the next message.
     var limit: Int
-    /// It is closed already, and the loop will say so.
+    /// True if the stream was closed and the loop has not reported that yet.
     var isEnding = false
 
-    /// What lies in the bytes that have come.
+    /// The result of parsing the received bytes.
     enum Arrival: Equatable {
         case incomplete
         case tooLong
-        /// A message, behind its length.
+        /// A complete message. The range excludes the length prefix.
         case message(ByteRange)
     }
 

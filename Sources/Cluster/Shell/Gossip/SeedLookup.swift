@@ -1,19 +1,19 @@
 import Base
 import EventLoops
 
-/// Turns names of seeds into addresses, on a thread of its own: name servers may take seconds.
+/// Resolves the DNS names of seeds on a separate thread, because a lookup can take seconds.
 ///
 /// ```
-///  loop -- begin --> thread: HostLookup --> LateAnswers --> loop's next turn: take
+///   loop -- begin --> thread: HostLookup --> LateAnswers --> loop's next turn: take
 /// ```
-/// Addresses in the configuration need no thread. Owned by the loop of its gossip.
+/// Seeds that are IP addresses need no thread. Owned by the gossip's loop.
 final class SeedLookup {
     private let seeds: [GossipSeed]
     private let worker: WorkerIndex
     private let responses: CompletionQueue<[IPAddress]>
-    /// The last addresses found for each seed: a name server that fails takes nothing away.
+    /// The last addresses resolved for each seed. A failed lookup keeps the previous addresses.
     private var found: [[IPAddress]]
-    /// Whether a seed's answer is awaited.
+    /// For each seed, whether a lookup is in flight.
     private var isOpen: [Bool]
     private var pool: BlockingPool?
 
@@ -28,14 +28,14 @@ final class SeedLookup {
 
     var hasNames: Bool { seeds.contains { IPAddress($0.host) == nil } }
 
-    /// Every address that is known, with its port.
+    /// All known seed addresses with their ports.
     var addresses: [MemberAddress] {
         zip(seeds, found).flatMap { seed, addresses in
             addresses.map { MemberAddress($0, port: seed.port) }
         }
     }
 
-    /// Looks up the names that are not being looked up already.
+    /// Starts a lookup for each DNS name that has none in flight.
     func begin() {
         guard hasNames else { return }
         let pool = pool ?? BlockingPool(threadCount: 1, queueLimit: MembershipLimits.seedsMax)
@@ -50,7 +50,7 @@ final class SeedLookup {
         }
     }
 
-    /// Takes what has been found; true if something is new.
+    /// Collects completed lookups. Returns true if any address changed.
     func take() -> Bool {
         var isNew = false
         for (token, addresses) in responses.take(worker) {
@@ -63,6 +63,6 @@ final class SeedLookup {
         return isNew
     }
 
-    /// Waits for nobody.
+    /// Stops without waiting for lookups in flight.
     func end() { pool?.abandon() }
 }

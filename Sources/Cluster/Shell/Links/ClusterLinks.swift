@@ -1,17 +1,17 @@
 import Base
 import EventLoops
 
-/// What the loops of a node need to speak with other nodes: the same for all of them.
+/// The link configuration that all loops of a node share.
 package struct ClusterLinks: Sendable {
-    /// This node and this life of it.
+    /// This node's ID and epoch.
     package var node: NodeID
     package var epoch: LivenessEpoch
     package var cluster: ClusterID
-    /// What the listener for links is called.
+    /// The name of the links listener.
     package var name = "links"
-    /// Where this node listens for links: one more listener of its workers, behind all others.
+    /// The links listener. It is added to the workers' listeners after all others.
     package var listener: ListenerOptions
-    /// Where the other nodes do.
+    /// The links addresses of the other nodes.
     package var peers: [NodeID: ListenerAddress]
     package var options = LinkOptions()
     package var tls: LinkTLS?
@@ -24,13 +24,13 @@ package struct ClusterLinks: Sendable {
         self.epoch = epoch
         self.cluster = cluster
         self.listener = listener
-        // A node serves clients when it has found the others, not before; and while it sends its
-        // clients away, others may still need it.
+        // Keep this listener open at all times. A node must reach its peers before it serves
+        // clients, and its peers may still need it while it disconnects its clients.
         self.listener.isAlwaysOpen = true
         self.peers = peers
     }
 
-    /// The links of one loop, on its thread; they are opened at once.
+    /// Creates one loop's links and starts connecting them. Must be called on that loop's thread.
     package func open(
         on loop: EventLoop, owner: any LinkOwner, framing: LinkMailFraming
     ) -> LinkEndpoint {

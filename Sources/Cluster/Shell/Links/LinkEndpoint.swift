@@ -1,29 +1,30 @@
 import Base
 import EventLoops
 
-/// Who owns a loop's links: the loop's handler.
+/// The owner of a loop's links, which is the loop's handler.
 package protocol LinkOwner: AnyObject {
-    /// A block for this loop from a loop of another node. Valid during the call.
+    /// Delivers a block from a loop of another node. The bytes are valid only during the call.
     func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress)
-    /// Something happened to a link. From both calls every function of the desk may be called.
+    /// Reports a link event. Both callbacks may call any method of the `LinkEndpoint`.
     func linkEvent(_ event: LinkEvent)
 }
 
-/// How mail between loops is framed, so that the desk's own can lie among the handler's.
+/// The framing of mail between loops, which lets the links' own mail be interleaved with the
+/// handler's.
 ///
 /// ```
 ///  frame:  length u32 (of what follows) | kind u8 | body
 /// ```
 package struct LinkMailFraming: Sendable {
-    /// The kind that is the desk's alone.
+    /// The frame kind that is reserved for the links' own mail.
     package var kind: UInt8
 
     package init(kind: UInt8) { self.kind = kind }
 }
 
-/// The links of one loop to the loops of other nodes.
+/// One loop's endpoint for the links to the loops of other nodes.
 ///
-/// The loop's handler owns one desk and hands it what is the desk's:
+/// The loop's handler owns one endpoint and forwards the link-related events to it:
 ///
 /// ```swift
 /// // made on the loop's thread; one more listener of the loop group is the links'
@@ -40,28 +41,31 @@ package struct LinkMailFraming: Sendable {
 ///     if links.owns(id) { return links.received(id, bytes) }
 /// func closed(_ id: ConnectionID, reason: CloseReason) {
 ///     if links.owns(id) { return links.closed(id, reason) }
-/// func outputDrained(_ id: ConnectionID) { if links.owns(id) { return links.outputDrained(id) }
-/// func fired(_ token: UInt64) { if token == LinkDesk.timerToken { return links.fired() }
+/// func outputDrained(_ id: ConnectionID) {
+///     if links.owns(id) { return links.outputDrained(id) }
+/// func fired(_ token: UInt64) {
+///     if token == LinkDesk.timerToken { return links.fired() }
 /// func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
 ///     links.takeMail(bytes) { rest in … }           // not for mail from `outside`
 /// func turnEnding() {
 ///     …; switch links.send(block, to: place, .lasting) { … }; …
 ///     links.endTurn()                               // last
 /// ```
-/// Addresses are a loop's own: where the cluster loops listen too, each sets the other's listener,
-/// and what they say to each other waits for no worker.
+/// Each loop has its own peer addresses. If the cluster loops have their own listeners, each can
+/// connect directly to the others, so their traffic does not wait for any worker.
 ///
-/// `owns` looks at the slot of a connection: those of links are -2 and below, so the handler's own
-/// are 0 and above. What a block is, and what is done when a link is full, is the handler's to
-/// decide; promises and bounds are those of `LinkMachine`.
+/// `owns` checks a connection's slot: links use slots of -2 and below, and the handler uses 0 and
+/// above. The handler defines the content of blocks and decides what to do when a link is full. See
+/// `LinkMachine` for the guarantees and bounds.
 package final class LinkEndpoint {
-    /// The token of the one timer that a desk has in its loop.
+    /// The token of the endpoint's single timer on its loop.
     package static let timerToken: UInt64 = 0x4C49_4E4B_5300_0000
 
     private let shell: LinkShell
     private let machine: LinkMachine<LinkShell>
 
-    /// On the loop's thread. `incarnation` is higher than in every earlier life of the node.
+    /// Must be called on the loop's thread. `incarnation` is the node epoch, which must be higher
+    /// than at every earlier start.
     package init(
         loop: EventLoop, owner: any LinkOwner, node: NodeID, incarnation: LivenessEpoch,
         cluster: ClusterID, framing: LinkMailFraming, options: LinkOptions = LinkOptions(),
@@ -78,9 +82,9 @@ package final class LinkEndpoint {
             firstStream: max(loop.wallTime.milliseconds, 1) << 20)
     }
 
-    // MARK: For the owner
+    // MARK: Interface for the owner
 
-    /// Tells where a node listens for links, first or anew; the link is opened at once and again
+    /// Sets or updates a node's links address. The link is opened immediately, and reopened
     /// whenever it breaks.
     package func setPeer(_ node: NodeID, at address: ListenerAddress) {
         guard shell.addresses.updateValue(address, forKey: node) != address else { return }
@@ -89,31 +93,34 @@ package final class LinkEndpoint {
         shell.loop.requestTurn()
     }
 
-    /// Tells which life of a node the cluster knows: what is sent from now on waits for that one.
-    /// What an earlier one has not confirmed is dropped, and told as by `removePeer`.
+    /// Records the epoch of a node that the cluster has admitted. Blocks sent from now on are held
+    /// for that epoch. Blocks that an earlier epoch has not acknowledged are dropped, which is
+    /// reported as in `removePeer`.
     package func meet(_ node: NodeID, _ incarnation: LivenessEpoch) {
         beginCall()
         machine.meet(node, incarnation)
     }
 
-    /// Closes the links with a node and hears it no more; what it has not confirmed is dropped.
-    /// `LinkEvent.ended` comes before this returns, or after the event that it is called from.
+    /// Closes the links to a node, ignores further input from it, and drops its unacknowledged
+    /// blocks. `LinkEvent.ended` is reported before this returns or, if this is called from an
+    /// event callback, after that callback.
     package func removePeer(_ node: NodeID) {
         shell.addresses[node] = nil
         beginCall()
         machine.removePeer(node)
     }
 
-    /// The same for good: the node is told that it was removed, whenever it comes.
+    /// Like `removePeer`, but permanent: every later handshake from the node is rejected as
+    /// `removed`.
     package func ban(_ node: NodeID) {
         shell.addresses[node] = nil
         beginCall()
         machine.ban(node)
     }
 
-    /// Sends a block of frames (`LinkMailFraming`) to a loop of another node. The bytes are copied;
-    /// one write for each link takes them at the end of the turn. A long block may arrive in
-    /// several calls of `linkReceived`, cut between frames.
+    /// Sends a block of frames (`LinkMailFraming`) to a loop of another node. The bytes are copied,
+    /// and are flushed with one write per link at the end of the turn. A long block may be split at
+    /// frame boundaries and arrive in several calls of `linkReceived`.
     package func send(
         _ block: UnsafeRawBufferPointer, to address: WorkerAddress, _ delivery: LinkDelivery
     ) -> LinkResult {
@@ -121,26 +128,27 @@ package final class LinkEndpoint {
         return machine.send(block, to: address, delivery)
     }
 
-    /// Bytes for a node that it has not confirmed: who could wait with more should, before
-    /// `LinkOptions.unconfirmedMax` is reached.
+    /// Returns the number of unacknowledged bytes for a node. Senders that can wait should apply
+    /// backpressure before this reaches `LinkOptions.unconfirmedMax`.
     package func backlog(to node: NodeID) -> Int { machine.backlog(to: node) }
 
-    /// The same for all nodes; zero when everything that was sent has arrived.
+    /// The number of unacknowledged bytes for all nodes. Zero once everything sent has been
+    /// acknowledged.
     package var backlog: Int { machine.unconfirmed }
 
-    /// Whether the link of this loop to a node is open.
+    /// Returns whether this loop's link to a node is open.
     package func isReachable(_ node: NodeID) -> Bool { machine.isReachable(node) }
 
     package var counters: LinkCounters { machine.counters }
 
-    // MARK: From the loop
+    // MARK: Events forwarded by the loop's handler
 
     /// Whether a connection belongs to the links.
     package func owns(_ connection: ConnectionID) -> Bool {
         shell.loop.slot(of: connection) <= LinkShell.firstSlot
     }
 
-    /// A connection came to the links' listener.
+    /// Handles a connection accepted by the links listener.
     package func accepted(_ connection: ConnectionID) {
         beginCall()
         machine.accepted(LinkKey(connection.rawValue))
@@ -174,11 +182,11 @@ package final class LinkEndpoint {
         machine.outputDrained(slot)
     }
 
-    /// The timer `timerToken` is due: the turn's end sees to it.
+    /// Handles the timer `timerToken`. The work itself is done in `endTurn`.
     package func fired() { shell.timer = .none }
 
-    /// Mail from another loop of this node: takes what is the desk's, and gives the rest on, in
-    /// order and in as few pieces as there are.
+    /// Handles mail from another loop of this node. Consumes the links' own frames, and passes the
+    /// others to `rest` in order, in as few calls as possible.
     package func takeMail(
         _ bytes: UnsafeRawBufferPointer, _ rest: (UnsafeRawBufferPointer) -> Void
     ) {
@@ -188,7 +196,7 @@ package final class LinkEndpoint {
         while bytes.count - offset >= 5 {
             let count = bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
             let end = offset + 4 + Int(UInt32(bigEndian: count))
-            // Damage is for the reader of the rest to find.
+            // Leave a truncated frame for `rest` to detect.
             guard end <= bytes.count else { break }
             if bytes[offset + 4] == shell.framing.kind {
                 if start < offset { rest(UnsafeRawBufferPointer(rebasing: bytes[start..<offset])) }
@@ -200,7 +208,7 @@ package final class LinkEndpoint {
         if start < bytes.count { rest(UnsafeRawBufferPointer(rebasing: bytes[start...])) }
     }
 
-    /// The last thing in the handler's `turnEnding`: what was sent goes to the sockets.
+    /// Flushes sent blocks to the sockets. Must be the last call in the handler's `turnEnding`.
     package func endTurn() {
         beginCall()
         machine.endTurn()

@@ -1,20 +1,21 @@
 import Base
 import EventLoops
 
-/// An event loop as `LinkMachine` sees it. Decides nothing; owned by a `LinkEndpoint`.
+/// Implements `LinkPort` on an event loop. Contains no policy. Owned by a `LinkEndpoint`.
 final class LinkShell: LinkPort {
-    /// The loop's slot of the machine's slot 0; the next ones lie below it.
+    /// The loop slot that corresponds to the machine's slot 0. Further slots count downwards.
     static let firstSlot: Int32 = -2
 
-    /// The handler of the loop owns the desk, and so both outlive this.
+    /// The loop's handler owns the `LinkEndpoint`, so both the loop and the owner outlive this
+    /// object.
     unowned(unsafe) let loop: EventLoop
     private unowned(unsafe) let owner: any LinkOwner
     let framing: LinkMailFraming
     private let options: LinkOptions
     private let tls: LinkTLS?
-    /// Where peers listen. As many as the machine has peers.
+    /// The peers' listen addresses, one per peer of the machine.
     var addresses: [NodeID: ListenerAddress] = [:]
-    /// The one timer, and the time that it stands for.
+    /// The single timer. `armedFor` is its deadline.
     var timer = TimerID.none
     private var armedFor = Instant.distantFuture
 
@@ -29,7 +30,7 @@ final class LinkShell: LinkPort {
         self.tls = tls
     }
 
-    /// How other nodes name a loop of this one.
+    /// Returns the index by which other nodes address a loop of this node.
     static func name(of worker: WorkerIndex, _ options: LoopOptions) -> WorkerIndex {
         options.hasClusterLoop && worker == options.clusterLoop ? .consensus : worker
     }

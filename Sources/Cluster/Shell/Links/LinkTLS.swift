@@ -1,41 +1,43 @@
 import Base
 import EventLoops
 
-/// How links are sealed, by a key that all nodes have or by certificates.
+/// The TLS configuration of the links, based either on a shared cluster key or on certificates.
 ///
 /// ```swift
-/// let tls = try LinkTLS(clusterKeys: [key])         // or LinkTLS(accepting:opening:serverName:)
-/// var listener = ListenerOptions(address: …)
-/// listener.tls = tls.accepting                      // the links' listener
-/// links = LinkDesk(…, tls: tls)                     // every loop's desk
+///   let tls = try LinkTLS(clusterKeys: [key])  // or LinkTLS(accepting:opening:serverName:)
+///   var listener = ListenerOptions(address: …)
+///   listener.tls = tls.accepting               // the links listener
+///   links = LinkDesk(…, tls: tls)              // on every loop
 /// ```
 package struct LinkTLS: Sendable {
-    /// For the links' listener.
+    /// The context for the links listener.
     package var accepting: TLSContextStore
-    /// For connections that we open. Swapped at a reload; open links keep what they have.
+    /// The context for outgoing connections. It is replaced on reload; open links keep the old one.
     package var opening: TLSContextStore
-    /// What the certificate of every node bears; nil takes any that the authorities signed.
-    /// Not read where the nodes share a key.
+    /// The name that every node's certificate must contain. If nil, any certificate signed by a
+    /// trusted CA is accepted. Ignored if the nodes share a key.
     package var serverName: String?
 
-    /// By certificates: `accepting` asks for one (`ClientCertificates.required`) and `opening`
-    /// shows one, or strangers are let in.
+    /// Uses certificates. `accepting` must require a client certificate
+    /// (`ClientCertificates.required`) and `opening` must present one; otherwise anyone can
+    /// connect.
     package init(accepting: TLSContextStore, opening: TLSContextStore, serverName: String? = nil) {
         self.accepting = accepting
         self.opening = opening
         self.serverName = serverName
     }
 
-    /// By a key of 32 unpredictable bytes: who has it is a node of the cluster. Links are opened
-    /// with the first; the others are taken too, so that a key can be changed node by node.
+    /// Uses pre-shared keys of 32 unpredictable bytes. Any holder of a key counts as a node of the
+    /// cluster. Outgoing links use the first key. All keys are accepted, so that a key can be
+    /// rotated one node at a time.
     package init(clusterKeys: [[UInt8]]) throws(TLSError) {
         let keys = try Self.derive(clusterKeys)
         accepting = TLSContextStore(try TLSContext.sharing(keys, isServer: true))
         opening = TLSContextStore(try TLSContext.sharing(keys, isServer: false))
     }
 
-    /// The same key may serve other ends: each has a secret of its own, derived as by HKDF-Expand
-    /// (RFC 5869) with one block.
+    /// Derives an identity and a secret from each key with a single block of HKDF-Expand (RFC
+    /// 5869), because the cluster key is also used for other purposes.
     private static func derive(_ keys: [[UInt8]]) throws(TLSError) -> [TLSSharedKey] {
         var derived: [TLSSharedKey] = []
         for key in keys {

@@ -1,11 +1,12 @@
 import Base
 
-/// Whose turn it is among the members of a shared group.
+/// The round-robin state that selects the next member of a shared group.
 ///
-/// Where the group gets so much that each member has many messages within `runTime`, or within one
-/// turn of the loop if that takes longer, a member gets as many of them in a row: they travel
-/// together, and nobody waits long for its part. No run is longer than `runFree`, or a sixteenth of
-/// what each has had since the last pause, so that parts stay even.
+/// If the group is so busy that each member gets many messages within `runTime`, or within one turn
+/// of the loop if that is longer, a member gets that many messages in a row. The messages of such a
+/// run travel together, and no member waits long for its share. To keep the shares even, a run is
+/// limited to the larger of `runFree` and a sixteenth of what each member has received since the
+/// last pause.
 ///
 /// ```
 ///  few messages:   A B C A B C ...
@@ -13,32 +14,34 @@ import Base
 /// ```
 package struct GroupTurn: Equatable {
     static let runTime = Duration.milliseconds(40)
-    /// After such a pause nothing is known about what comes.
+    /// After a pause of this length, the measured message rate is discarded.
     static let pauseMin = Duration.milliseconds(200)
-    /// A run of two makes a busy group faster, and its next runs longer: many members would never
-    /// get fast enough for longer ones without it. Those above `runMax` cost no less.
+    /// A run of two speeds up a busy group, which in turn makes its next runs longer. Without such
+    /// short runs, a group with many members would never get fast enough for long ones. Runs above
+    /// `runMax` bring no further saving.
     static let runMin = 2
     static let runMax = 512
-    /// So many need not be earned: a thousand members took seconds to have sixteen each.
+    /// Runs up to this length need no history. Otherwise a group of a thousand members would need
+    /// seconds before each member has received sixteen messages.
     static let runFree = 8
 
-    /// The member that had the last message, counted from the group's first.
+    /// The index within the group of the member that got the last message.
     private var position = UInt32.max
-    /// Messages that it may still have before the next one's turn.
+    /// The number of messages left in that member's run.
     private var left: UInt32 = 0
-    /// The group's messages since `countedSince`, and those of the time before.
+    /// The number of the group's messages since `countedSince`, and in the previous interval.
     private var count: UInt32 = 0
     private var countBefore: UInt32 = 0
     private var countedSince = Instant.zero
-    /// All since the last pause.
+    /// The number of the group's messages since the last pause.
     private var total: UInt64 = 0
 
     package init() {}
 
-    /// The turn is that of the member behind `position`, which may be any number.
+    /// Starts with the member after `position`, which may be any number.
     init(behind position: UInt32) { self.position = position }
 
-    /// The member to ask first whether it takes a message.
+    /// Returns the index of the member to which a message is offered first.
     package mutating func first(of members: Int, now: Instant) -> Int {
         let time = now - countedSince
         if time >= Self.runTime {
@@ -53,8 +56,8 @@ package struct GroupTurn: Equatable {
         return Int(left > 0 ? position : position &+ 1) % members
     }
 
-    /// The member at `position` gets it. `mayRun`: it may have more in a row, since its room is
-    /// known here.
+    /// Records that the member at `position` gets the message. `mayRun` allows the member to get
+    /// further messages in a row, which requires that its free capacity is known on this worker.
     package mutating func give(to position: Int, of members: Int, mayRun: Bool) {
         if !mayRun {
             (self.position, left) = (UInt32(position), 1)
@@ -67,10 +70,11 @@ package struct GroupTurn: Equatable {
         count &+= 1
     }
 
-    /// How many more the member may have in a row.
+    /// The number of messages left in the current member's run.
     package var room: Int { Int(left) }
 
-    /// It got this many more: beyond its room, too, if they came together.
+    /// Records that the current member got this many more messages. The count may exceed `room` if
+    /// the messages arrived as one batch.
     package mutating func giveMore(_ messages: Int) {
         left -= min(left, UInt32(messages))
         count &+= UInt32(messages)

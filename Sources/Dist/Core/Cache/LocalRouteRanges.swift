@@ -1,20 +1,21 @@
 import Base
 import KV
 
-/// The machines of every range of a store's routes, where all of them are homed on one worker: it
-/// asks them by a call.
+/// The state machines of all ranges of a dist store, for the case that they all have the same home
+/// worker. That worker looks up routes with direct calls instead of queries.
 package final class LocalRouteRanges {
-    /// Area and bucket of each range's first key, in key order: what decides which range has an
-    /// exact filter, unless ranges were cut within a bucket.
+    /// The area and bucket of each range's first key, in key order. These determine which range
+    /// holds an exact filter, unless a range was split within a bucket.
     private let marks: [UInt32]
     private let starts: [[UInt8]]
-    /// Tell the machines from all others that were ever on this worker.
+    /// The numbers that distinguish these machines from all others that have ever run on this
+    /// worker.
     private let numbers: [UInt32]
     private let machines: [DistMachine]
     /// The first of the ranges that may hold filters with wildcards.
     private let firstWild: Int
 
-    /// `homes`: every range of the store, in key order and without a hole.
+    /// `homes` must contain every range of the store, in key order and without gaps.
     package init?(_ homes: [HomeRange]) {
         machines = homes.compactMap { $0.machine as? DistMachine }
         guard machines.count == homes.count, !homes.isEmpty else { return nil }
@@ -25,12 +26,13 @@ package final class LocalRouteRanges {
         firstWild = marks.lastIndex { $0 <= area } ?? 0
     }
 
-    /// The first three bytes of a key as a number that orders like them.
+    /// Returns the first three bytes of a key as a number with the same sort order.
     private static func mark(_ key: [UInt8]) -> UInt32 {
         (0..<3).reduce(0) { $0 << 8 | UInt32($1 < key.count ? key[$1] : 0) }
     }
 
-    /// The filters that match a topic; false if that is more than can be found in one call.
+    /// Appends the filters that match a topic to `found`. Returns false if the search exceeds the
+    /// limits of one call.
     func findFilters(
         _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer,
         into found: inout [MatchedFilter]
@@ -53,7 +55,7 @@ package final class LocalRouteRanges {
             tenant, topic, areas: areas, range: numbers[index], into: &found)
     }
 
-    /// The range of the filter that equals the topic.
+    /// Returns the index of the range that holds the exact filter equal to the topic.
     private func exactRange(
         _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer
     ) -> Int {
@@ -71,7 +73,7 @@ package final class LocalRouteRanges {
         return index
     }
 
-    /// Writes the receivers of filters that were just found. False if they are too many.
+    /// Writes the receivers of filters that were just found. Returns false if there are too many.
     func writeReceivers(of filters: [MatchedFilter], into writer: inout ByteWriter) -> Bool {
         for filter in filters {
             guard let index = numbers.firstIndex(of: filter.range),
@@ -82,21 +84,21 @@ package final class LocalRouteRanges {
     }
 }
 
-/// Answering at once, where the ranges are near.
+/// Resolves cache misses synchronously when all ranges are local to this worker.
 ///
 /// ```
-///  miss -> filters that match -> plan kept for them? -> that one
-///                                                 \---> receivers of these filters -> a new plan
+///   miss -> matching filters -> plan cached for them? -> use that plan
+///                                                  \---> read their receivers -> new plan
 /// ```
-/// What is answered so may be newer than the patches that have come: those that tell of what it
-/// shows already change nothing once the last of them has come.
+/// Such a plan may be newer than the patches received so far. Patches that the plan already
+/// reflects have no net effect once the last of them has been applied.
 extension RouteCache {
-    /// One in so many answered topics gets an entry: those that come often soon have one, and those
-    /// that come once displace few.
+    /// Only one in this many locally resolved topics gets a cache entry. A frequent topic soon gets
+    /// one, while topics that occur only once evict few entries.
     static var responsesPerEntry: UInt64 { 16 }
 
-    /// The plan of a topic that was a miss; the reference is the caller's. Nil if it has so many
-    /// filters or receivers that it must be asked for in pages.
+    /// Returns the plan for a topic that missed the cache. The caller owns the returned reference.
+    /// Returns nil if the topic has so many filters or receivers that it must be queried in pages.
     package mutating func respond(
         tenant: UInt32, tenantName: [UInt8], topic: UnsafeRawBufferPointer,
         from ranges: LocalRouteRanges
@@ -117,7 +119,8 @@ extension RouteCache {
         return plan
     }
 
-    /// The plan of the filters in `matched`; valid until the next call, unless retained.
+    /// Returns the plan for the filters in `matched`. It is valid until the next call, unless
+    /// retained.
     private mutating func sharedPlan(_ ranges: LocalRouteRanges) -> RoutePlan? {
         if let known = matched.withUnsafeBytes({ shared.find($0) }) { return known }
         responseWriter.removeAll()

@@ -1,9 +1,10 @@
 import Base
 import KV
 
-/// A plan in the making: answers of several ranges merged, patches applied, then laid out.
+/// A mutable plan under construction. Responses from several ranges are merged into the draft,
+/// patches are applied, and the result is laid out as a `RoutePlan`.
 ///
-/// Lives as long as a question, or as it takes to patch a small plan.
+/// A draft exists for the duration of a query, or while a small plan is being patched.
 package struct PlanDraft {
     /// A filter of one worker's table.
     package struct Transient: Hashable {
@@ -11,7 +12,7 @@ package struct PlanDraft {
         package var token: UInt64
     }
 
-    /// A stored session; `filterID` is 0 for a member of a group.
+    /// A persistent session. `filterID` is 0 for a member of a group.
     package struct Stored: Equatable {
         package var clientID: [UInt8]
         package var filterID: UInt64
@@ -26,7 +27,7 @@ package struct PlanDraft {
         package var filter: [UInt8]
         package var transients: [Transient] = []
         package var stored: [Stored] = []
-        /// As it was in the plan that this draft was made from.
+        /// The round-robin state of the plan that this draft was made from.
         var turn = GroupTurn()
     }
 
@@ -36,9 +37,9 @@ package struct PlanDraft {
 
     package init() {}
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// Adds one page of one range's answer. False if the bytes are damaged.
+    /// Adds one page of one range's response. Returns false if the bytes are malformed.
     package mutating func merge(_ bytes: RawSpan, _ part: ByteRange) -> Bool {
         var reader = ByteReader(offset: Int(part.offset), end: part.end)
         var filterID: UInt64 = 0
@@ -98,8 +99,8 @@ package struct PlanDraft {
         return groups.count - 1
     }
 
-    /// Turns of groups that are new begin at any member: each of many topics may have only one
-    /// message.
+    /// Starts the round-robin of each new group at an arbitrary member. Otherwise many topics with
+    /// one message each would all go to the first member.
     mutating func spreadTurns(_ position: UInt64) {
         for index in groups.indices where groups[index].turn == GroupTurn() {
             groups[index].turn = GroupTurn(behind: UInt32(truncatingIfNeeded: position))
@@ -108,8 +109,8 @@ package struct PlanDraft {
 
     // MARK: Patches
 
-    /// Applies patches in their order. Those of stored sessions, which come by the thousand, cost
-    /// one pass over all receivers.
+    /// Applies patches in order. Patches for persistent sessions can arrive by the thousand, so
+    /// they are applied together in one pass over all receivers.
     mutating func apply(_ patches: [CachedPatch]) {
         struct Key: Hashable {
             let clientID: [UInt8]
@@ -123,7 +124,7 @@ package struct PlanDraft {
                 if item.action == .fence { return }
                 let new = Stored(item, BucketHash.hash(item.filter))
                 let key = Key(clientID: new.clientID, filterID: new.filterID)
-                // As if it were behind all others.
+                // A later patch for the same route replaces the earlier one and moves to the end.
                 if let known = addresses.updateValue(changed.count, forKey: key) {
                     changed[known] = nil
                 }
@@ -185,10 +186,10 @@ package struct PlanDraft {
     }
 }
 
-// MARK: - Laying out
+// MARK: - Layout
 
 extension PlanDraft {
-    /// The draft of a plan, to be patched.
+    /// Creates a draft from an existing plan so that it can be patched.
     package init(_ plan: RoutePlan, own: WorkerAddress) {
         transients = plan.ownTokens.map { Transient(address: own, token: $0) }
         for address in plan.addresses {
@@ -212,7 +213,7 @@ extension PlanDraft {
         }
     }
 
-    /// The plan as one block, with one reference that is the caller's.
+    /// Lays out the plan as one memory block. The caller owns its single reference.
     func plan(own: WorkerAddress) -> RoutePlan {
         var strings = ByteWriter(capacity: 256)
         let ownTokens = transients.filter { $0.address == own }.map(\.token)
@@ -258,8 +259,9 @@ extension PlanDraft {
         return RoutePlan(base: base)
     }
 
-    /// A session's filters stand together: it gets one copy, whatever their number. One filter
-    /// names each session once, and may have a million of them: too many to sort in one turn.
+    /// The persistent receivers, with each session's filters adjacent so that the session gets one
+    /// copy however many filters match. Sorting is skipped if there is only one filter: it lists
+    /// each session once, and may have a million sessions, which is too many to sort in one turn.
     private var storedTogether: [Stored] {
         guard let first = stored.first,
             stored.contains(where: { $0.filterID != first.filterID })

@@ -2,16 +2,17 @@ import Base
 import KV
 import MQTT
 
-/// A patch of a filter with wildcards, kept for topics that have not been compared with it.
+/// A route patch that is kept for cached topics or open queries that have not been checked against
+/// it yet.
 struct CachedPatch {
     var range: RangeID
     var number: UInt64
     var tenant: UInt32
-    /// The item as it came.
+    /// The encoded item, as received.
     var item: [UInt8]
 }
 
-/// How far one range's patches are in force here.
+/// How far this worker has applied one range's patches.
 struct PatchProgress {
     var stamp: DistRangeStamp
     var home: WorkerAddress
@@ -19,10 +20,11 @@ struct PatchProgress {
     var isTold: Bool
 }
 
-/// The names of the tenants that were ever asked about, by this worker's numbers.
+/// Maps the name of every tenant that this worker has ever queried to the worker's number for that
+/// tenant.
 ///
-/// Patches name tenants by bytes. A tenant that nobody asked about has no entries here. Grows with
-/// the tenants that publish on this worker.
+/// Patches identify tenants by name. A tenant that was never queried has no cache entries. The map
+/// grows with the number of tenants that publish on this worker.
 struct CachedTenants {
     private var numbers: [[UInt8]: UInt32] = [:]
     private var last: (name: [UInt8], number: UInt32)?
@@ -43,8 +45,8 @@ struct CachedTenants {
 }
 
 extension RouteCache {
-    /// Puts a `routePatch` message from a machine of this node in force. `from` is told by
-    /// `tellProgress`, at the end of the turn.
+    /// Applies a `routePatch` message from a state machine on this node. `tellProgress`
+    /// acknowledges it to the sender at the end of the turn.
     package mutating func applyPatch(_ body: RawSpan, from home: WorkerAddress) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
@@ -62,20 +64,21 @@ extension RouteCache {
             }
             metrics.patches += count
         } catch {
-            // What cannot be read may have been anything.
+            // An unreadable patch could have changed any route.
             metrics.unreadableMessages += 1
             forgetEverything()
         }
     }
 
-    /// Tells each range how far its patches are in force: `routePatchApplied`, one per range.
+    /// Acknowledges the applied patches, with one `routePatchApplied` message per range.
     package mutating func tellProgress(_ sendBuffer: SendBuffer) {
         let noKey: [UInt8] = []
         for index in progress.indices where !progress[index].isTold {
             progress[index].isTold = true
             let known = progress[index]
             sendBuffer.send(.routePatchApplied, to: known.home) { writer in
-                // No key: if the range is gone, nobody waits for its patches.
+                // No routing key is needed: if the range no longer exists, nothing waits for its
+                // patches.
                 MachineMessage.encodeHead(
                     range: known.stamp.range, boundaryVersion: known.stamp.boundaryVersion,
                     key: noKey.span.bytes, into: &writer)
@@ -85,16 +88,18 @@ extension RouteCache {
         }
     }
 
-    /// Notes how far a range is. A gap means that something is not known: all is asked anew.
+    /// Records a range's patch progress. A gap in the patch numbers means that changes were missed,
+    /// so the whole cache is invalidated.
     private mutating func note(
         _ stamp: DistRangeStamp, _ home: WorkerAddress, first: UInt64, count: UInt64
     ) {
         let next = PatchProgress(
             stamp: stamp, home: home, number: first + count - 1, isTold: false)
         guard let index = progress.firstIndex(where: { $0.stamp.range == stamp.range }) else {
-            // The half of a cut range goes on counting, and begins without items: what it counted
-            // before came under the whole's name, on this same way. An open question may have
-            // patches of a filter under both names, and could not tell which an answer shows.
+            // The right half of a split continues the original range's numbering and starts with an
+            // empty patch. The earlier patches arrived over the same channel under the original
+            // range's ID. An open query may hold patches of one filter under both IDs and could not
+            // tell which of them a response includes, so all queries restart.
             if first != 1 { queries.beginAllAgain() }
             if first != 1, count > 0 { forgetEverything() }
             progress.append(next)
@@ -123,7 +128,7 @@ extension RouteCache {
             wildcardSequence += 1
             let position = Int(wildcardSequence % Self.ringSize)
             if ring.count <= position {
-                // The ring fills from its second place on, since numbers begin with 1.
+                // The ring fills from index 1, because sequence numbers start at 1.
                 while ring.count <= position { ring.append(patch) }
             } else {
                 ring[position] = patch
@@ -145,8 +150,8 @@ extension RouteCache {
         }
     }
 
-    /// Compares a ready entry with the wildcard patches that came since it was last checked, and
-    /// applies those that match its topic. False if it must be dropped instead.
+    /// Checks a ready entry against the wildcard patches that arrived since its last check, and
+    /// applies those that match its topic. Returns false if the entry must be dropped instead.
     mutating func catchUp(_ entry: UInt32) -> Bool {
         let since = checked(entry)
         if since == wildcardSequence { return true }
@@ -164,7 +169,7 @@ extension RouteCache {
         return true
     }
 
-    /// The patches behind number `since` whose filter matches a topic, oldest first.
+    /// Returns the patches after number `since` whose filter matches a topic, oldest first.
     func patches(
         since: UInt64, tenant: UInt32, topic: UnsafeRawBufferPointer
     ) -> [CachedPatch] {
@@ -189,7 +194,8 @@ extension RouteCache {
         metrics.patchedPlans += 1
     }
 
-    /// What is known may have changed without a patch.
+    /// Drops all plans and restarts all open queries. Call this when routes may have changed
+    /// without a patch.
     package mutating func forgetEverything() {
         dropPlans()
         queries.beginAllAgain()
@@ -197,8 +203,8 @@ extension RouteCache {
 }
 
 extension CachedPatch {
-    /// Calls `body` with the item, in place; nil if it cannot be read, which it could be when it
-    /// came.
+    /// Calls `body` with the item, decoded in place. Returns nil if decoding fails, which is not
+    /// expected because the item was decoded when it arrived.
     func withItem<R>(_ body: (RouteItem) -> R) -> R? {
         item.withUnsafeBytes { base -> R? in
             let span = RawSpan(_unsafeBytes: base)

@@ -2,11 +2,12 @@ import Base
 import KV
 import MQTT
 
-/// One open question of a route cache: what has come of its answer so far.
+/// One open query of a route cache, with the part of its response that has arrived so far.
 struct OpenQuery {
-    /// What one of the ranges that were asked has answered.
+    /// The response state for one of the queried ranges.
     struct Part {
-        /// Range and patch number of the first page: patches up to it are in the answer.
+        /// The range and patch number of the first page. The response includes all patches up to
+        /// that number.
         var answered: (stamp: DistRangeStamp, number: UInt64)?
         var cursor: [UInt8] = []
         var isDone = false
@@ -18,18 +19,20 @@ struct OpenQuery {
     var topic: [UInt8]
     var parts: [Part]
     var draft = PlanDraft()
-    /// Number of the last wildcard patch before the question began; nil if the question notes
-    /// those that match its topic itself.
+    /// The number of the last wildcard patch before the query started. Nil if the query itself
+    /// collects the wildcard patches that match its topic.
     var wildcardStart: UInt64?
-    /// Patches of the exact filter equal to the topic, and wildcard patches that it has noted.
+    /// The patches of the exact filter equal to the topic, and the wildcard patches that the query
+    /// has collected.
     var patches: [CachedPatch] = []
     var mustBeginAgain = false
     var pages = 0
-    /// Times that it has begun again.
+    /// The number of times that the query has restarted.
     var restarts = 0
 
-    /// As many patches as there are stored receivers are always kept: to apply them costs one pass,
-    /// to begin again costs every page.
+    /// Buffers a patch, or marks the query for a restart if the buffer is full. The buffer may
+    /// always hold as many patches as there are persistent receivers, because applying them costs
+    /// one pass whereas a restart fetches every page again.
     mutating func keep(_ patch: CachedPatch, max: Int) {
         if patches.count < max || patches.count < draft.stored.count {
             patches.append(patch)
@@ -39,13 +42,13 @@ struct OpenQuery {
     }
 }
 
-/// Open questions in slots with generations, so that an answer that comes too late finds nothing.
+/// Stores open queries in slots with generation numbers, so that a late response matches no query.
 struct QueryTable {
     private var slots: [OpenQuery?] = []
     private var free: [Int] = []
     private var generation: UInt32 = 0
     private(set) var count = 0
-    /// Slots of the questions that note wildcard patches themselves.
+    /// The slots of the queries that collect their own wildcard patches.
     private var noting: [Int] = []
 
     mutating func insert(_ make: (_ generation: UInt32) -> OpenQuery) -> QueryID {
@@ -92,8 +95,8 @@ struct QueryTable {
         _ = change(id) { $0.keep(patch, max: max) }
     }
 
-    /// Makes a question one of at most `max` that note wildcard patches themselves; false if there
-    /// are as many.
+    /// Makes a query collect its own wildcard patches. Returns false if `max` other queries already
+    /// do.
     mutating func beginNoting(_ id: QueryID, max: Int) -> Bool {
         guard let slot = slot(id) else { return false }
         if noting.contains(slot) { return true }
@@ -102,7 +105,7 @@ struct QueryTable {
         return true
     }
 
-    /// Gives a wildcard patch to those of them whose topic its filter matches.
+    /// Adds a wildcard patch to each collecting query whose topic matches the patch's filter.
     mutating func note(_ patch: CachedPatch, _ filter: UnsafeRawBufferPointer, max: Int) {
         for slot in noting where slots[slot]?.tenant == patch.tenant {
             let isMatch = slots[slot]?.topic.withUnsafeBytes {
@@ -119,35 +122,36 @@ struct QueryTable {
     }
 }
 
-/// What an answer came to.
+/// The state of a query after a response has been processed.
 package enum QueryProgress: Equatable, Sendable {
-    /// Other parts are still to be answered.
+    /// Other parts have not responded yet.
     case waiting
-    /// This part goes on: ask the same bounds again with `writeTopic`.
+    /// This part has more pages. Query the same bounds again with `writeTopic`.
     case more
-    /// What was answered so far is void: `restartQuery`, then ask every part anew.
+    /// The responses so far are invalid. Call `restartQuery`, then query every part again.
     case beginAgain
-    /// The plan is in the cache: what waited may go.
+    /// The plan is in the cache, and the waiting publishes can proceed.
     case done
-    /// The answer cannot be understood, or has too many pages: `failQuery`.
+    /// The response is malformed or has too many pages. Call `failQuery`.
     case failed
-    /// No such question: it was answered or given up before.
+    /// The query does not exist: it has already completed or failed.
     case unknown
 }
 
-/// Asking: the cache keeps the question, the caller carries it to the ranges and back.
+/// Route queries. The cache keeps the state of a query, and the caller sends it to the ranges and
+/// passes their responses back.
 ///
 /// ```
-///  lookup -> miss      beginQuestion(parts) ; for each part: writeTopic -> range
-///  lookup -> pending   wait
-///  answer of a part -> receiveAnswer -> waiting | more | beginAgain | done | failed
+///   lookup -> miss      beginQuestion(parts) ; for each part: writeTopic -> range
+///   lookup -> pending   wait
+///   response of a part -> receiveAnswer -> waiting | more | beginAgain | done | failed
 /// ```
 extension RouteCache {
-    /// Half of the questions that may be open are.
+    /// Whether more than half of the allowed number of queries are open.
     package var isAskingMuch: Bool { queries.count > limits.openQueriesMax / 2 }
 
-    /// Opens a question about a topic that was a miss. `parts` is the number of ranges (or bounds)
-    /// to be asked. Nil if too many questions are open.
+    /// Opens a query for a topic that missed the cache. `parts` is the number of ranges (or key
+    /// bounds) to query. Returns nil if too many queries are open.
     package mutating func beginQuery(
         tenant: UInt32, tenantName: [UInt8], topic: UnsafeRawBufferPointer, parts: Int
     ) -> QueryID? {
@@ -166,13 +170,13 @@ extension RouteCache {
         return id
     }
 
-    /// Writes the question's topic for one part, with the cursor where that part goes on. Several
-    /// parts may go to one range, if their areas differ.
+    /// Writes the query's topic for one part, with the cursor at which that part continues. Several
+    /// parts may go to the same range if their areas differ.
     package mutating func writeTopic(
         _ id: QueryID, part: Int, areas: MatchAreas, into writer: inout ByteWriter
     ) {
         guard let query = queries[id], part < query.parts.count else { return }
-        // One at a time: such an answer may be long.
+        // Only one query at a time may request a single page, because such a response can be large.
         let isWhole =
             query.restarts >= limits.queryRestartsMax
             && (wholeQuery == id || wholeQuery.flatMap { queries[$0] } == nil)
@@ -184,12 +188,12 @@ extension RouteCache {
         }
     }
 
-    /// The topic of an open question: where its ranges are found from.
+    /// Returns the tenant and topic of an open query, which determine the ranges to query.
     package func topic(of id: QueryID) -> (tenantName: [UInt8], topic: [UInt8])? {
         queries[id].map { ($0.tenantName, $0.topic) }
     }
 
-    /// Takes one page for one part.
+    /// Processes one page of the response for one part.
     package mutating func receiveResponse(
         _ id: QueryID, part: Int, stamp: DistRangeStamp, patchNumber: UInt64,
         topic: TopicResponse, bytes: RawSpan
@@ -205,7 +209,8 @@ extension RouteCache {
                 return .beginAgain
             }
             if let before = query.parts[part].answered {
-                // A range that was cut since has the rest of its filters elsewhere.
+                // If the range has split since the first page, some of its filters are now in
+                // another range.
                 if before.stamp != stamp { return .beginAgain }
             } else {
                 query.parts[part].answered = (stamp, patchNumber)
@@ -223,10 +228,10 @@ extension RouteCache {
         return progress == .done ? finish(id) : progress
     }
 
-    /// Begins an open question again, perhaps with another number of parts.
+    /// Restarts an open query, possibly with a different number of parts.
     ///
-    /// From now on it notes the wildcard patches that match its topic: however many others come
-    /// between its pages, it ends.
+    /// From now on the query collects the wildcard patches that match its topic, so it completes
+    /// however many other patches arrive between its pages.
     package mutating func restartQuery(_ id: QueryID, parts: Int) {
         let isNoting = queries.beginNoting(id, max: limits.notingQueriesMax)
         let start: UInt64? = isNoting ? nil : wildcardSequence
@@ -241,14 +246,14 @@ extension RouteCache {
         metrics.queriesAgain += 1
     }
 
-    /// Gives a question up; the topic is a miss again.
+    /// Abandons a query. The next lookup of its topic is a miss.
     package mutating func failQuery(_ id: QueryID) {
         guard let query = queries.remove(id) else { return }
         let entry = query.topic.withUnsafeBytes { find(query.tenant, $0) }
         if entry != 0 { drop(entry) }
     }
 
-    /// Applies what was patched meanwhile and puts the plan into the entry.
+    /// Applies the patches that arrived during the query and stores the plan in the topic's entry.
     private mutating func finish(_ id: QueryID) -> QueryProgress {
         guard let query = queries[id] else { return .unknown }
         let entry = query.topic.withUnsafeBytes { find(query.tenant, $0) }
@@ -262,7 +267,7 @@ extension RouteCache {
         return .done
     }
 
-    /// Gives an entry a plan of its own.
+    /// Gives an entry a plan that is not shared with other entries.
     mutating func setPlan(_ entry: UInt32, _ draft: inout PlanDraft) {
         draft.spreadTurns(hasher.hash(topic(entry), salt: changes))
         setPlan(entry, draft.plan(own: own))
@@ -270,13 +275,14 @@ extension RouteCache {
 }
 
 extension OpenQuery {
-    /// Whether the ring has forgotten wildcard patches that came since the question began.
+    /// Whether wildcard patches that arrived since the query started have been overwritten in the
+    /// ring.
     fileprivate func hasMissed(_ newest: UInt64) -> Bool {
         guard let wildcardStart else { return false }
         return newest - wildcardStart > RouteCache.ringSize
     }
 
-    /// Whether every answer of the patch's range already shows it.
+    /// Whether every response from the patch's range already includes the patch.
     fileprivate func contains(_ patch: CachedPatch) -> Bool {
         var isShown = false
         for case let answered? in parts.map(\.answered) where answered.stamp.range == patch.range {

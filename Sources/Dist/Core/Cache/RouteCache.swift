@@ -3,65 +3,73 @@ import KV
 
 /// The limits of a worker's route cache.
 package struct RouteCacheLimits: Sendable {
-    /// Topics in the cache, those with nobody to receive them included.
+    /// The maximum number of cached topics, including topics without receivers.
     package var entriesMax = 262_144
-    /// Bytes of entries and plans; beyond it, topics that were not used lately go.
+    /// The maximum bytes of entries and plans. Above it, topics that were not used recently are
+    /// evicted.
     package var bytesMax = 64 << 20
-    /// Bytes of plans that are kept for topics which match the same filters; part of `bytesMax`.
+    /// The maximum bytes of plans that are shared by topics matching the same filters. Counts
+    /// towards `bytesMax`.
     package var sharedPlanBytesMax = 16 << 20
-    /// Questions that may be open at once; a further topic is refused (`beginQuery`: nil).
+    /// The maximum number of open queries. At the limit, `beginQuery` returns nil.
     package var openQueriesMax = 8_192
-    /// A larger plan is dropped when a route of its topic changes; a smaller one is patched.
+    /// When a topic's routes change, a plan up to this size in bytes is patched and a larger plan
+    /// is dropped.
     package var patchedPlanBytesMax = 4 << 10
-    /// Patches kept with one open question, unless its answer has more stored receivers so far;
-    /// beyond it, it begins again.
+    /// The maximum number of patches buffered for one open query, or the number of persistent
+    /// receivers in its response so far if that is greater. A query that exceeds the limit
+    /// restarts.
     package var queryPatchesMax = 4096
-    /// Questions that note wildcard patches themselves; every such patch of their tenant is
-    /// compared with each.
+    /// The maximum number of queries that collect their own wildcard patches. Each of these queries
+    /// is compared with every wildcard patch of its tenant.
     package var notingQueriesMax = 128
-    /// Pages of one question; beyond it, the question fails.
+    /// The maximum number of pages of one query. A query that exceeds it fails.
     package var queryPagesMax = 65_536
-    /// Times that a question begins again before it asks for each part in one page: no change of
-    /// the routes comes between the pages then.
+    /// After this many restarts, a query requests each part as a single page, so that no route
+    /// change can occur between pages.
     package var queryRestartsMax = 8
 
     package init() {}
 }
 
-/// What the cache says about a topic.
+/// The result of looking up a topic in the cache.
 @usableFromInline
 package enum RouteLookup {
-    /// Valid while `changes` stays as it is, unless retained.
+    /// The plan is valid until `changes` increases, unless it is retained.
     case hit(RoutePlan)
-    /// The question is open: publishes on this topic wait behind it.
+    /// A query for the topic is in flight. Publishes on this topic wait for it.
     case pending(QueryID)
-    /// Nothing is known: ask.
+    /// The topic is not cached and must be queried.
     case miss
 }
 
-/// Names an open question of a route cache.
+/// Identifies an open query of a route cache.
 @usableFromInline
 package struct QueryID: Hashable, Sendable {
     @usableFromInline package var rawValue: UInt64
     @inlinable
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// A small number that no other open question has.
+    /// A small number that is unique among the open queries.
     @inlinable package var slot: Int { Int(rawValue & 0xFFFF_FFFF) }
 }
 
-/// Topics to plans, for one worker: a hit costs one look-up and no reference count.
+/// One worker's cache from topics to route plans. A hit costs one hash lookup and no reference
+/// counting.
 ///
 /// ```
-///  entry:  plan u64 (or question id) | checked through u64 | tenant u32 | count u16 | state u8 |
-///          used u8 | topic
+///   entry:  plan u64 (or query id) | checked through u64 | tenant u32 | count u16 |
+///           state u8 | used u8 | topic
 /// ```
-/// Owned by its worker's loop. A patch of an exact filter finds its topic's entry by hash. A patch
-/// of a filter with wildcards goes into a ring of the last 256 and is compared with a topic only
-/// when that topic is looked up next: an entry remembers through which patch it was checked, so a
-/// SUBSCRIBE costs the same however many topics are cached. A question that more of them overtake
-/// begins again and notes those that match its topic. Bounded by `RouteCacheLimits`; the clock hand
-/// drops what was not used since it came by last.
+/// The cache is owned by its worker's loop and bounded by `RouteCacheLimits`. It uses CLOCK
+/// eviction: the hand drops entries that were not used since it last passed them.
+///
+/// A patch of an exact filter finds its topic's entry by hash. A patch of a wildcard filter goes
+/// into a ring of the last 256 such patches and is compared with a topic only when that topic is
+/// next looked up. Each entry records the last patch that it was checked against, so the cost of a
+/// SUBSCRIBE does not depend on the number of cached topics. If more wildcard patches arrive during
+/// a query than the ring holds, the query restarts and then collects the patches that match its
+/// topic itself.
 @usableFromInline
 package struct RouteCache: ~Copyable {
     @usableFromInline
@@ -78,7 +86,8 @@ package struct RouteCache: ~Copyable {
         @usableFromInline static var pending: UInt8 { 1 }
     }
 
-    /// Wildcard patches that can be made up for; a topic that missed more is asked for anew.
+    /// The number of wildcard patches that are kept for catching up. A topic that has missed more
+    /// is queried again.
     static var ringSize: UInt64 { 256 }
 
     package let own: WorkerAddress
@@ -86,31 +95,33 @@ package struct RouteCache: ~Copyable {
     @usableFromInline let hasher: TableHash
     @usableFromInline var arena = BlockArena()
     @usableFromInline var index = HandleTable()
-    /// Wildcard patches seen so far: the number of the newest.
+    /// The number of wildcard patches seen so far, which is also the sequence number of the newest.
     @usableFromInline var wildcardSequence: UInt64 = 0 { didSet { changes &+= 1 } }
-    /// Rises whenever a plan that was handed out may no longer be valid.
+    /// Incremented whenever a previously returned plan may have become invalid.
     @usableFromInline
     package private(set) var changes: UInt64 = 0
     var ring: [CachedPatch] = []
-    /// Where the clock hand stands in `index`.
+    /// The position of the CLOCK hand in `index`.
     var hand = 0
     /// Bytes of all plans that the cache keeps, each counted once.
     var planBytes = 0
-    /// Plans of filters, and what it takes to answer from machines of the same worker.
+    /// The plans cached by filter set, and scratch state for resolving topics from local state
+    /// machines.
     var shared: SharedPlans
     var matched: [MatchedFilter] = []
     var responseWriter = ByteWriter(capacity: 256)
     var queries = QueryTable()
-    /// The question that is answered in one page, if there is one.
+    /// The query that currently requests single-page responses, if any.
     var wholeQuery: QueryID?
     var tenants = CachedTenants()
-    /// False while other nodes answer: patches of replicas here say nothing about their answers.
+    /// False while queries are served by other nodes, because patches from local replicas say
+    /// nothing about those responses.
     package var heedsPatches = true
-    /// How far each range's patches were applied, to be told to it.
+    /// How far each range's patches have been applied, for acknowledging them to the range.
     var progress: [PatchProgress] = []
     package internal(set) var metrics = RouteCacheMetrics()
 
-    /// `own`: the worker's place. `seed`: from the system, or the simulator.
+    /// `own` is this worker's address. `seed` is provided by the system or the simulator.
     package init(own: WorkerAddress, seed: UInt64, limits: RouteCacheLimits = RouteCacheLimits()) {
         self.own = own
         self.limits = limits
@@ -131,9 +142,9 @@ package struct RouteCache: ~Copyable {
         arena.liveBytes + index.byteCount + planBytes + shared.byteCount
     }
 
-    // MARK: Looking up
+    // MARK: Lookup
 
-    /// What is known about a topic. `tenant` is this worker's number for it.
+    /// Looks up a topic. `tenant` is this worker's number for the tenant.
     @inlinable
     package mutating func lookup(
         tenant: UInt32, topic: UnsafeRawBufferPointer
@@ -187,7 +198,8 @@ package struct RouteCache: ~Copyable {
         return RoutePlan(base: UnsafeMutableRawPointer(bitPattern: address).unsafelyUnwrapped)
     }
 
-    /// The entry is being asked for, or has not been compared with the newest patches.
+    /// The slow path, for an entry whose query is in flight or that has not been checked against
+    /// the newest patches.
     @usableFromInline
     mutating func lookupSlowly(_ entry: UInt32) -> RouteLookup {
         if state(entry) == Entry.pending { return .pending(QueryID(value(entry))) }
@@ -227,7 +239,7 @@ package struct RouteCache: ~Copyable {
         return UnsafeRawBufferPointer(start: arena[entry] + Entry.topic, count: Int(count))
     }
 
-    /// Adds a topic with a plan, whose reference passes to the entry.
+    /// Adds a topic with its plan. The entry takes over the caller's reference to the plan.
     mutating func insert(
         _ tenant: UInt32, _ topic: UnsafeRawBufferPointer, _ plan: RoutePlan
     ) {
@@ -258,7 +270,8 @@ package struct RouteCache: ~Copyable {
         UInt32(truncatingIfNeeded: hasher.hash(topic, salt: UInt64(tenant)))
     }
 
-    /// Gives a ready or pending entry a new plan, whose reference passes to the entry.
+    /// Gives a ready or pending entry a new plan. The entry takes over the caller's reference to
+    /// the plan.
     mutating func setPlan(_ entry: UInt32, _ plan: RoutePlan) {
         changes &+= 1
         if state(entry) == Entry.ready { releasePlan(entry) }
@@ -270,7 +283,8 @@ package struct RouteCache: ~Copyable {
 
     private mutating func releasePlan(_ entry: UInt32) { letGo(plan(entry)) }
 
-    /// Counts a plan for one more entry, whose reference it is.
+    /// Records that the cache holds one more reference to a plan. The plan's bytes are counted only
+    /// once.
     mutating func keep(_ plan: RoutePlan) {
         if plan.header.pointee.keepers == 0 { planBytes += plan.byteCount }
         plan.header.pointee.keepers += 1
@@ -296,7 +310,7 @@ package struct RouteCache: ~Copyable {
         if entry != 0, state(entry) == Entry.ready { drop(entry) }
     }
 
-    /// Drops every plan; open questions stay open.
+    /// Drops every plan. Open queries are not affected.
     mutating func dropPlans() {
         var ready: [UInt32] = []
         for position in 0..<index.slotCount {
@@ -307,8 +321,8 @@ package struct RouteCache: ~Copyable {
         metrics.clears += 1
     }
 
-    /// Lets the clock hand go on until there is room. Pending entries stay; their number has a
-    /// limit of its own.
+    /// Advances the CLOCK hand and evicts entries until there is room. Pending entries are never
+    /// evicted, and their number is limited separately.
     private mutating func makeRoom() {
         var stepsLeft = 2 * index.slotCount
         while index.count >= limits.entriesMax || byteCount >= limits.bytesMax, stepsLeft > 0 {
@@ -328,19 +342,19 @@ package struct RouteCache: ~Copyable {
     }
 }
 
-/// Counts what a route cache has done; read by the metrics page.
+/// The counters of a route cache, exported on the metrics page.
 package struct RouteCacheMetrics: Equatable, Sendable {
     package var queries: UInt64 = 0
-    /// Topics that machines of the same worker were called for.
+    /// The number of topics resolved by direct calls to state machines on the same worker.
     package var responses: UInt64 = 0
-    /// Questions that had to begin again.
+    /// The number of query restarts.
     package var queriesAgain: UInt64 = 0
     package var evictions: UInt64 = 0
-    /// Plans that a patch changed, and that it dropped.
+    /// The number of plans that patches have updated, and that they have dropped.
     package var patchedPlans: UInt64 = 0
     package var droppedPlans: UInt64 = 0
     package var patches: UInt64 = 0
-    /// Times that every plan was dropped: a fence, or a gap in a range's patches.
+    /// How often all plans were dropped because of a fence or a gap in a range's patches.
     package var clears: UInt64 = 0
     package var unreadableMessages: UInt64 = 0
 }

@@ -1,20 +1,22 @@
 import Base
 
-/// Who receives a topic, grouped by place: what a publish looks at.
+/// The receivers of a topic, grouped by worker. A publish is delivered according to its topic's
+/// plan.
 ///
 /// ```
-///  block:  header | own tokens | places | other tokens | stored | groups | members | strings
+///   block:  header | own tokens | places | other tokens | stored | groups | members | strings
 /// ```
-/// One block of plain memory, immutable but for the groups' turns. Counted references, not
-/// atomic: a plan never leaves its worker. Who keeps it beyond the call that gave it (a fan-out in
-/// slices) retains and releases it.
+/// A plan is one block of raw memory. It is immutable except for the groups' round-robin state. Its
+/// reference count is not atomic, because a plan never leaves its worker. Code that keeps a plan
+/// after the call that returned it, such as an incremental fan-out, must retain and release it.
 @usableFromInline
 package struct RoutePlan {
-    /// Sizes of the parts, in elements.
+    /// The sizes of the plan's sections, in elements.
     @usableFromInline
     struct Header {
         @usableFromInline var references: Int32 = 1
-        /// How many of them are the route cache's, which counts its bytes once.
+        /// How many of the references belong to the route cache, which counts the plan's bytes only
+        /// once.
         var keepers: UInt32 = 0
         var byteCount: UInt32 = 0
         @usableFromInline var ownCount: UInt32 = 0
@@ -35,7 +37,7 @@ package struct RoutePlan {
 
     @usableFromInline static var headerBytes: Int { 64 }
 
-    /// Identity of the block.
+    /// The address of the block, which also identifies the plan.
     @usableFromInline package let base: UnsafeMutableRawPointer
 
     @inlinable
@@ -56,7 +58,7 @@ package struct RoutePlan {
         part(UInt32(Self.headerBytes), header.pointee.ownCount, as: UInt64.self)
     }
 
-    /// Every other place with transient receivers; each names a run of `otherTokens`.
+    /// The other workers that have transient receivers. Each refers to a span of `otherTokens`.
     @inlinable
     package var addresses: UnsafeBufferPointer<PlanDestination> {
         part(header.pointee.addressesOffset, header.pointee.addressCount, as: PlanDestination.self)
@@ -67,7 +69,8 @@ package struct RoutePlan {
         part(header.pointee.othersOffset, header.pointee.otherCount, as: UInt64.self)
     }
 
-    /// Stored sessions, once for each filter that matches; those of one session stand together.
+    /// The persistent sessions, with one element per matching filter. The elements of one session
+    /// are adjacent.
     @inlinable
     package var stored: UnsafeBufferPointer<PlanStored> {
         part(header.pointee.storedOffset, header.pointee.storedCount, as: PlanStored.self)
@@ -94,14 +97,15 @@ package struct RoutePlan {
             count: Int(range.count))
     }
 
-    /// Nobody receives the topic.
+    /// Whether the topic has no receivers.
     @inlinable
     package var isEmpty: Bool {
         header.pointee.ownCount == 0 && header.pointee.otherCount == 0
             && header.pointee.storedCount == 0 && header.pointee.groupCount == 0
     }
 
-    /// All receivers are live sessions by themselves, those of this worker by one filter.
+    /// Whether all receivers are transient sessions outside shared groups, and at most one filter
+    /// of this worker matches.
     @inlinable
     package var isPlain: Bool {
         header.pointee.ownCount <= 1
@@ -109,8 +113,8 @@ package struct RoutePlan {
             && header.pointee.storedCount == 0 && header.pointee.groupCount == 0
     }
 
-    /// All receivers are the members of one group, which take turns and are live sessions of this
-    /// worker.
+    /// Whether all receivers are members of a single round-robin group and are transient sessions
+    /// on this worker.
     package var isOneGroupHere: Bool {
         guard header.pointee.groupCount == 1, header.pointee.ownCount == 0,
             header.pointee.otherCount == 0, header.pointee.storedCount == 0
@@ -131,8 +135,9 @@ package struct RoutePlan {
         if header.pointee.references == 0 { base.deallocate() }
     }
 
-    /// The member of an ordered group that gets what this publisher sends: the one with the
-    /// highest hash of (publisher, member), so that a change of members moves the fewest.
+    /// Returns the member of an ordered group that gets this publisher's messages. It is the member
+    /// with the highest hash of (publisher, member). This rendezvous hashing reassigns as few
+    /// publishers as possible when the members change.
     package func orderedMember(of group: PlanGroup, publisherHash: UInt64) -> Int {
         var best = Int(group.firstMember)
         var highest: UInt64 = 0
@@ -155,7 +160,7 @@ package struct RoutePlan {
     }
 }
 
-/// Transient receivers on one place other than the plan's own worker.
+/// The transient receivers on one worker other than the plan's own.
 @usableFromInline
 package struct PlanDestination {
     package var address: WorkerAddress
@@ -168,28 +173,29 @@ package struct PlanDestination {
     }
 }
 
-/// One stored session by one of its filters.
+/// A persistent session that matches through one of its filters.
 @usableFromInline
 package struct PlanStored {
     package var incarnation: UInt64
-    /// Hash of the filter: with the client id, which of the session's routes this is.
+    /// The hash of the filter. Together with the client ID, it identifies one of the session's
+    /// routes.
     package var filterID: UInt64
     package var clientID: ByteRange
-    /// 0: none.
+    /// The subscription identifier, or 0 if there is none.
     package var subscriptionID: UInt32
-    /// As in SUBSCRIBE.
+    /// The options byte of SUBSCRIBE.
     package var options: UInt8
 }
 
-/// A shared subscription whose filter matches, with a run of `RoutePlan.members`.
+/// A shared subscription whose filter matches. It refers to a span of `RoutePlan.members`.
 @usableFromInline
 package struct PlanGroup {
     package var name: ByteRange
     package var filter: ByteRange
     @usableFromInline package var firstMember: UInt32
     @usableFromInline package var memberCount: UInt32
-    /// Members on this worker come first, then those on this node, then other transient ones,
-    /// then stored ones: each count includes the ones before.
+    /// Members are ordered as follows: those on this worker, those on this node, other transient
+    /// members, then persistent members. Each count includes the preceding categories.
     package var ownCount: UInt32
     package var nodeCount: UInt32
     package var transientCount: UInt32
@@ -205,11 +211,11 @@ package struct PlanGroup {
 /// A member of a shared subscription.
 @usableFromInline
 package struct PlanMember {
-    /// Of a transient member.
+    /// Set for a transient member only.
     package var address: WorkerAddress
-    /// Of a transient member.
+    /// Set for a transient member only.
     package var token: UInt64
-    /// Of a stored member, like the following.
+    /// Set for a persistent member only, like `clientID`, `subscriptionID` and `options`.
     package var incarnation: UInt64
     package var clientID: ByteRange
     package var subscriptionID: UInt32

@@ -1,14 +1,14 @@
 import Base
 
-/// Plans by the filters that they come from: one for all topics that match the same filters, so
-/// that a topic which was never seen before costs no plan.
+/// Caches plans by their set of matching filters. All topics that match the same filters share one
+/// plan, so a topic that was never seen before needs no new plan.
 ///
 /// ```
-///  block:  plan u64 | tag u32 | count u16 | used u8 | 0 u8 | filters (16 bytes each)
+///   block:  plan u64 | tag u32 | count u16 | used u8 | 0 u8 | filters (16 bytes each)
 /// ```
-/// A change of a filter's receivers changes the filter's revision: what was kept under the old one
-/// is not found again, and goes when there is no room. Owned by a route cache; bounded by
-/// `countMax` and `RouteCacheLimits.sharedPlanBytesMax`.
+/// A change of a filter's receivers changes the filter's revision. A plan cached under the old
+/// revision is never found again and is evicted when space runs out. The table is owned by a route
+/// cache and bounded by `countMax` and `RouteCacheLimits.sharedPlanBytesMax`.
 struct SharedPlans: ~Copyable {
     private enum Block {
         static let plan = 0
@@ -23,7 +23,7 @@ struct SharedPlans: ~Copyable {
     private let hasher: TableHash
     private var arena = BlockArena()
     private var index = HandleTable()
-    /// Bytes of the plans in here.
+    /// The total size of the cached plans, in bytes.
     private(set) var planBytes = 0
 
     init(hasher: TableHash) { self.hasher = hasher }
@@ -36,7 +36,7 @@ struct SharedPlans: ~Copyable {
     }
 
     var count: Int { index.count }
-    /// Without the plans.
+    /// The size of the table in bytes, excluding the plans.
     var byteCount: Int { arena.liveBytes + index.byteCount }
 
     private func plan(_ block: UnsafeMutableRawPointer) -> RoutePlan {
@@ -70,7 +70,8 @@ struct SharedPlans: ~Copyable {
         Int(block.load(fromByteOffset: Block.count, as: UInt16.self)) * 16
     }
 
-    /// Adds a plan that is not in here; the caller has kept it for this table.
+    /// Adds a plan, which must not be in the table. The table takes over a reference that the
+    /// caller has counted.
     mutating func insert(_ filters: UnsafeRawBufferPointer, _ plan: RoutePlan) {
         let handle = arena.allocate(Block.filters + filters.count)
         let block = arena[handle]
@@ -86,7 +87,8 @@ struct SharedPlans: ~Copyable {
         planBytes += plan.byteCount
     }
 
-    /// Takes out what was not found since the last call, or everything; `body` lets each plan go.
+    /// Removes the plans that were not looked up since the last call, or all plans. `body` must
+    /// release each removed plan.
     mutating func removeUnused(all: Bool, _ body: (RoutePlan) -> Void) {
         var doomed: [UInt32] = []
         for position in 0..<index.slotCount {

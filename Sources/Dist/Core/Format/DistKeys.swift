@@ -4,25 +4,26 @@ import KV
 /// The keys of the dist store.
 ///
 /// ```
-///  exact area:     01, bucket u16 of (tenant, filter), tenant string, filter string, receiver
-///  wildcard area:  02, tenant string, filter string, receiver
-///  receiver:       01 node u64 epoch u64 worker u16                   transient
-///                  02 client id string                                stored
-///                  03 | 04 group string, 01 node u64 epoch u64 worker u16 token u64
-///                  03 | 04 group string, 02 client id string          member of $share | $oshare
-///  value:          version u8 (1): transient: token u64 (members: nothing)
-///                                  stored: incarnation u64, options u8, subscription id u32
-///  fence:          the range's first key, 00 00 FE, node u64; value: FE, epoch u64
+///   exact area:     01, bucket u16 of (tenant, filter), tenant string, filter string, receiver
+///   wildcard area:  02, tenant string, filter string, receiver
+///   receiver:       01 node u64 epoch u64 worker u16            transient
+///                   02 client id string                         persistent
+///                   03 | 04 group string, 01 node u64 epoch u64 worker u16 token u64
+///                   03 | 04 group string, 02 client id string   member of $share | $oshare
+///   value:          version u8 (1), then
+///                   transient:  token u64 (members: nothing)
+///                   persistent: incarnation u64, options u8, subscription id u32
+///   fence:          the range's first key, 00 00 FE, node u64; value: FE, epoch u64
 /// ```
-/// Strings are escaped and ended as `KeySchema` says. The fence's key sorts inside its range and
-/// equals no route's key, since no filter is empty.
+/// Strings are escaped and terminated as defined by `KeySchema`. A fence's key sorts inside its
+/// range. It never equals a route's key, because a filter is never empty.
 package enum DistKeys {
     static let valueVersion: UInt8 = 1
     package static let fenceValue: UInt8 = 0xFE
     static let fenceMark: [UInt8] = [0, 0, 0xFE]
 
-    /// The key by which a command about a filter, or a question about a topic, finds its range:
-    /// everything before the receiver.
+    /// Returns the key that routes a command about a filter, or a query about a topic, to its
+    /// range. This is the part of a route's key before the receiver.
     package static func routingKey(tenant: [UInt8], filter: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         tenant.withUnsafeBytes { tenant in
@@ -31,7 +32,7 @@ package enum DistKeys {
         return writer.array
     }
 
-    /// Where the exact filter equal to a topic lies.
+    /// Returns the routing key of the exact filter that equals a topic.
     package static func exactKey(tenant: [UInt8], topic: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         tenant.withUnsafeBytes { tenant in
@@ -40,7 +41,8 @@ package enum DistKeys {
         return writer.array
     }
 
-    /// The wildcard area of a tenant: every range that overlaps it must be asked about a topic.
+    /// Returns the bounds of a tenant's wildcard area. A topic query must go to every range that
+    /// overlaps them.
     package static func wildcardBounds(tenant: [UInt8]) -> KeyBounds {
         var writer = ByteWriter(capacity: 64)
         writer.append(KeySchema.distWildcardArea)
@@ -99,7 +101,7 @@ package enum DistKeys {
         }
     }
 
-    /// The route of a stored pair; nil if it is none.
+    /// Decodes the route in a stored key-value pair. Returns nil if the pair is not a route.
     package static func decode(key: RawSpan, value: RawSpan) -> Route? {
         var reader = ByteReader(key)
         do throws(ByteShortage) {
@@ -149,7 +151,7 @@ package enum DistKeys {
             address: WorkerAddress(node: node, worker: worker), epoch: epoch, token: token)
     }
 
-    /// The nearest key at or after `key` that does not lie between the routes of one filter.
+    /// Returns the nearest key at or after `key` that does not separate the routes of one filter.
     package static func normalised(_ key: [UInt8]) -> [UInt8]? {
         let span = key.span.bytes
         var reader = ByteReader(span)
@@ -162,7 +164,7 @@ package enum DistKeys {
             _ = try reader.skipKeyString(span)
             _ = try reader.skipKeyString(span)
         } catch {
-            // Too short to reach into a filter: it lies between filters already.
+            // The key ends before a complete filter, so it is already between filters.
             return key
         }
         if reader.isAtEnd { return key }
@@ -170,7 +172,7 @@ package enum DistKeys {
     }
 }
 
-/// What kind of filter some bytes are.
+/// Classifies a topic filter.
 enum FilterShape {
     case exact, wildcard, invalid
 
@@ -197,28 +199,33 @@ enum FilterShape {
 
 /// The limits of dist's tables and messages.
 package enum DistLimits {
-    /// Items of one command: their codes must fit into a range's result.
+    /// The maximum number of items in one command. Their result codes must fit in a range's result.
     package static let itemsPerCommand = 16_384
-    /// Bytes of one range's routes in memory: half of what handles can address.
+    /// The maximum memory for one range's routes, in bytes. This is half of what handles can
+    /// address.
     package static let rangeBytesMax = 1 << 32
-    /// Places (node, worker, epoch) that one range can name.
+    /// The maximum number of distinct (node, worker, epoch) triples that one range's routes can
+    /// refer to.
     package static let addressesMax = 65_535
-    /// Receivers of one topic in one page of an answer, in bytes; the last slice may go beyond it.
+    /// The maximum bytes of receivers for one topic in one page of a response. The last batch of
+    /// receivers may exceed it.
     package static let pageBytes = 64 << 10
-    /// Bytes of one answer, over all its topics.
+    /// The maximum bytes of one response, across all its topics.
     package static let responseBytes = 256 << 10
-    /// Trie nodes visited for one page. A page that ends by it goes on in the next question.
+    /// The maximum number of trie nodes visited for one page. If a page ends at this limit, the
+    /// next query continues from there.
     package static let pageVisits = 4_096
-    /// Visits of one answer, over all its topics.
+    /// The maximum number of trie nodes visited for one response, across all its topics.
     package static let responseVisits = 16_384
-    /// The same of a topic that is asked for in one page (`DistQuery.whole`).
+    /// The byte and visit limits for a topic that is requested as a single page
+    /// (`DistQuery.whole`).
     package static let wholeBytes = 64 << 20
     package static let wholeVisits = 1 << 20
-    /// Filters of one topic whose receivers are kept together for other topics; the plan of a topic
-    /// with more is its own.
+    /// The maximum number of matching filters for which a topic's plan is shared with other topics.
+    /// A topic with more filters gets its own plan.
     package static let sharedFiltersMax = 256
-    /// Filters sampled for the middle of a range.
+    /// The number of filters sampled to find a range's split point.
     package static let middleSamples = 1_024
-    /// Receivers looked at in one slice of sweeping a fenced epoch.
+    /// The number of receivers examined in one step of sweeping a fenced epoch.
     package static let sweepSlice = 4_096
 }

@@ -1,13 +1,14 @@
 import Base
 import KV
 
-/// A batch of route changes for one range, being encoded: the body of a dist command.
+/// Encodes a batch of route changes for one range as the body of a dist command.
 ///
 /// ```
-///  command:  version u8 (1), count u32, items (see RouteItem)
-///  result:   version u8 (1), count u32, then a RouteCode for each item
+///   command:  version u8 (1), count u32, items (see RouteItem)
+///   result:   version u8 (1), count u32, then a RouteCode for each item
 /// ```
-/// All routes of a command must lie in one range; the caller groups them by `DistKeys.routingKey`.
+/// All routes of a command must be in the same range. The caller groups them by
+/// `DistKeys.routingKey`.
 package struct RouteCommandEncoder: ~Copyable {
     package static let formatVersion: UInt8 = 1
     package private(set) var writer: ByteWriter
@@ -20,19 +21,20 @@ package struct RouteCommandEncoder: ~Copyable {
         writer.append(bigEndian: UInt32(0))
     }
 
-    /// Adds a route, or replaces its token, incarnation and options. A group that would come to
-    /// have more than `membersMax` members refuses.
+    /// Adds a route, or replaces its token, incarnation and options. The addition is refused if it
+    /// would give a group more than `membersMax` members.
     package mutating func add(_ route: Route, membersMax: UInt32 = .max) {
         route.withItem(.add, membersMax: membersMax) { append($0) }
     }
 
-    /// Removes a route if token (transient) or incarnation (stored) is still the route's.
+    /// Removes a route if its token (transient receiver) or incarnation (persistent receiver) still
+    /// matches.
     package mutating func remove(_ route: Route) {
         route.withItem(.remove) { append($0) }
     }
 
-    /// Makes void every route of this node with this epoch or an earlier one. Every range must
-    /// be told.
+    /// Invalidates every route of this node with this or an earlier epoch. The fence must be sent
+    /// to every range.
     package mutating func fence(_ node: NodeID, through epoch: LivenessEpoch) {
         append(.fence(node, through: epoch))
     }
@@ -50,9 +52,10 @@ package struct RouteCommandEncoder: ~Copyable {
     }
 }
 
-/// The result of a dist command: one code for each item.
+/// Decodes the result of a dist command, which has one code per item.
 package enum RouteResultDecoder {
-    /// Nil if the bytes are no result. Items that the machine could not read are `.malformed`.
+    /// Returns nil if the result is malformed. Items that the state machine could not parse have
+    /// the code `.malformed`.
     package static func codes(_ result: RawSpan) -> [RouteCode]? {
         var reader = ByteReader(result)
         do throws(ByteShortage) {
@@ -73,7 +76,7 @@ package enum RouteResultDecoder {
     }
 }
 
-/// Who speaks in a message between a machine and a worker: range and boundary version.
+/// The range and boundary version that a message between a state machine and a worker refers to.
 ///
 /// Layout: store u8, number u64, boundary version u64.
 package struct DistRangeStamp: Hashable, Sendable {
@@ -96,31 +99,33 @@ package struct DistRangeStamp: Hashable, Sendable {
     }
 }
 
-/// Questions to a dist range.
+/// Encodes queries to a dist range.
 ///
 /// ```
-///  question: version u8 (1), op u8 (1 match), count u32, then for each topic:
-///            areas u8 (and 4: in one page), tenant s16, topic s16,
-///            cursor s16 (empty: from the beginning)
-///  answer:   version u8 (1), op u8, stamp (range id 9, boundary version u64), patch number u64,
-///            count u32, then for each topic:
-///            flags u8 (1 more, 2 begin again), bytes u32, receivers, cursor s16
-///  receiver: tag u8 and
-///              1 transient: node u64, worker u16, token u64
-///              2 stored:    client id s16, incarnation u64, options u8, subscription id u32
-///              3 filter:    id u64                 (of the stored receivers that follow)
-///              4 group:     kind u8, name s16, filter s16  (of the members that follow)
-///              5, 6 member: as 1, 2
+///   query:    version u8 (1), op u8 (1 match), count u32, then for each topic:
+///             areas u8 (plus 4: single page), tenant s16, topic s16,
+///             cursor s16 (empty: from the beginning)
+///   response: version u8 (1), op u8, stamp (range id 9, boundary version u64),
+///             patch number u64, count u32, then for each topic:
+///             flags u8 (1 more, 2 restart), bytes u32, receivers, cursor s16
+///   receiver: tag u8 and
+///               1 transient:  node u64, worker u16, token u64
+///               2 persistent: client id s16, incarnation u64, options u8, subscription id u32
+///               3 filter:     id u64              (for the persistent receivers that follow)
+///               4 group:      kind u8, name s16, filter s16    (for the members that follow)
+///               5, 6 member:  like 1, 2
 /// ```
 package enum DistQuery {
     package static let formatVersion: UInt8 = 1
     static let match: UInt8 = 1
 
-    /// With a topic's areas: all receivers in one page, since pages are void too often.
+    /// A flag in a topic's areas byte that requests all receivers in a single page. Used when paged
+    /// responses have been invalidated too often.
     static let whole: UInt8 = 4
 
-    /// Flags of a topic's answer: receivers are left, the cursor says from where; or what was
-    /// answered before is void and the question must begin again without a cursor.
+    /// The flags of a topic's response. `more` means that further receivers follow from the cursor.
+    /// `beginAgain` means that the earlier pages are invalid and the query must restart without a
+    /// cursor.
     static let more: UInt8 = 1
     static let beginAgain: UInt8 = 2
 
@@ -131,7 +136,7 @@ package enum DistQuery {
     static let memberTransientTag: UInt8 = 5
     static let memberStoredTag: UInt8 = 6
 
-    /// Begins a question about topics; returns where the count is to be patched by `endMatch`.
+    /// Starts a topic query. Returns the offset of the count, which `endMatch` fills in.
     package static func beginMatch(_ writer: inout ByteWriter) -> Int {
         writer.append(formatVersion)
         writer.append(match)
@@ -154,26 +159,26 @@ package enum DistQuery {
     }
 }
 
-/// Which filters a question is about. A range may hold both areas.
+/// The filters that a query covers. One range may hold both areas.
 package enum MatchAreas: UInt8, Sendable {
-    /// The filter equal to the topic: asked of the range at `DistKeys.exactKey`.
+    /// The filter equal to the topic. The query goes to the range that holds `DistKeys.exactKey`.
     case exact = 1
-    /// Filters with wildcards: asked of every range in `DistKeys.wildcardBounds`.
+    /// Filters with wildcards. The query goes to every range in `DistKeys.wildcardBounds`.
     case wildcard = 2
     case both = 3
 }
 
-/// The answer of one range about its topics, in place.
+/// One range's response to a topic query, read in place.
 package struct MatchResponse {
     package var stamp: DistRangeStamp
-    /// The range's patches up to this number are contained in the answer.
+    /// The response includes the range's patches up to this number.
     package var patchNumber: UInt64
-    /// Topics that follow, in the order of the question.
+    /// The number of topics that follow, in query order.
     package var count: Int
-    /// Position of the first topic's answer.
+    /// The position of the first topic's response.
     package var reader: ByteReader
 
-    /// Nil if the bytes are no answer.
+    /// Returns nil if the bytes are malformed.
     package init?(_ bytes: RawSpan) {
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {
@@ -189,7 +194,7 @@ package struct MatchResponse {
         }
     }
 
-    /// The next topic's part of the answer; nil if the bytes end too early.
+    /// Reads the next topic's part of the response. Returns nil if the bytes are truncated.
     package mutating func nextTopic(_ bytes: RawSpan) -> TopicResponse? {
         do throws(ByteShortage) {
             let flags = try reader.readUInt8(bytes)
@@ -202,7 +207,7 @@ package struct MatchResponse {
     }
 }
 
-/// One topic's part of a `MatchResponse`, by position.
+/// One topic's part of a `MatchResponse`, as byte ranges in the response.
 package struct TopicResponse: Equatable {
     package var flags: UInt8
     package var receivers: ByteRange

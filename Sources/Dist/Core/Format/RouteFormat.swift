@@ -1,15 +1,16 @@
 import Base
 import KV
 
-/// How a shared subscription hands out messages.
+/// How a shared subscription distributes messages.
 package enum GroupKind: UInt8, Sendable, CaseIterable {
-    /// `$share`: each message to any one member.
+    /// `$share`: each message goes to any one member.
     case unordered = 1
-    /// `$oshare`: the messages of one publisher to the same member while members are stable.
+    /// `$oshare`: all messages of one publisher go to the same member while the membership is
+    /// stable.
     case ordered = 2
 }
 
-/// A shared subscription's group: kind and name. The filter is the route's.
+/// The kind and name of a shared subscription's group. The filter is part of the route.
 package struct RouteGroup: Hashable, Sendable {
     package var kind: GroupKind
     package var name: [UInt8]
@@ -20,19 +21,21 @@ package struct RouteGroup: Hashable, Sendable {
     }
 }
 
-/// Who receives what a filter matches.
+/// The receiver of the messages that a filter matches.
 package enum RouteReceiver: Hashable, Sendable {
-    /// Sessions that live with their connections on one worker. `token` names the filter in that
-    /// worker's `FilterTable`, which knows the sessions; void once the node's epoch is fenced.
+    /// The transient sessions on one worker, which end with their connections. `token` identifies
+    /// the filter in that worker's `FilterTable`, which lists the sessions. The route becomes
+    /// invalid once the node's epoch is fenced.
     case transient(address: WorkerAddress, epoch: LivenessEpoch, token: UInt64)
-    /// A stored session. `options` is the byte of SUBSCRIBE; identifier 0 means none.
+    /// A persistent session. `options` is the options byte of SUBSCRIBE. A `subscriptionID` of 0
+    /// means none.
     case stored(clientID: [UInt8], incarnation: UInt64, options: UInt8, subscriptionID: UInt32)
 }
 
 /// One key of the dist store: a filter of a tenant and one of its receivers.
 package struct Route: Hashable, Sendable {
     package var tenant: [UInt8]
-    /// Without `$share/group/`.
+    /// The filter without its `$share/group/` prefix.
     package var filter: [UInt8]
     /// Nil for a plain subscription.
     package var group: RouteGroup?
@@ -48,29 +51,29 @@ package struct Route: Hashable, Sendable {
     }
 }
 
-/// What became of one item of a command: the byte in the command's result.
+/// The outcome of one item of a command, encoded as one byte in the command's result.
 package enum RouteCode: UInt8, Sendable, CaseIterable {
     case added = 0
-    /// The receiver was there; its token, incarnation or options are now the new ones.
+    /// The receiver already existed, and its token, incarnation or options were updated.
     case replaced = 1
-    /// The very same route was there.
+    /// An identical route already existed.
     case unchanged = 2
     case removed = 3
-    /// Nothing to remove: no such receiver, or it carries another token or incarnation.
+    /// Nothing was removed: the receiver does not exist, or has a different token or incarnation.
     case absent = 4
     /// The epoch is fenced from now on.
     case epochFenced = 5
 
-    /// The group has as many members as the command allows.
+    /// The group has reached the command's member limit.
     case groupFull = 16
-    /// The route's epoch was fenced before.
+    /// The route's epoch is already fenced.
     case epochVoid = 17
-    /// The bytes are no item, or the filter is no filter.
+    /// The item could not be parsed, or its filter is invalid.
     case malformed = 18
-    /// The range holds as much as it may (`DistLimits`).
+    /// The range has reached its capacity (see `DistLimits`).
     case rangeFull = 19
 
-    /// Whether the route is now as the item asked.
+    /// Whether the item succeeded, so that the route is in the requested state.
     package var isDone: Bool { rawValue < 16 }
 }
 
@@ -81,15 +84,15 @@ enum RouteAction: UInt8 {
     case fence = 3
 }
 
-/// One item of a command or patch, in place: its strings point into the message.
+/// One item of a command or patch, decoded in place. Its strings point into the message.
 ///
 /// ```
-///  item:     action u8 (1 add, 2 remove), tenant s16, filter s16, group kind u8 (0 none),
-///            [group s16, members max u32], receiver kind u8 and
-///              1 transient: node u64, worker u16, epoch u64, token u64
-///              2 stored:    client id s16, incarnation u64, options u8, subscription id u32
-///  or:       action u8 (3 fence), node u64, epoch u64
-///  s16:      length u16, bytes
+///   item:   action u8 (1 add, 2 remove), tenant s16, filter s16, group kind u8 (0 none),
+///           [group s16, members max u32], receiver kind u8 and
+///             1 transient:  node u64, worker u16, epoch u64, token u64
+///             2 persistent: client id s16, incarnation u64, options u8, subscription id u32
+///   or:     action u8 (3 fence), node u64, epoch u64
+///   s16:    length u16, bytes
 /// ```
 struct RouteItem {
     var action = RouteAction.add
@@ -97,7 +100,7 @@ struct RouteItem {
     var filter = UnsafeRawBufferPointer(start: nil, count: 0)
     var groupKind: GroupKind?
     var group = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// Members that the group may have after an addition.
+    /// The maximum number of members that the group may have after an addition.
     var membersMax: UInt32 = 0
     var isStored = false
     var address = WorkerAddress(node: NodeID(0), worker: WorkerIndex(0))
@@ -113,7 +116,7 @@ struct RouteItem {
 
     init() {}
 
-    /// Makes void every route of a node's lives up to an epoch.
+    /// Returns an item that invalidates every route of a node's epochs up to `epoch`.
     static func fence(_ node: NodeID, through epoch: LivenessEpoch) -> RouteItem {
         var item = RouteItem()
         item.action = .fence
@@ -204,7 +207,7 @@ struct RouteItem {
 }
 
 extension ByteWriter {
-    /// Length u16 and bytes; the caller has checked the length.
+    /// Appends bytes with a 16-bit length prefix. The caller must have checked the length.
     mutating func append(string16 bytes: UnsafeRawBufferPointer) {
         invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes overflow a 16-bit length prefix")
         append(bigEndian: UInt16(truncatingIfNeeded: bytes.count))
@@ -213,7 +216,7 @@ extension ByteWriter {
 }
 
 extension Route {
-    /// Calls `body` with the route as an item whose strings live as long as the call.
+    /// Calls `body` with the route as an item. The item's strings are valid only during the call.
     func withItem<R>(
         _ action: RouteAction, membersMax: UInt32 = 0, _ body: (RouteItem) -> R
     ) -> R {

@@ -1,29 +1,29 @@
 import Base
 
-/// A filter that matches a topic, as one machine has it now.
+/// Identifies the current state of a matching filter in one state machine.
 ///
-/// Equal values name equal receivers: `revision` rises with every change of them, and whenever the
-/// memory of `handle` is given to another filter.
+/// Equal values imply equal receivers: `revision` increases whenever the receivers change, and
+/// whenever the memory of `handle` is reused for another filter.
 @usableFromInline
 package struct MatchedFilter: Equatable, BitwiseCopyable {
-    /// Where the filter's receivers hang.
+    /// The kind of node that holds the filter's receivers.
     enum Holder {
         static let exact: UInt32 = 0
         static let leaf: UInt32 = 1
         static let branch: UInt32 = 2
-        /// The "/#" of a branch.
+        /// The filter that consists of a branch's path followed by "/#".
         static let hash: UInt32 = 3
     }
 
-    /// Number of the machine's range among those that were ever on its worker.
+    /// The number of the machine's range, unique among all ranges that have ever run on its worker.
     var range: UInt32
     var handle: UInt32
     var revision: UInt32
     var holder: UInt32
 }
 
-/// How often the receivers of filters have changed: one number for each group of handles, so that
-/// a change makes few others look changed.
+/// Counts changes to the receivers of filters. Handles are hashed onto a fixed set of counters, so
+/// one change makes only a few other filters appear changed.
 struct FilterRevisions: ~Copyable {
     private static var count: Int { 1_024 }
     private let numbers: UnsafeMutablePointer<UInt32>
@@ -41,20 +41,22 @@ struct FilterRevisions: ~Copyable {
 
     subscript(handle: UInt32) -> UInt32 { numbers[slot(handle)] }
 
-    /// The receivers of the filter at this handle are others from now on.
+    /// Records that the receivers of the filter at this handle have changed.
     func raise(_ handle: UInt32) { numbers[slot(handle)] &+= 1 }
 
-    /// Those of every filter may be.
+    /// Records that the receivers of any filter may have changed.
     func raiseAll() {
         for slot in 0..<Self.count { numbers[slot] &+= 1 }
     }
 }
 
-/// Matching in two steps, for who may look into the table itself: first which filters match, which
-/// is cheap, then their receivers, if they are not known from another topic.
+/// Two-step matching for callers with direct access to the table. The first step finds the matching
+/// filters and is cheap. The second step reads their receivers, and is skipped if they are already
+/// known from another topic.
 extension RouteTable {
-    /// Appends the filters that match a topic to `found`. False if that is more than one page of
-    /// work (`pageVisits`), or more filters than are worth remembering (`sharedFiltersMax`).
+    /// Appends the filters that match a topic to `found`. Returns false if the search exceeds one
+    /// page of work (`pageVisits`) or finds more filters than are worth caching
+    /// (`sharedFiltersMax`).
     mutating func findFilters(
         _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer, areas: MatchAreas,
         range: UInt32, into found: inout [MatchedFilter]
@@ -95,8 +97,8 @@ extension RouteTable {
         }
     }
 
-    /// Writes the receivers of a filter that was found since the table last changed. False if
-    /// they do not fit one answer.
+    /// Writes the receivers of a filter. The table must not have changed since the filter was
+    /// found. Returns false if the receivers do not fit in one response.
     func emit(_ filter: MatchedFilter, into writer: inout ByteWriter) -> Bool {
         var page = MatchPage(bytesEnd: DistLimits.responseBytes, visitsLeft: 0)
         let location =

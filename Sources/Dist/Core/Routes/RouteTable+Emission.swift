@@ -1,10 +1,10 @@
 import Base
 import KV
 
-/// Writing a filter's receivers into an answer, page by page.
+/// Writes a filter's receivers into a response, page by page.
 extension RouteTable {
-    /// Writes the receivers of one filter from `cursor` on. Returns where to go on if the page
-    /// is full before the last one; `choices` are the caller's to fill in.
+    /// Writes the receivers of one filter, starting at `cursor`. If the page fills up first,
+    /// returns the cursor for the next page, whose `choices` the caller must fill in.
     func emit(
         _ location: Location, from cursor: MatchCursor?, page: inout MatchPage,
         into writer: inout ByteWriter
@@ -45,7 +45,7 @@ extension RouteTable {
         }
     }
 
-    /// One receiver; nothing if its epoch is fenced.
+    /// Writes one receiver, unless its epoch is fenced.
     private func emit(
         _ block: UInt32, _ transientTag: UInt8, _ storedTag: UInt8,
         into writer: inout ByteWriter
@@ -65,7 +65,8 @@ extension RouteTable {
         writer.append(bigEndian: long(block, Block.token))
     }
 
-    /// Names a filter for the dedication of patches: equal filters have equal ids everywhere.
+    /// Returns the ID by which patches are matched to a filter's routes. Equal filters have the
+    /// same ID on every node.
     private func filterID(_ location: Location) -> UInt64 {
         var filter = ByteWriter(capacity: 64)
         appendFilter(location, into: &filter)
@@ -109,7 +110,7 @@ extension RouteTable {
         return nil
     }
 
-    /// Writes a group's members; returns the chain to go on with if the page is full.
+    /// Writes a group's members. If the page fills up, returns the chain at which to continue.
     private func emitMembers(
         _ group: UInt32, _ name: RouteGroup, _ filter: UnsafeRawBufferPointer,
         from start: UInt32, page: inout MatchPage, into writer: inout ByteWriter
@@ -121,7 +122,7 @@ extension RouteTable {
         writer.append(string16: filter)
         var chain = start
         repeat {
-            // The heading alone may fill a page: at least one chain follows it.
+            // The group header alone may fill a page, so always write at least one chain after it.
             if chain != start, writer.count >= page.bytesEnd { return chain }
             var (block, next) = setChain(word(group, Block.members), chain)
             while block != 0 {
@@ -147,7 +148,8 @@ extension RouteTable {
             : left.kind.rawValue < right.kind.rawValue
     }
 
-    /// The groups of one chain in order of kind and name: a chain is short.
+    /// Returns the groups of one chain, sorted by kind and name. Sorting is cheap because chains
+    /// are short.
     private func sortedGroups(_ first: UInt32) -> [UInt32] {
         var groups: [UInt32] = []
         var block = first

@@ -1,16 +1,17 @@
 import Base
 import KV
 
-/// A trie node waiting to be visited: the filters below it, or a branch's "/#" alone.
+/// A trie node that is waiting to be visited. It stands for all filters below the node, or only for
+/// a branch's "/#" filter.
 struct MatchFrame: BitwiseCopyable {
-    /// Link to a leaf or branch; ignored but for the branch's `hash` word if `isHash`.
+    /// The link to a leaf or branch. If `isHash` is set, only the branch's `hash` word is used.
     var link: UInt32
     /// Levels of the topic consumed on the way to this node.
     var depth: Int32
     var isHash: Bool
 }
 
-/// A list of plain values that keeps its memory from use to use, without reference counts.
+/// A list of trivial values that reuses its memory and needs no reference counting.
 struct ScratchList<Element: BitwiseCopyable>: ~Copyable {
     private var base = UnsafeMutablePointer<Element>.allocate(capacity: 32)
     private var capacity = 32
@@ -43,14 +44,16 @@ struct ScratchList<Element: BitwiseCopyable>: ~Copyable {
     }
 }
 
-/// Where a match goes on: the filter, by how each topic level is matched, and the receiver.
+/// The position at which a paged match continues. It identifies a filter, by how each topic level
+/// was matched, and a position among that filter's receivers.
 ///
 /// ```
-///  layout number u32, area u8 (1 exact, 2 wildcard), choices s16 (0 level, 1 "+", 2 "#", each u8),
-///  stage u8 (0 plain, 1 groups), chain u32, inner u8 (1: within a group), group kind u8,
-///  group name s16, member chain u32
+///   layout number u32, area u8 (1 exact, 2 wildcard),
+///   choices s16 (one u8 per level: 0 literal, 1 "+", 2 "#"),
+///   stage u8 (0 plain, 1 groups), chain u32, inner u8 (1: within a group), group kind u8,
+///   group name s16, member chain u32
 /// ```
-/// Filters are visited in the order of their choices, so a cursor keeps its place whatever is
+/// Filters are visited in the order of their choices, so a cursor stays valid when filters are
 /// added or removed between two pages.
 struct MatchCursor: Equatable {
     var layoutNumber: UInt32 = 0
@@ -58,7 +61,7 @@ struct MatchCursor: Equatable {
     var choices: [UInt8] = []
     var inGroups = false
     var chain: UInt32 = 0
-    /// The group to go on with, and the chain of its members; nil between groups.
+    /// The group at which to continue, and the chain of its members. `group` is nil between groups.
     var group: RouteGroup?
     var memberChain: UInt32 = 0
 
@@ -100,16 +103,17 @@ struct MatchCursor: Equatable {
     }
 }
 
-/// What one page may cost and has cost.
+/// The remaining budget of one page.
 struct MatchPage {
-    /// Stop after the receiver with which the writer reaches this count.
+    /// The page ends after the receiver that brings the writer to this byte count.
     var bytesEnd: Int
     var visitsLeft: Int
 }
 
 extension RouteTable {
-    /// Writes the receivers of a topic, from `cursor` on, until all are written or the page is
-    /// full; returns where to go on. A cursor from before a new layout is answered by itself.
+    /// Writes the receivers of a topic, starting at `cursor`, until all are written or the page is
+    /// full. Returns the cursor for the next page, if any. The caller must handle a cursor with an
+    /// outdated layout number.
     mutating func match(
         _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer,
         areas: MatchAreas, from cursor: MatchCursor?, page: inout MatchPage,
@@ -179,8 +183,8 @@ extension RouteTable {
             ? choices(ownLocation(frame.link)) : choices(leafLocation(frame.link & ~Self.leafBit))
     }
 
-    /// Visits a node: returns the filter that ends in it, if it matches, and leaves the nodes
-    /// below it pending, so that they come in the order level, "+", "#".
+    /// Visits a node and returns the filter that ends there, if it matches. The node's children are
+    /// pushed onto `pending` so that they are visited in the order literal, "+", "#".
     mutating func visit(
         _ frame: MatchFrame, _ topic: UnsafeRawBufferPointer
     ) -> Location? {
@@ -214,8 +218,8 @@ extension RouteTable {
         return nil
     }
 
-    /// Whether the last stretch of a filter ("" or "/" and levels) matches a topic from `start`,
-    /// where its next level begins; `start` behind the end means that no level is left.
+    /// Whether the tail of a filter (empty, or "/" followed by levels) matches the rest of a topic.
+    /// `start` is the offset of the topic's next level, or past the end if no level is left.
     private func tailMatches(
         _ tail: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer, from start: Int
     ) -> Bool {
@@ -241,7 +245,8 @@ extension RouteTable {
         levelStarts.append(0)
     }
 
-    /// Where the topic's level number `depth` begins; behind the end if there are fewer.
+    /// Returns the offset of the topic's level number `depth`, or an offset past the end if the
+    /// topic has fewer levels.
     private mutating func levelStart(_ depth: Int, _ topic: UnsafeRawBufferPointer) -> Int {
         while levelStarts.count <= depth {
             levelStarts.append(level(topic, from: levelStarts[levelStarts.count - 1]).end + 1)
@@ -264,9 +269,9 @@ extension RouteTable {
         return levelHashes[depth]
     }
 
-    // MARK: Going on
+    // MARK: Resuming from a cursor
 
-    /// How a filter matches: a choice for each of its levels.
+    /// Returns how each level of a filter matches: as a literal, "+" or "#".
     func choices(_ location: Location) -> [UInt8] {
         var tailChoices: [UInt8] = []
         var reversed: [UInt8] = []
@@ -293,7 +298,7 @@ extension RouteTable {
         return reversed.reversed() + tailChoices
     }
 
-    /// Leaves pending what comes at or after the cursor's filter.
+    /// Fills `pending` with the nodes at or after the cursor's filter.
     private mutating func seek(
         _ root: UInt32, _ topic: UnsafeRawBufferPointer, _ cursor: MatchCursor
     ) {
@@ -326,7 +331,7 @@ extension RouteTable {
             }
             branch = link
         }
-        // The filter itself, or what is now in its place.
+        // The cursor's filter itself, or the node that is now at its position.
         pending.append(MatchFrame(link: branch, depth: Int32(choices.count), isHash: false))
     }
 }

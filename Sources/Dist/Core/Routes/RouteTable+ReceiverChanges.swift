@@ -25,7 +25,8 @@ extension RouteTable {
             store(item.group, group, countAt: Block.count, at: Block.groupName)
             let wasChain = groups.pointee & Self.tableBit == 0
             setInsert(groups, group, groupHash(kind, item.group))
-            // A page may have ended within a chain of groups, whose order this has changed.
+            // The chain has become a table, which reorders the groups. A page may have ended within
+            // that chain, so invalidate all cursors.
             if wasChain, groups.pointee & Self.tableBit != 0 { layoutNumber &+= 1 }
         }
         return addMember(item, group)
@@ -55,8 +56,8 @@ extension RouteTable {
         return Outcome(code: .added)
     }
 
-    /// Whether a group takes nobody more. Members of fenced epochs do not count: replicas sweep
-    /// them at different times, and must answer alike.
+    /// Whether a group has reached `membersMax`. Members of fenced epochs are not counted, because
+    /// replicas sweep them at different times and must still return the same result.
     private func isFull(_ group: UInt32, _ membersMax: UInt32) -> Bool {
         let count = word(group, Block.memberCount)
         guard count >= membersMax else { return false }
@@ -103,7 +104,7 @@ extension RouteTable {
     ) -> Outcome {
         let known = findStored(head.pointee, item.clientID)
         if known != 0 {
-            // Of an earlier life of the session, and late.
+            // Ignore a late addition from an earlier incarnation of the session.
             guard long(known, Block.incarnation) <= item.incarnation else {
                 return Outcome(code: .unchanged)
             }
@@ -129,7 +130,7 @@ extension RouteTable {
         setWord(block, Block.subscriptionID, item.subscriptionID)
     }
 
-    /// False if there is no such receiver with this token or incarnation.
+    /// Removes a receiver. Returns false if no receiver has this token or incarnation.
     mutating func removeReceiver(
         _ item: RouteItem, from head: UnsafeMutablePointer<UInt32>
     ) -> Bool {
@@ -185,8 +186,9 @@ extension RouteTable {
 
     // MARK: Enumeration
 
-    /// The filters that hang on a position of the exact table (`SweepPhase.exact`), of the table of
-    /// children, or of the table of tenants: together, each filter once.
+    /// Returns the filters reachable from one position of the exact table (`SweepPhase.exact`), the
+    /// children table or the tenants table. Iterating over all three tables yields each filter
+    /// once.
     func locations(phase: SweepPhase, position: Int) -> [Location] {
         var found: [Location] = []
         var link: UInt32
@@ -198,7 +200,7 @@ extension RouteTable {
         case .children: link = children.handle(at: position)
         case .tenants: link = tenants.handle(at: position)
         }
-        // A "+" hangs on its parent alone: follow the chain of them.
+        // A "+" node is reachable only from its parent, so follow the chain of "+" links.
         while link != 0 {
             if link & Self.leafBit != 0 {
                 found.append(leafLocation(link & ~Self.leafBit))
@@ -235,7 +237,7 @@ extension RouteTable {
         }
     }
 
-    /// Writes a receiver into an item that would add it. False if it is fenced.
+    /// Copies a receiver into an item that would add it. Returns false if the receiver is fenced.
     private func fill(_ item: inout RouteItem, _ block: UInt32) -> Bool {
         item.isStored = kind(block) == BlockKind.stored
         if item.isStored {
@@ -252,10 +254,11 @@ extension RouteTable {
         return !entry.isFenced
     }
 
-    // MARK: Sweeping and cutting
+    // MARK: Sweeping and splitting
 
-    /// Removes receivers of a filter: all, or those of fenced epochs. Their keys are deleted
-    /// unless `writes` is to stay as it is. Returns how many receivers were looked at.
+    /// Removes all receivers of a filter, or only those of fenced epochs. Calls `deleted` for each
+    /// removed route, so that the caller can delete its key or move it. Returns the number of
+    /// receivers examined.
     mutating func clear(
         _ location: Location, onlyFenced: Bool, deleted: (RouteItem) -> Void
     ) -> Int {

@@ -1,25 +1,28 @@
 import Base
 
-/// Sets of receivers: what hangs on a filter's head word, on a group and on nothing else.
+/// Sets of receivers. A set is referenced from a filter's head word or from a group, and from
+/// nowhere else.
 ///
 /// ```
-///  head:      0 none | first block of a chain | tableBit, table | pairBit, pair
-///  pair:      plain head u32 | groups head u32            only where a filter has groups
-///  table:     count u32 | bits u32 | chain head u32 ...   2^bits of them, from 17 receivers on
+///   head:      0 none | first block of a chain | tableBit, table | pairBit, pair
+///   pair:      plain head u32 | groups head u32            only if the filter has groups
+///   table:     count u32 | bits u32 | chain head u32 ...   2^bits chains; 17+ receivers
 ///
-///  transient: next u32 | 1 u8 | 0 u8 | place u16 | token u64
-///  stored:    next u32 | 2 u8 | options u8 | id count u16 | incarnation u64 | sub id u32 | id
-///  group:     next u32 | 3, 4 u8 | 0 u8 | name count u16 | members head u32 | count u32 | name
-///  member:    next u32 | 5 u8 | 0 u8 | place u16 | token u64      (a stored member is `stored`)
+///   transient: next u32 | 1 u8 | 0 u8 | place u16 | token u64
+///   stored:    next u32 | 2 u8 | options u8 | id count u16 | incarnation u64 | sub id u32 | id
+///   group:     next u32 | 3, 4 u8 | 0 u8 | name count u16 | members head u32 | count u32 | name
+///   member:    next u32 | 5 u8 | 0 u8 | place u16 | token u64   (if persistent: `stored`)
 /// ```
-/// Tables are walked with a cursor that counts in reversed bits, so a table that grows between
-/// two pages neither hides nor repeats anybody; one that shrinks raises `layoutNumber`.
+/// Tables are scanned with a cursor that counts in reversed bit order, so a table that grows
+/// between two pages neither skips nor repeats a receiver. A table that shrinks increments
+/// `layoutNumber`.
 extension RouteTable {
     static var tableBit: UInt32 { 1 << 31 }
     static var pairBit: UInt32 { 1 << 30 }
     static var chainMax: Int { 16 }
     static var tableBitsMin: UInt32 { 4 }
-    /// 2^17 chains fill half a chunk; beyond it, chains grow longer.
+    /// A table of 2^17 chains fills half an arena chunk. Beyond that size, the chains grow longer
+    /// instead.
     static var tableBitsMax: UInt32 { 17 }
 
     enum Block {
@@ -146,7 +149,7 @@ extension RouteTable {
         if count > Self.chainMax { setRebuild(head, bits: Self.tableBitsMin) }
     }
 
-    /// Takes a block out of its set; the block itself is the caller's to free.
+    /// Removes a block from its set. The caller frees the block.
     mutating func setRemove(
         _ head: UnsafeMutablePointer<UInt32>, _ block: UInt32, _ hash: UInt32
     ) {
@@ -165,7 +168,7 @@ extension RouteTable {
         }
     }
 
-    /// Lays a set out anew, as a table of 2^bits chains or, for 0 bits, as one chain.
+    /// Rebuilds a set as a table of 2^bits chains, or as a single chain if `bits` is 0.
     mutating func setRebuild(_ head: UnsafeMutablePointer<UInt32>, bits: UInt32) {
         let old = head.pointee
         let isTable = old & Self.tableBit != 0
@@ -194,7 +197,7 @@ extension RouteTable {
         if isTable { arena.free(oldTable, 8 + 4 << oldBits) }
     }
 
-    /// The chain at a cursor, and the cursor of the next; 0 when this was the last.
+    /// Returns the chain at a cursor and the next cursor, which is 0 after the last chain.
     func setChain(_ head: UInt32, _ cursor: UInt32) -> (block: UInt32, next: UInt32) {
         guard head & Self.tableBit != 0 else { return (head, 0) }
         let table = head & ~Self.tableBit
@@ -203,7 +206,7 @@ extension RouteTable {
         return (block, reversedBits(reversedBits(cursor | ~mask) &+ 1))
     }
 
-    /// Calls `body` for every block of a set, which may be freed by it.
+    /// Calls `body` for every block of a set. `body` may free the block.
     func setForEach(_ head: UInt32, _ body: (UInt32) -> Void) {
         let isTable = head & Self.tableBit != 0
         let table = head & ~Self.tableBit
@@ -231,7 +234,7 @@ extension RouteTable {
         head.pointee & Self.pairBit != 0 ? slot(head.pointee & ~Self.pairBit, 0) : head
     }
 
-    /// The word that heads the filter's groups; the filter gets a pair if it has none.
+    /// Returns the head word of the filter's groups, allocating a pair if the filter has none.
     mutating func makeGroupsSlot(
         _ head: UnsafeMutablePointer<UInt32>
     ) -> UnsafeMutablePointer<UInt32> {
@@ -244,7 +247,7 @@ extension RouteTable {
         return slot(head.pointee & ~Self.pairBit, 4)
     }
 
-    /// Takes the pair away again when the last group is gone.
+    /// Frees the filter's pair after its last group has been removed.
     mutating func dropEmptyPair(_ head: UnsafeMutablePointer<UInt32>) {
         guard head.pointee & Self.pairBit != 0, groupsHead(head.pointee) == 0 else { return }
         let pair = head.pointee & ~Self.pairBit

@@ -1,11 +1,12 @@
 import Base
 
-/// The trie of filters with wildcards: finding, making and pruning a filter's place in it.
+/// The trie of wildcard filters: finds, creates and prunes a filter's node.
 extension RouteTable {
     /// One level of a filter or topic: the bytes from `start` to the next "/" or the end.
     struct Level {
         var name: UnsafeRawBufferPointer
-        /// Where the rest begins, with its "/": the end of the bytes if this level is the last.
+        /// The offset of the "/" after this level, or the end of the bytes if this is the last
+        /// level.
         var end: Int
     }
 
@@ -51,7 +52,7 @@ extension RouteTable {
         while true {
             let link = children.candidate(tag, &position)
             if link == 0 { return 0 }
-            // Parent is the first word of branches and leaves alike.
+            // The parent is the first word of both branches and leaves.
             let parent = word(link & ~Self.leafBit, Branch.parent)
             if parent == branch, same(linkName(link), name) { return link }
         }
@@ -113,7 +114,7 @@ extension RouteTable {
         Leaf.name + half(leaf, Leaf.nameCount) + half(leaf, Leaf.tailCount)
     }
 
-    /// Replaces a leaf by a branch of the same name; the leaf's filter goes one level deeper.
+    /// Replaces a leaf with a branch of the same name. The leaf's filter moves one level deeper.
     mutating func branchOut(_ leaf: UInt32) -> UInt32 {
         let parent = word(leaf, Leaf.parent)
         let own = word(leaf, Leaf.own)
@@ -206,7 +207,8 @@ extension RouteTable {
         pruneBranches(from: parent)
     }
 
-    /// Frees a branch that nothing needs any more, then its parent likewise, up to the tenant.
+    /// Frees an empty branch, and then each ancestor that becomes empty, up to and including the
+    /// tenant's root.
     mutating func pruneBranches(from start: UInt32) {
         var branch = start
         while word(branch, Branch.own) == 0, word(branch, Branch.hash) == 0,
@@ -225,7 +227,7 @@ extension RouteTable {
         }
     }
 
-    /// The filter of a location, written behind what `writer` holds.
+    /// Appends the filter of a location to `writer`.
     func appendFilter(_ location: Location, into writer: inout ByteWriter) {
         if location.holder == .exact {
             writer.append(exactFilter(location.handle))

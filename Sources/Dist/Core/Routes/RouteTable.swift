@@ -1,21 +1,25 @@
 import Base
 import KV
 
-/// The routes of one range in memory: exact filters behind a hash table, filters with wildcards in
-/// a trie, receivers in chained blocks. All of it lies in one arena; links are 31-bit handles.
+/// The in-memory routes of one range. Exact filters are in a hash table, wildcard filters are in a
+/// trie, and receivers are in chained blocks. All blocks are allocated from one arena and linked by
+/// 31-bit handles.
 ///
 /// ```
-///  tenant:    a branch whose name is the tenant; root of its trie
-///  branch:    parent u32 | own u32 | hash u32 | plus u32 | children u32 | name u16 | name
-///  leaf:      parent u32 | own u32 | name u16 | tail u16 | name | tail ("/" and the rest, or "")
-///  exact:     own u32 | tenant u32 | length u16 | filter
+///   tenant:    a branch whose name is the tenant; the root of the tenant's trie
+///   branch:    parent u32 | own u32 | hash u32 | plus u32 | children u32 | name u16 | name
+///   leaf:      parent u32 | own u32 | name u16 | tail u16 | name | tail
+///   tail:      "/" and the remaining levels, or empty
+///   exact:     own u32 | tenant u32 | length u16 | filter
 ///
-///  children:  hash of (branch, level) -> branch, or leaf with `leafBit`; "+" hangs on `plus`
-///  own:       the receivers of the filter that ends here;  hash: of the filter that ends in "/#"
+///   children:  hash of (branch, level) -> branch, or leaf with `leafBit`
+///   plus:      the child for "+"
+///   own:       the receivers of the filter that ends at this node
+///   hash:      the receivers of the filter that continues with "/#"
 /// ```
-/// A filter's last stretch that it shares with no other filter is one leaf; a leaf becomes a
-/// branch when a second filter goes its way. Owned by one `DistMachine`. Bounded by
-/// `DistLimits.rangeBytesMax`.
+/// The suffix that a filter shares with no other filter is stored as one leaf. A leaf becomes a
+/// branch when a second filter passes through it. The table is owned by one `DistMachine` and
+/// bounded by `DistLimits.rangeBytesMax`.
 struct RouteTable: ~Copyable {
     var arena = BlockArena()
     var exact = HandleTable()
@@ -24,17 +28,19 @@ struct RouteTable: ~Copyable {
     var addresses = WorkerAddressTable()
     let revisions = FilterRevisions()
     let hasher: TableHash
-    /// Rises whenever a set of receivers shrinks or is laid out anew in another order: a cursor
-    /// from before must begin again. It begins by chance, so that a cursor of another replica does.
+    /// Incremented whenever the table of a receiver set shrinks or a set is reordered, which forces
+    /// older cursors to restart. The initial value is random, so a cursor from another replica
+    /// restarts as well.
     var layoutNumber: UInt32
-    /// Routes and filters in the table, fenced but not yet swept ones included.
+    /// The number of routes and filters in the table, including fenced ones that are not swept yet.
     var routeCount = 0
     var filterCount = 0
-    /// Trie nodes waiting to be visited; kept from match to match.
+    /// The trie nodes that are waiting to be visited. The buffer is reused across matches.
     var pending = ScratchList<MatchFrame>()
-    /// Beginning of each level of the topic being matched, and one past its end plus one.
+    /// The start offset of each level of the topic being matched. The element after the last level
+    /// is the topic's length plus one.
     var levelStarts = ScratchList<Int>()
-    /// Keyed hash of each level, computed when first wanted.
+    /// The keyed hash of each level, computed on first use.
     var levelHashes = ScratchList<UInt64>()
 
     init(seed: UInt64) {
@@ -44,12 +50,12 @@ struct RouteTable: ~Copyable {
 
     static var leafBit: UInt32 { 1 << 31 }
 
-    /// Bytes of routes in memory, as held from the system.
+    /// The memory allocated from the system for routes, in bytes.
     var byteCount: Int {
         arena.touchedBytes + exact.byteCount + children.byteCount + tenants.byteCount
     }
 
-    // MARK: Places of the fields
+    // MARK: Field offsets
 
     enum Branch {
         static let parent = 0
@@ -104,9 +110,10 @@ struct RouteTable: ~Copyable {
         part(entry, Exact.filter, half(entry, Exact.count))
     }
 
-    // MARK: Where a filter's receivers hang
+    // MARK: Locating a filter's receivers
 
-    /// A filter found or made: the word that heads its receivers, and what holds that word.
+    /// The location of a filter: the head word of its receivers, and the block that holds that
+    /// word.
     struct Location {
         enum Holder: Equatable {
             case exact, leaf, branch
@@ -114,7 +121,7 @@ struct RouteTable: ~Copyable {
         var slot: UnsafeMutablePointer<UInt32>
         var holder: Holder
         var handle: UInt32
-        /// Whether it is a branch's `hash` word.
+        /// Whether `slot` is a branch's `hash` word.
         var isHash = false
     }
 
@@ -180,7 +187,8 @@ struct RouteTable: ~Copyable {
         return Location(slot: slot(entry, Exact.own), holder: .exact, handle: entry)
     }
 
-    /// Frees what held a filter that has no receivers any more, and what that leaves empty.
+    /// Frees the block of a filter that has no receivers left, and any ancestors that become empty
+    /// as a result.
     mutating func prune(_ location: Location) {
         guard location.slot.pointee == 0 else { return }
         switch location.holder {
@@ -206,14 +214,15 @@ struct RouteTable: ~Copyable {
 
     // MARK: Adding and removing
 
-    /// Makes void what a node's lives up to `epoch` have here. False if it was before.
+    /// Invalidates the routes of a node's epochs up to `epoch`. Returns false if they were already
+    /// fenced.
     mutating func fence(_ node: NodeID, through epoch: LivenessEpoch) -> Bool {
         guard addresses.fence(node, through: epoch) else { return false }
         revisions.raiseAll()
         return true
     }
 
-    /// What adding or removing a route came to.
+    /// The result of adding or removing a route.
     struct Outcome {
         var code: RouteCode
         /// The token that a transient route had before it was replaced.
@@ -242,7 +251,8 @@ struct RouteTable: ~Copyable {
         return outcome
     }
 
-    /// Inserts a route that was stored before: also one of a fenced epoch, which is then swept.
+    /// Inserts a previously stored route. A route of a fenced epoch is inserted too, and is swept
+    /// later.
     mutating func insertLoaded(_ item: RouteItem) -> Bool {
         let shape = FilterShape(item.filter)
         guard shape != .invalid, addresses.hasRoom else { return false }

@@ -1,15 +1,15 @@
 import Base
 
-/// Names each (node, worker, epoch) of a range's transient routes by sixteen bits, and knows which
-/// epochs are fenced.
+/// Assigns a 16-bit ID to each (node, worker, epoch) triple in a range's transient routes, and
+/// tracks which epochs are fenced.
 ///
-/// Places are few: nodes times workers, and epochs that are not yet swept. At most
-/// `DistLimits.addressesMax`.
+/// There are few entries: one per worker in the cluster, plus those of epochs that are not swept
+/// yet. The table is bounded by `DistLimits.addressesMax`.
 struct WorkerAddressTable {
     struct Entry {
         var address: WorkerAddress
         var epoch: LivenessEpoch
-        /// Routes that name this place.
+        /// The number of routes that refer to this entry.
         var routes: Int
         var isFenced: Bool
     }
@@ -22,11 +22,11 @@ struct WorkerAddressTable {
     private(set) var entries: [Entry] = []
     private var free: [UInt16] = []
     private var ids: [Key: UInt16] = [:]
-    /// The highest fenced epoch of each node that ever had one.
+    /// The highest fenced epoch of each node that has ever been fenced.
     private(set) var fences: [NodeID: LivenessEpoch] = [:]
-    /// Routes whose place is fenced: what is left to be swept.
+    /// The number of routes of fenced epochs that remain to be swept.
     private(set) var fencedRoutes = 0
-    /// The place that was asked for last: routes come in batches from one place.
+    /// Caches the last lookup, because routes arrive in batches from one worker.
     private var last: (key: Key, id: UInt16)?
 
     var hasRoom: Bool { ids.count < DistLimits.addressesMax }
@@ -38,7 +38,7 @@ struct WorkerAddressTable {
         return epoch <= fence
     }
 
-    /// The number of a place, if any route names it.
+    /// Returns the ID of a worker and epoch, or nil if no route refers to them.
     mutating func find(_ address: WorkerAddress, _ epoch: LivenessEpoch) -> UInt16? {
         let key = Key(address: address, epoch: epoch)
         if let last, last.key == key { return last.id }
@@ -47,7 +47,8 @@ struct WorkerAddressTable {
         return id
     }
 
-    /// The number of a place with one more route. The caller has asked `hasRoom`.
+    /// Adds a route's reference to a worker and epoch, and returns their ID. The caller must have
+    /// checked `hasRoom`.
     mutating func retain(_ address: WorkerAddress, _ epoch: LivenessEpoch) -> UInt16 {
         let id = find(address, epoch) ?? insert(address, epoch)
         entries[Int(id)].routes += 1
@@ -79,7 +80,7 @@ struct WorkerAddressTable {
         return id
     }
 
-    /// Fences a node's epochs up to `epoch`. False if they were fenced before.
+    /// Fences a node's epochs up to `epoch`. Returns false if they were already fenced.
     mutating func fence(_ node: NodeID, through epoch: LivenessEpoch) -> Bool {
         guard !isFenced(node, epoch) else { return false }
         fences[node] = epoch

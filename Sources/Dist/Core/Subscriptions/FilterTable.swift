@@ -5,17 +5,18 @@ import Base
 package struct Subscriber: Equatable, Sendable {
     /// The session's slot on its worker.
     @usableFromInline package var session: Int32
-    /// Upper four bits: QoS (2), No Local, Retain As Published; lower 28: identifier, 0 for none.
+    /// The upper four bits hold QoS (two bits), No Local and Retain As Published. The lower 28 bits
+    /// hold the subscription identifier, or 0 for none.
     @usableFromInline var packed: UInt32
 
-    /// `options` as in SUBSCRIBE; Retain Handling is not kept.
+    /// `options` is the options byte of SUBSCRIBE. Retain Handling is not kept.
     @inlinable
     package init(session: Int32, options: UInt8, subscriptionID: UInt32) {
         self.session = session
         packed = UInt32(options & 0xF) &<< 28 | subscriptionID & 0x0FFF_FFFF
     }
 
-    /// The lower four bits of the byte of SUBSCRIBE.
+    /// The lower four bits of the options byte of SUBSCRIBE.
     @inlinable @inline(__always)
     package var options: UInt8 { UInt8(truncatingIfNeeded: packed &>> 28) }
     @inlinable @inline(__always)
@@ -24,7 +25,8 @@ package struct Subscriber: Equatable, Sendable {
     package var qos: UInt8 { options & 3 }
 }
 
-/// Names a filter of one worker's table in routes: slot and generation. Never 0.
+/// Identifies a filter of one worker's table in routes. A token consists of a slot and a
+/// generation, and is never 0.
 @usableFromInline
 package struct FilterToken: Hashable, Sendable {
     @usableFromInline package var rawValue: UInt64
@@ -36,33 +38,35 @@ package struct FilterToken: Hashable, Sendable {
         rawValue = UInt64(generation) &<< 32 | UInt64(slot)
     }
 
-    /// Index in the table: what a session keeps in its list of filters.
+    /// The index in the table. A session keeps this value in its list of filters.
     @inlinable
     package var slot: UInt32 { UInt32(truncatingIfNeeded: rawValue) }
     @inlinable
     package var generation: UInt32 { UInt32(truncatingIfNeeded: rawValue &>> 32) }
 
-    /// The highest bit of the generation, which counts with the other 31.
+    /// The highest bit of the generation is a flag. The other 31 bits are the counter.
     @inlinable static var smallWindowBit: UInt32 { 1 << 31 }
 
-    /// The token is that of a group's member which takes only a few messages at once.
+    /// Whether the token belongs to a group member that accepts only a few messages in flight.
     @inlinable
     package var hasSmallWindow: Bool { generation & Self.smallWindowBit != 0 }
 }
 
-/// What the transient sessions of one worker have subscribed to.
+/// The subscriptions of one worker's transient sessions.
 ///
 /// ```
-///  slot:   handle of the entry, or freeBit and the next free slot   (token: generation, slot)
-///  entry:  generation u32 | tenant u32 | count u32 | a subscriber, or address of a list (8)
-///          | filter count u16 | flags u8 | filter
-///  list:   see SubscriberList; from the second subscriber on
+///   slot:   handle of the entry, or freeBit and the next free slot  (token: generation, slot)
+///   entry:  generation u32 | tenant u32 | count u32 | a subscriber, or address of a list (8)
+///           | filter length u16 | flags u8 | filter
+///   list:   see SubscriberList; used for two or more subscribers
 /// ```
-/// Filters are named by slots, so that a delivery finds its subscribers without comparing bytes,
-/// and a session keeps four bytes per subscription to be able to leave. A member of a shared
-/// subscription has an entry of its own: its filter is then the whole `$share/group/filter`, its
-/// token names that member alone. Owned by its worker's loop; the Broker bounds subscriptions per
-/// session and tenant.
+/// Filters are identified by slot, so a delivery finds its subscribers without comparing bytes, and
+/// a session needs only four bytes per subscription to unsubscribe. Each member of a shared
+/// subscription has its own entry. That entry's filter is the full `$share/group/filter`, and its
+/// token identifies only that member.
+///
+/// The table is owned by its worker's loop. The Broker limits the subscriptions per session and per
+/// tenant.
 @usableFromInline
 package struct FilterTable: ~Copyable {
     @usableFromInline
@@ -74,14 +78,14 @@ package struct FilterTable: ~Copyable {
         static var filterCount: Int { 20 }
         static var flags: Int { 22 }
         static var filter: Int { 23 }
-        /// Flag: the entry is one member's of a group.
+        /// A flag that marks the entry of one group member.
         static var member: UInt8 { 1 }
     }
 
     @usableFromInline static var freeBit: UInt32 { 1 << 31 }
 
     @usableFromInline var arena = BlockArena()
-    /// From (tenant, filter) to slot plus one.
+    /// Maps (tenant, filter) to the slot number plus one.
     var index = HandleTable()
     @usableFromInline var slots: UnsafeMutablePointer<UInt32>
     @usableFromInline var slotCount = 0
@@ -91,12 +95,13 @@ package struct FilterTable: ~Copyable {
     let hasher: TableHash
     /// Bytes of subscriber lists.
     var listBytes = 0
-    /// Subscriptions over all filters.
+    /// The total number of subscriptions across all filters.
     package private(set) var subscriptionCount = 0
 
     package init(seed: UInt64) {
         hasher = TableHash(seed: seed)
-        // Tokens of an earlier life of the node must not be taken for this one's.
+        // Start at a random generation, so that tokens from an earlier epoch of the node are not
+        // mistaken for current ones.
         generation = UInt32(truncatingIfNeeded: hasher.hash(seed))
         slots = .allocate(capacity: slotCapacity)
     }
@@ -116,17 +121,17 @@ package struct FilterTable: ~Copyable {
         arena.touchedBytes + index.byteCount + slotCapacity * 4 + listBytes
     }
 
-    /// Bytes of filters and subscribers in use, without what is held for new ones.
+    /// The bytes used by filters and subscribers, excluding capacity reserved for new ones.
     package var liveBytes: Int { arena.liveBytes + listBytes }
 
     // MARK: Subscribing
 
-    /// What a subscription came to.
+    /// The result of subscribing.
     package struct Change: Equatable, Sendable {
         package var token: FilterToken
-        /// The filter is new here: its route must be added.
+        /// The filter is new on this worker, so its route must be added.
         package var isFirst: Bool
-        /// The session had this filter already; its options are the new ones.
+        /// The session was already subscribed to this filter, and its options were replaced.
         package var wasReplaced: Bool
     }
 
@@ -137,8 +142,8 @@ package struct FilterTable: ~Copyable {
         add(tenant, filter, subscriber, isMember: false)
     }
 
-    /// Makes a session a member of a group; `filter` is the whole `$share/group/filter`. Each
-    /// member's route is its own, so a new member is always first.
+    /// Makes a session a member of a group. `filter` is the full `$share/group/filter`. Each member
+    /// has its own route, so `isFirst` is always true for a new member.
     package mutating func subscribeMember(
         tenant: UInt32, filter: UnsafeRawBufferPointer, subscriber: Subscriber,
         hasSmallWindow: Bool = false
@@ -170,7 +175,7 @@ package struct FilterTable: ~Copyable {
         return Change(token: token(slot), isFirst: known == nil, wasReplaced: wasReplaced)
     }
 
-    /// What a filter was when its last subscriber left it: its route must be removed.
+    /// Describes a filter whose last subscriber has left. Its route must be removed.
     package struct Vacated: Equatable, Sendable {
         package var tenant: UInt32
         package var filter: [UInt8]
@@ -178,15 +183,15 @@ package struct FilterTable: ~Copyable {
         package var isMember: Bool
     }
 
-    /// How a session left a filter.
+    /// The result of unsubscribing.
     package enum Removal: Equatable, Sendable {
         case notSubscribed
-        /// Others still have the filter.
+        /// Other sessions are still subscribed to the filter.
         case left(slot: UInt32)
         case last(Vacated)
     }
 
-    /// Takes a session from a filter.
+    /// Unsubscribes a session from a filter.
     package mutating func unsubscribe(
         tenant: UInt32, filter: UnsafeRawBufferPointer, session: Int32, isMember: Bool
     ) -> Removal {
@@ -198,7 +203,7 @@ package struct FilterTable: ~Copyable {
         return remove(session: session, slot: UInt32(slot))
     }
 
-    /// Whether a session has a filter.
+    /// Whether a session is subscribed to a filter.
     package func isSubscribed(
         tenant: UInt32, filter: UnsafeRawBufferPointer, session: Int32, isMember: Bool
     ) -> Bool {
@@ -208,7 +213,8 @@ package struct FilterTable: ~Copyable {
         return subscriber(session: session, slot: UInt32(slot)) != nil
     }
 
-    /// Takes a session from the filter in a slot, as a session that ends does for each of its own.
+    /// Unsubscribes a session from the filter in a slot. A session that ends calls this for each of
+    /// its filters.
     package mutating func remove(session: Int32, slot: UInt32) -> Removal {
         guard Int(slot) < slotCount, slots[Int(slot)] & Self.freeBit == 0 else {
             return .notSubscribed
@@ -225,7 +231,8 @@ package struct FilterTable: ~Copyable {
 
     // MARK: Delivery
 
-    /// The subscribers of a token; none if it is stale. Valid until the next change.
+    /// Returns the subscribers of a token, or an empty buffer if the token is stale. The buffer is
+    /// valid until the table changes.
     @inlinable @inline(__always)
     package func subscribers(_ token: FilterToken) -> UnsafeBufferPointer<Subscriber> {
         let slot = Int(token.slot)
@@ -261,7 +268,8 @@ package struct FilterTable: ~Copyable {
         return generation == token.generation ? tenant(entry) : nil
     }
 
-    /// The filter in a slot, for those who list a session's subscriptions; nil if it is free.
+    /// Returns the filter in a slot, or nil if the slot is free. Used to list a session's
+    /// subscriptions.
     package func filter(slot: UInt32) -> (tenant: UInt32, filter: UnsafeRawBufferPointer)? {
         guard Int(slot) < slotCount, slots[Int(slot)] & Self.freeBit == 0 else { return nil }
         let entry = arena[slots[Int(slot)]]
@@ -355,7 +363,7 @@ package struct FilterTable: ~Copyable {
         _ tag: UInt32, _ tenant: UInt32, _ filter: UnsafeRawBufferPointer, flags: UInt8
     ) -> Int {
         generation = (generation &+ 1) & ~FilterToken.smallWindowBit
-        // Token 0 is never given, also after two thousand million filters.
+        // Token 0 is never issued, even when the generation wraps after about two billion filters.
         if generation == 0 { generation = 1 }
         let handle = arena.allocate(Entry.filter + filter.count)
         let entry = arena[handle]
@@ -404,7 +412,8 @@ package struct FilterTable: ~Copyable {
 
     // MARK: Subscribers of an entry
 
-    /// True if the session was there and has new options now.
+    /// Adds a subscriber. Returns true if the session was already subscribed and its options were
+    /// replaced.
     private mutating func addSubscriber(
         _ entry: UnsafeMutableRawPointer, _ subscriber: Subscriber
     ) -> Bool {

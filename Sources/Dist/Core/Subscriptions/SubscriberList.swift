@@ -1,19 +1,19 @@
 import Base
 
-/// The subscribers of a filter that several sessions of a worker have: a plain array, with an index
-/// by session once it is long.
+/// The subscribers of a filter that has more than one on a worker. The list is a plain array that
+/// gets an index by session once it is long.
 ///
 /// ```
-///  block:  capacity u32 | index bits u32 | address of the index u64 | subscribers ...
-///  index:  position plus one u32 ...          open addressing by session, at most half full
+///   block:  capacity u32 | index bits u32 | address of the index u64 | subscribers ...
+///   index:  position plus one u32 ...          open addressing by session, at most half full
 /// ```
-/// Its count is its owner's. A removal moves the last subscriber into the gap.
+/// The list's owner stores the element count. A removal moves the last subscriber into the gap.
 @usableFromInline
 struct SubscriberList {
     private(set) var base: UnsafeMutableRawPointer
 
     @inlinable static var header: Int { 16 }
-    /// Lists up to this long are searched from the beginning.
+    /// Lists up to this length are searched linearly.
     static var indexedFrom: Int { 128 }
 
     init(base: UnsafeMutableRawPointer) { self.base = base }
@@ -94,7 +94,7 @@ struct SubscriberList {
             & (1 << Int(bits) - 1)
     }
 
-    /// The session's cell, or the empty one where it would be.
+    /// Returns the session's cell in the index, or the empty cell where it would be inserted.
     private func cell(
         _ session: Int32, _ index: UnsafeMutablePointer<UInt32>, _ hasher: TableHash
     ) -> Int {

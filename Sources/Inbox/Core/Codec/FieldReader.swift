@@ -1,21 +1,22 @@
 import Base
 import KV
 
-/// Reads fields of a command, question or message in place; a shortage is remembered, not thrown.
+/// Reads the fields of a command, query or message in place. Truncated input sets an error flag
+/// instead of throwing.
 ///
-/// Lives only inside a `withUnsafeBytes` of the bytes it reads. After the first shortage every read
-/// gives zero or nothing, so a decoder reads all its fields and asks `isFine` once; loops over
-/// counts that came from outside ask it in their condition.
+/// A reader is valid only inside a `withUnsafeBytes` call on its input. After the first error,
+/// every read returns zero or an empty value, so a decoder can read all its fields and check
+/// `isFine` once. A loop whose count comes from the input must check `isFine` in its condition.
 package struct FieldReader {
     let bytes: UnsafeRawBufferPointer
     /// Position of the next byte to read.
     var offset = 0
-    /// False once more was asked for than there is, or a value had no meaning.
+    /// False once a read has gone past the end of the input or a value was invalid.
     package private(set) var isFine = true
 
     package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-    /// Whether everything was read and nothing is left over.
+    /// Whether all reads succeeded and consumed the whole input.
     package var isComplete: Bool { isFine && offset == bytes.count }
     /// Bytes not yet read.
     var remaining: Int { bytes.count - offset }
@@ -38,7 +39,7 @@ package struct FieldReader {
     mutating func flag() -> Bool { u8() != 0 }
     mutating func time() -> WallTime { WallTime(milliseconds: u64()) }
 
-    /// Remembers that a value was read that has no meaning.
+    /// Records that an invalid value was read.
     mutating func fail() { isFine = false }
 
     @inline(__always)
@@ -51,18 +52,18 @@ package struct FieldReader {
         return UnsafeRawBufferPointer(rebasing: bytes[offset..<offset &+ count])
     }
 
-    /// Bytes behind a 16-bit length, in place.
+    /// Reads bytes with a 16-bit length prefix, without copying.
     @inline(__always)
     mutating func slice16() -> UnsafeRawBufferPointer { slice(Int(u16())) }
-    /// Bytes behind a 32-bit length, in place.
+    /// Reads bytes with a 32-bit length prefix, without copying.
     @inline(__always)
     mutating func slice32() -> UnsafeRawBufferPointer { slice(Int(u32())) }
-    /// A copy of bytes behind a 16-bit length.
+    /// Reads and copies bytes with a 16-bit length prefix.
     mutating func bytes16() -> [UInt8] { [UInt8](slice16()) }
-    /// A copy of bytes behind a 32-bit length.
+    /// Reads and copies bytes with a 32-bit length prefix.
     mutating func bytes32() -> [UInt8] { [UInt8](slice32()) }
 
-    /// A string part of a key (`KeySchema`).
+    /// Reads a string component of a key (see `KeySchema`).
     mutating func keyString() -> [UInt8] {
         var reader = ByteReader(offset: offset, end: bytes.count)
         guard isFine, let string = try? reader.readKeyString(RawSpan(_unsafeBytes: bytes)) else {
@@ -73,14 +74,14 @@ package struct FieldReader {
         return string
     }
 
-    /// A list behind a 16-bit count of at most `countMax`.
+    /// Reads a list with a 16-bit count prefix. A count above `countMax` is an error.
     mutating func list16<Element>(
         countMax: Int = 0xFFFF, _ element: (inout FieldReader) -> Element
     ) -> [Element] {
         let count = Int(u16())
         if count > countMax { isFine = false }
         var list: [Element] = []
-        // Every element takes at least a byte, so the reserve is bounded by what arrived.
+        // Every element takes at least one byte, so the input size bounds the reserved capacity.
         list.reserveCapacity(min(count, remaining))
         while isFine, list.count < count { list.append(element(&self)) }
         return list
@@ -93,14 +94,15 @@ package struct FieldReader {
 }
 
 extension ByteWriter {
-    /// Appends bytes behind a 16-bit length; longer ones are a fault of the caller.
+    /// Appends bytes with a 16-bit length prefix. Passing more than 65,535 bytes is a programming
+    /// error.
     mutating func append(bytes16 bytes: UnsafeRawBufferPointer) {
         invariant(bytes.count <= 0xFFFF, "\(bytes.count) bytes overflow a 16-bit length prefix")
         append(bigEndian: UInt16(truncatingIfNeeded: bytes.count))
         append(bytes)
     }
 
-    /// Appends bytes behind a 32-bit length.
+    /// Appends bytes with a 32-bit length prefix.
     mutating func append(bytes32 bytes: UnsafeRawBufferPointer) {
         append(bigEndian: UInt32(bytes.count))
         append(bytes)

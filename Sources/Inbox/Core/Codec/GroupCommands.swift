@@ -1,12 +1,12 @@
 import Base
 import KV
 
-/// The names that sessions join a group under: each names one life of a session, so that an earlier
-/// one leaving late takes nothing from a later one.
+/// Builds the names under which sessions join a shared group. Each name identifies one incarnation
+/// of a session, so a late leave of an earlier incarnation does not affect a later one.
 ///
 /// ```
-///  transient:  00 | node u64 | worker u16 | epoch u64 | connection token u64
-///  stored:     01 | incarnation u64 | client id
+///   transient:   00 | node u64 | worker u16 | epoch u64 | connection token u64
+///   persistent:  01 | incarnation u64 | client id
 /// ```
 package enum GroupMemberName {
     package static func transient(
@@ -29,11 +29,11 @@ package enum GroupMemberName {
     }
 }
 
-/// A session becomes a member of a shared group; the first one creates the group's inbox.
+/// Adds a session to a shared group. The first member creates the group's inbox.
 package struct GroupJoinCommand: Equatable, Sendable {
     /// The tenant and `InboxKeys.groupID`.
     package var group: SessionName
-    /// Names one life of a member; `GroupMemberName`.
+    /// Identifies one incarnation of the member; see `GroupMemberName`.
     package var member: [UInt8]
     package var limits: QueueLimits
 
@@ -56,7 +56,8 @@ package struct GroupJoinCommand: Equatable, Sendable {
     }
 }
 
-/// A member's subscription or session has ended; with the last one the group's inbox ends.
+/// Removes a member whose subscription or session has ended. Removing the last member deletes the
+/// group's inbox.
 package struct GroupLeaveCommand: Equatable, Sendable {
     package var group: SessionName
     package var member: [UInt8]
@@ -77,8 +78,8 @@ package struct GroupLeaveCommand: Equatable, Sendable {
     }
 }
 
-/// A member commits itself to QoS 2 messages before it sends them: from then on no other member
-/// gets them [MQTT-4.8.2-5].
+/// Durably assigns QoS 2 messages to a member before the member sends them. From then on no other
+/// member gets these messages [MQTT-4.8.2-5].
 package struct GroupTakeCommand: Equatable, Sendable {
     package var group: SessionName
     package var member: [UInt8]
@@ -103,8 +104,8 @@ package struct GroupTakeCommand: Equatable, Sendable {
     }
 }
 
-/// The leader records whether any member of a group is connected. Every replica needs to know,
-/// because a queue with a connected subscriber accepts messages beyond its limits.
+/// Proposed by the leader to record whether any member of a group is connected. Every replica needs
+/// this state, because a queue with a connected subscriber accepts messages beyond its limits.
 package struct GroupPresenceCommand: Equatable, Sendable {
     package var group: SessionName
     package var hasConnectedMember: Bool

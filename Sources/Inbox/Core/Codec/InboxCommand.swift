@@ -1,9 +1,10 @@
 import Base
 
-/// A change of an inbox range, as it is proposed: version u8, kind u8, fields (Docs/FORMATS.md).
+/// A command that is proposed to an inbox range. Encoding: version u8, kind u8, fields
+/// (Docs/FORMATS.md).
 ///
-/// `insert` is the hot one: it is written by `InsertEncoder` and read in place by the machine; the
-/// case here serves tests and tools.
+/// `insert` is on the hot path: `InsertEncoder` writes it and the state machine reads it in place.
+/// The `insert` case of this enum is for tests and tools.
 package enum InboxCommand: Equatable, Sendable {
     case attach(AttachCommand)
     case detach(DetachCommand)
@@ -25,7 +26,7 @@ package enum InboxCommand: Equatable, Sendable {
     case pageIn(PageInCommand)
     case groupPresence(GroupPresenceCommand)
 
-    /// Numbers of the wire format; never reused.
+    /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
         case attach = 1, detach, subscribe, unsubscribe, completeIntents, insert, acknowledge
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
@@ -90,7 +91,7 @@ package enum InboxCommand: Equatable, Sendable {
         }
     }
 
-    /// Nil for bytes that are no command of a version known here.
+    /// Returns nil if the bytes are malformed or have an unknown format version.
     package static func decode(_ bytes: [UInt8]) -> InboxCommand? {
         bytes.withUnsafeBytes { raw in
             var fields = FieldReader(raw)
@@ -128,7 +129,8 @@ package enum InboxCommand: Equatable, Sendable {
     }
 }
 
-/// Names a session: the tenant and the client id (for a group's inbox `InboxKeys.groupID`).
+/// Identifies a session by tenant and client ID. A group's inbox uses `InboxKeys.groupID` as its
+/// client ID.
 package struct SessionName: Hashable, Sendable {
     package var tenant: [UInt8]
     package var clientID: [UInt8]

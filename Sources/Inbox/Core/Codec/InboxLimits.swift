@@ -1,111 +1,132 @@
-/// The fixed bounds of an inbox range; those that a tenant may set travel in commands instead.
+/// The fixed limits of an inbox range. Limits that are configurable per tenant are carried in
+/// commands instead.
 package enum InboxLimits {
-    /// Version byte of commands, questions, answers, results, messages and stored values.
+    /// The version byte of commands, queries, responses, results, messages and stored values.
     package static let formatVersion: UInt8 = 1
 
-    /// Packet ids that no entry of a queue has: for what a session holds for shared groups.
+    /// Packet IDs that are never given to a queue entry. A session uses them for messages leased
+    /// from shared groups.
     package static let leasedPacketIDs: ClosedRange<UInt16> = 64_512...65_535
-    /// Span of sequences between the oldest unacknowledged entry and the newest pushed one. Their
-    /// packet ids are 1 + (sequence - 1) modulo 64511, so two in this window never share one.
+    /// The maximum span of sequence numbers from the oldest unacknowledged entry to the newest
+    /// pushed entry. An entry's packet ID is 1 + (sequence - 1) modulo 64511, so packet IDs are
+    /// unique within this window.
     package static let packetIDWindow: UInt64 = 64_510
-    /// Entries of one push page: with `pushPageBytes` the slice of one read from storage. A page
-    /// holds more than a turn can insert, so that a subscriber that has fallen behind catches up.
+    /// The maximum number of entries in one push page. Together with `pushPageBytes`, this bounds
+    /// one read from storage. A page holds more entries than one turn can insert, so a subscriber
+    /// that has fallen behind can catch up.
     package static let pushPageEntries = 16_384
     package static let pushPageBytes = 4 << 20
-    /// Shared bodies that one read copies to the right half of a split.
+    /// The maximum number of shared bodies that one read copies to the right half of a split.
     package static let copiedBodiesPerRead = 512
-    /// Bytes of the pages that a range reads at once, beyond which further ones wait: a message
-    /// that is stored once is read for each session that has fallen behind.
+    /// The maximum total size, in bytes, of a range's page reads in flight. Further reads wait. The
+    /// limit is needed because a message that is stored once is read once for every session that
+    /// has fallen behind.
     package static let openReadBytesMax = 16 << 20
-    /// Mail of one turn to one worker above which QoS 0 is not pushed to its sessions.
+    /// The bytes of mail to one worker in one turn above which QoS 0 messages are no longer pushed
+    /// to that worker's sessions.
     package static let unloggedMailMax = 128 << 20
 
-    /// Claimants waiting for one client id; the oldest waiter gives way to a newer one.
+    /// The maximum number of claimants waiting for one client ID. A further claimant displaces the
+    /// oldest one.
     package static let claimsWaitingMax = 4
 
-    /// Entries of one session's outbox that are being fanned out at a time.
+    /// The maximum number of entries of one session's outbox that are fanned out concurrently.
     package static let outboxWindow = 32
-    /// Entries of one session's outbox; behind it `outboxPut` is refused.
+    /// The maximum number of entries in one session's outbox. `outboxPut` is rejected at this
+    /// limit.
     package static let outboxEntriesMax = 4096
-    /// With more, what is put there is answered `crowded`.
+    /// Above this many outbox entries, `outboxPut` stores the message but returns `crowded`.
     package static let outboxEntriesCrowded = outboxEntriesMax / 2
-    /// Packet ids a publisher may have between PUBLISH and PUBREL. A receive maximum above it is
-    /// of no use to a stored session. All of them fit the result of an attach.
+    /// The maximum number of packet IDs that a publisher may have between PUBLISH and PUBREL. A
+    /// persistent session gains nothing from a higher Receive Maximum. This many IDs fit in the
+    /// result of an attach.
     package static let inboundPacketIDsMax = 8192
-    /// Of those, the latest refusals that are kept when there is no room for another id.
+    /// When a session reaches `inboundPacketIDsMax`, refusals are kept only for this many of the
+    /// most recent outbox sequence numbers.
     package static let refusalsKept: UInt64 = 1_024
-    /// After this time the leader sends unfinished outbox entries and intents again.
+    /// The interval after which the leader resends unfinished outbox entries and intents.
     package static let retryMilliseconds: UInt64 = 10_000
-    /// The same of an intent for which another change of the filter waits.
+    /// The shorter retry interval for an intent that blocks another change of the same filter.
     package static let hurriedMilliseconds: UInt64 = 1_000
-    /// An intent whose carrier lives and does not complete it is the home worker's after this time.
+    /// The timeout after which the home worker takes over an intent whose carrier is alive but has
+    /// not completed it.
     package static let abandonedMilliseconds: UInt64 = 60_000
-    /// Publishers whose last outbox sequences a receiver remembers however long ago they came; and
-    /// with those whose messages may still be repeated, of which the least recent give way.
+    /// A receiver deduplicates outbox messages by publisher. It remembers up to `sourceMarksKept`
+    /// publishers regardless of age, and up to `sourceMarksMax` including those whose messages may
+    /// still be resent. The least recently used publishers are evicted first.
     package static let sourceMarksKept = 1024
     package static let sourceMarksMax = 8192
-    /// How long a message of an outbox may be repeated: several times `retryMilliseconds`, so that
-    /// another node can have taken over in between.
+    /// How long an outbox message may still be resent. This is several times `retryMilliseconds`,
+    /// to allow for a failover to another node.
     package static let sourceMarkMilliseconds: UInt64 = 60_000
-    /// How long that is known of a shared group that has ended, after the last message.
+    /// How long the deduplication state of an ended shared group is kept after its last message.
     package static let endedGroupMilliseconds: UInt64 = 60_000
-    /// Idempotency keys that one publisher identity keeps, and for how long.
+    /// The maximum number of idempotency keys per publisher identity, and how long each key is
+    /// kept.
     package static let idempotencyKeysMax = 4096
     package static let idempotencyMilliseconds: UInt64 = 600_000
 
-    /// Route changes of one session that wait for dist.
+    /// The maximum number of route changes per session that are not yet applied in dist.
     package static let intentsMax = 65_535
-    /// Intents that travel in one message.
+    /// The maximum number of intents in one message.
     package static let intentsPerMessage = 256
-    /// Bytes of subscriptions in an answer; the rest is asked for by page.
+    /// The maximum bytes of subscriptions in one response. The rest is queried page by page.
     package static let subscriptionPageBytes = 32 * 1024
 
-    /// Receivers of one insert command: nine bytes of result each at worst, which stays below
-    /// `RangeLimits.resultBytesMax`.
+    /// The maximum number of receivers in one insert command. Each adds at most nine bytes to the
+    /// result, which keeps the result below `RangeLimits.resultBytesMax`.
     package static let receiversPerCommandMax = 4096
-    /// Filters, intents, items or sequences in one command of another kind: nine bytes each, too.
+    /// The maximum number of filters, intents, items or sequence numbers in any other command. Each
+    /// also adds at most nine bytes to the result.
     package static let itemsPerCommandMax = 4096
-    /// Sessions that one `expireTenant` reaches; the caller repeats it until none is left.
+    /// The number of sessions after which one `expireTenant` command stops. The caller repeats the
+    /// command until no session is left.
     package static let expireSessionsPerCommand = 10_000
-    /// Sessions in one page of a list.
+    /// The maximum number of sessions in one page of a listing.
     package static let listPageMax = 1000
-    /// Sessions looked at for one page of a list, found or not.
+    /// The number of sessions after which the scan for one page of a listing stops, whether they
+    /// match or not.
     package static let listScanMax = 20_000
 
-    /// Sessions that one `applyDue` treats; what is left stays due.
+    /// The maximum number of sessions that one `applyDue` call processes. The rest remain due.
     package static let dueSessionsPerApply = 256
-    /// Sessions and groups that one slice lets go whose node is gone; and what shares their bucket.
+    /// The number of sessions and groups of a fenced node after which one sweep step stops. The
+    /// step always finishes its current bucket.
     package static let fencedSessionsPerApply = 1024
-    /// Records that one slice looks at, whoever holds them; and what shares their bucket.
+    /// The number of scanned records, of any node, after which one sweep step stops. The step
+    /// always finishes its current bucket.
     package static let fencedRecordsPerApply = 8_192
 
-    /// Members of one shared group's inbox, and messages that one member holds unacknowledged.
+    /// The maximum number of members of one shared group's inbox, and of unacknowledged messages
+    /// per member.
     package static let groupMembersMax = 65_535
     package static let groupLeasesPerMember = 1024
-    /// Bytes of those with which it is leased nothing more.
+    /// A member that holds this many bytes of unacknowledged messages gets no further leases.
     package static let groupLeaseBytesPerMember = 1 << 20
-    /// What a stored session counts towards its tenant's space, beside its queue.
+    /// The bytes that a persistent session counts towards its tenant's storage, in addition to its
+    /// queue.
     package static let sessionBytes = 128
     // MARK: Long queues
 
-    /// Index entries that a queue keeps in memory before it pages further ones, for a session that
-    /// is offline and for a queue with a connected subscriber.
+    /// The number of index entries that a queue keeps in memory before it pages out further ones,
+    /// without and with a connected subscriber.
     package static let residentEntriesOffline = 256
     package static let residentEntriesConnected = 65_536
-    /// A queue that drops its oldest messages is not paged if it is limited to this many.
+    /// A drop-oldest queue is never paged if its message limit is at most this value.
     package static let unpagedDropOldestMax: UInt32 = 65_535
-    /// One page of paged entries ends at this many entries, or message bytes.
+    /// A page of paged entries is full at this many entries or message bytes.
     package static let indexPageEntries = 1_024
     package static let indexPageBytes = 512 << 10
-    /// Pages that one read, and so one `pageIn` command, covers.
+    /// The maximum number of pages in one read, and therefore in one `pageIn` command.
     package static let indexPagesPerRead = 32
-    /// Entries in memory that a connected subscriber has not been sent, beyond its credit.
+    /// The number of unsent entries to keep in memory for a connected subscriber, in addition to
+    /// its credit.
     package static let prefetchedEntries = 2_048
-    /// A paged entry gets its own copy of a message, which needs no memory, if the message or all
-    /// its copies together are at most this large.
+    /// A paged entry stores its own copy of the message, which needs no memory, if the message is
+    /// within the first limit or all its copies together are within the second.
     package static let copiedMessageBytesMax = 1_024
     package static let copiedFanOutBytesMax = 256 << 10
-    /// Rows of an ended queue that one step deletes.
+    /// The maximum number of rows of an ended queue that one step deletes.
     package static let discardedRowsPerStep: UInt64 = 4_096
 
     // MARK: Backpressure
@@ -113,14 +134,15 @@ package enum InboxLimits {
     /// How far a queue may exceed its limits with messages whose acknowledgements are delayed.
     package static let headroomMessages: UInt64 = 1 << 20
     package static let headroomBytes: UInt64 = 256 << 20
-    /// Backlog that the node's budget for queued bytes never refuses, offline and connected.
+    /// A queue may always hold this many bytes, regardless of the node's budget for queued bytes.
+    /// There is one value for offline and one for connected subscribers.
     package static let budgetFreeBytesOffline: UInt64 = 64 << 10
     package static let budgetFreeBytesConnected: UInt64 = 16 << 20
 
-    /// The share of a limit from which a queue is nearly full.
+    /// The threshold above which a queue with this limit is nearly full.
     package static func nearlyFull(_ limit: UInt64) -> UInt64 { limit - limit / 4 }
 
-    /// Messages that a subscriber must consume before a delayed acknowledgement is sent. Without
-    /// this minimum, a subscriber that trickles would never exceed the timeout.
+    /// The minimum number of messages that a subscriber must consume before a delayed
+    /// acknowledgement is sent. Without this minimum, a very slow subscriber would never time out.
     package static func progressMin(backlog: UInt64) -> UInt64 { min(max(backlog / 8, 1), 256) }
 }

@@ -8,13 +8,13 @@ import KV
 ///  entry: sequence u64 | flags u8 | ids u8 | subscription id u32 ... | record32
 /// ```
 package struct PushMessage: Equatable, Sendable {
-    /// One queued message, or the PUBREL owed for one.
+    /// One queued message, or the pending PUBREL of one.
     package struct Entry: Equatable, Sendable {
-        /// 0 for an unlogged QoS 0 message, which is never acknowledged here.
+        /// 0 for an unlogged QoS 0 message, which is never acknowledged to the range.
         package var sequence: UInt64
         package var flags: PushFlags
         package var subscriptionIDs: [UInt32]
-        /// Empty if only PUBREL is owed.
+        /// Empty if only the PUBREL remains to be sent.
         package var record: [UInt8]
 
         package init(
@@ -26,7 +26,7 @@ package struct PushMessage: Equatable, Sendable {
             self.record = record
         }
 
-        /// The packet id of an entry above QoS 0.
+        /// The packet ID of a QoS 1 or 2 entry.
         package var packetID: UInt16 { PushMessage.packetID(ofSequence: sequence) }
     }
 
@@ -34,7 +34,8 @@ package struct PushMessage: Equatable, Sendable {
     package var ownerEpoch: OwnerEpoch
     package var entries: [Entry]
 
-    /// The packet id of a stored session's outgoing entry: the same for every owner.
+    /// The packet ID of a persistent session's outgoing entry. It depends only on the sequence
+    /// number, so it is the same for every owner.
     package static func packetID(ofSequence sequence: UInt64) -> UInt16 {
         let cycle = InboxLimits.packetIDWindow + 1
         return 1 + UInt16(truncatingIfNeeded: (sequence &+ cycle - 1) % cycle)
@@ -49,8 +50,9 @@ package struct PushMessage: Equatable, Sendable {
         return fields.isComplete ? message : nil
     }
 
-    /// A message that the queues of several sessions of a worker share
-    /// (`MessageKind.inboxPushShared`), as an entry for each of them; all refer to one record.
+    /// Decodes a message that is shared by the queues of several sessions on one worker
+    /// (`MessageKind.inboxPushShared`). Returns one push per session. All of them refer to the same
+    /// record.
     ///
     /// ```
     ///  version u8 | record32 | owner ...
@@ -86,7 +88,7 @@ package struct PushFlags: Equatable, Sendable {
 
     package var qos: UInt8 { rawValue & 3 }
     package var retain: Bool { rawValue & 4 != 0 }
-    /// It may have been sent before: DUP.
+    /// The message may have been sent before, so the DUP flag must be set.
     package var isRedelivery: Bool { rawValue & 8 != 0 }
     /// PUBREC was received: send PUBREL, not the message.
     package var owesPubrel: Bool { rawValue & 16 != 0 }
@@ -98,7 +100,7 @@ extension PushMessage.Entry {
         record = fields.bytes32()
     }
 
-    /// Reads all but the record, which is known.
+    /// Reads all fields except the record, which the caller supplies.
     init(_ fields: inout FieldReader, record: [UInt8]) {
         sequence = fields.u64()
         flags = PushFlags(rawValue: fields.u8())
@@ -112,17 +114,20 @@ extension PushMessage.Entry {
     }
 }
 
-/// An owner's credit (`MessageKind.inboxCredit`).
+/// Flow control credit that an owner grants to the range's leader (`MessageKind.inboxCredit`).
 ///
-/// Credit is granted as totals since the cursor was set, so that a repeat or a lost message does
-/// no harm: the leader pushes while what it has pushed since is below both totals.
+/// Credit is expressed as totals since the cursor was set, so duplicated or lost messages are
+/// harmless. The leader keeps pushing while the messages and bytes that it has pushed since then
+/// are below both totals.
 package struct CreditMessage: Equatable, Sendable {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
-    /// With `restarts`: highest sequence that the owner has; the push goes on behind it.
+    /// If `restarts` is set, the highest sequence number that the owner has. Pushing resumes after
+    /// it.
     package var cursor: UInt64
-    /// Start again behind `cursor`, totals at zero: the first credit of a connection and of a new
-    /// leader, with cursor 0 to get everything that is in flight or queued.
+    /// Restarts pushing after `cursor` and resets the totals. Set in the first credit of a
+    /// connection and in the first credit sent to a new leader. Cursor 0 requests every in-flight
+    /// or queued entry.
     package var restarts: Bool
     package var messagesTotal: UInt64
     package var bytesTotal: UInt64
@@ -160,16 +165,17 @@ package struct CreditMessage: Equatable, Sendable {
     }
 }
 
-/// Another connection takes the client id, or an administrator ended the session
-/// (`MessageKind.ownerEvict`): close, and answer with `OwnerReleasedMessage`.
+/// Tells an owner to close its connection, for example because another connection claims the client
+/// ID or an administrator terminated the session (`MessageKind.ownerEvict`). The owner responds
+/// with `OwnerReleasedMessage`.
 package struct OwnerEvictMessage: Equatable, Sendable {
-    /// Why.
+    /// The reason for the eviction.
     package enum Reason: UInt8, Sendable {
         case takenOver = 0
         case terminated = 1
-        /// The subscriber delayed an acknowledgement for too long. No answer is expected.
+        /// The subscriber delayed an acknowledgement for too long. No response is expected.
         case slowConsumer = 2
-        /// The subscriber's queue refused a QoS 1 or 2 message. No answer is expected.
+        /// The subscriber's queue refused a QoS 1 or 2 message. No response is expected.
         case queueFull = 3
     }
 
@@ -207,7 +213,7 @@ package struct OwnerEvictMessage: Equatable, Sendable {
     }
 }
 
-/// The connection is gone and the client id is free (`MessageKind.ownerReleased`).
+/// Reports that the connection has closed and the client ID is free (`MessageKind.ownerReleased`).
 package struct OwnerReleasedMessage: Equatable, Sendable {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
@@ -232,7 +238,7 @@ package struct OwnerReleasedMessage: Equatable, Sendable {
     }
 }
 
-/// A connection says to a new leader that it owns its client id (`MessageKind.ownerAnnounce`).
+/// Tells a new leader that a connection owns its client ID (`MessageKind.ownerAnnounce`).
 package struct OwnerAnnounceMessage: Equatable, Sendable {
     package var session: SessionName
     package var principal: [UInt8]
@@ -266,12 +272,13 @@ package struct OwnerAnnounceMessage: Equatable, Sendable {
     }
 }
 
-/// A message of an outbox is to be fanned out (`MessageKind.outboxReady`): match, store and deliver
-/// it with `source`, in the order of arrival for one source, then propose `outboxDone`.
+/// Requests the fan-out of an outbox message (`MessageKind.outboxReady`). The recipient matches,
+/// stores and delivers the message with `source`, in arrival order per source, and then proposes
+/// `outboxDone`.
 package struct OutboxReadyMessage: Equatable, Sendable {
     package var publisher: SessionName
     package var source: OutboxSource
-    /// It is a will: its expiry and publication time count from now.
+    /// The message is a will, so its expiry interval and publication time start now.
     package var isWill: Bool
     package var record: [UInt8]
     package init(publisher: SessionName, source: OutboxSource, isWill: Bool, record: [UInt8]) {
@@ -292,13 +299,13 @@ package struct OutboxReadyMessage: Equatable, Sendable {
     }
 }
 
-/// Route changes to carry out in dist, in this order (`MessageKind.intentReady`); then propose
-/// `completeIntents`.
+/// Route changes to apply in dist, in this order (`MessageKind.intentReady`). The recipient then
+/// proposes `completeIntents`.
 package struct IntentReadyMessage: Equatable, Sendable {
     /// One route change.
     package struct Intent: Equatable, Sendable {
         package var number: UInt64
-        /// True: there is to be a route; false: the route of this incarnation goes.
+        /// True to add the route, false to remove the route of this incarnation.
         package var isAddition: Bool
         package var incarnation: UInt64
         package var subscription: StoredSubscription
@@ -335,13 +342,13 @@ package struct IntentReadyMessage: Equatable, Sendable {
     }
 }
 
-/// Queued messages were dropped (`MessageKind.inboxDropped`), to be counted and evented. The end of
-/// a session is told even if its queue was empty.
+/// Reports dropped messages, for metrics and events (`MessageKind.inboxDropped`). The end of a
+/// session is reported even if its queue was empty.
 package struct InboxDroppedMessage: Equatable, Sendable {
     package var session: SessionName
     package var reason: InboxDropReason
     package var count: UInt32
-    /// Whose session it is.
+    /// The principal that the session belongs to.
     package var principal: [UInt8]
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> InboxDroppedMessage? {
@@ -357,16 +364,19 @@ package struct InboxDroppedMessage: Equatable, Sendable {
     }
 }
 
-/// A member of a shared group is online and has room (`MessageKind.groupCredit`).
+/// Reports that a member of a shared group is online and how many messages it accepts
+/// (`MessageKind.groupCredit`).
 package struct GroupCreditMessage: Equatable, Sendable {
     package var group: SessionName
-    /// The name that the member joined under; of no use with a credit of 0.
+    /// The name under which the member joined. Ignored if `credit` is 0.
     package var member: [UInt8]
     package var connectionToken: UInt64
-    /// Messages that it may hold unacknowledged; 0: the connection has gone, and its leases of
-    /// QoS 1 (and those of QoS 2 that it did not take) go to others.
+    /// The number of unacknowledged messages that the member may hold. 0 means that the connection
+    /// has closed: its QoS 1 leases, and the QoS 2 leases that it has not taken, go to other
+    /// members.
     package var credit: UInt32
-    /// Of the connection: what an earlier one of the same member said may come later.
+    /// The owner epoch of the connection. It is needed because a message from an earlier connection
+    /// of the same member may arrive later.
     package var ownerEpoch: OwnerEpoch
 
     package init(
@@ -399,11 +409,12 @@ package struct GroupCreditMessage: Equatable, Sendable {
     }
 }
 
-/// Messages of a group's inbox leased to a member (`MessageKind.groupPush`). Before a QoS 2 message
-/// is sent it is taken by `groupTake`; acknowledgements go to the group by `acknowledge`.
+/// Messages of a group's inbox that are leased to a member (`MessageKind.groupPush`). The member
+/// must take a QoS 2 message with `groupTake` before sending it. Acknowledgements go to the group's
+/// inbox in an `acknowledge` command.
 package struct GroupPushMessage: Equatable, Sendable {
     package var group: SessionName
-    /// Which life of the group's inbox the sequences belong to.
+    /// The incarnation of the group's inbox that the sequence numbers belong to.
     package var incarnation: UInt64
     package var connectionToken: UInt64
     package var entries: [PushMessage.Entry]

@@ -1,28 +1,30 @@
 import Base
 import KV
 
-/// A question to an inbox range's leader: version u8, kind u8, fields (Docs/FORMATS.md).
+/// A query to the leader of an inbox range. Encoding: version u8, kind u8, fields
+/// (Docs/FORMATS.md).
 package enum InboxQuery: Equatable, Sendable {
-    /// Who owns the client id: answered when the asker does. Safe to repeat with the same token.
+    /// Claims a client ID. The response is sent once the claimant owns the ID. Safe to retry with
+    /// the same token.
     case claim(ClaimQuery)
-    /// Sessions of a tenant in key order.
+    /// Lists the sessions of a tenant in key order.
     case list(ListQuery)
-    /// One session in detail.
+    /// Returns the details of one session.
     case show(SessionName)
-    /// Subscriptions of a session behind a filter, in the order of subscribing.
+    /// Returns one page of a session's subscriptions, sorted by filter, omitting the first `skip`.
     case subscriptions(SessionName, skip: UInt32)
-    /// Who owns the client id now, stored session or not.
+    /// Returns the current owner of the client ID, whether or not its session is persistent.
     case owner(SessionName)
-    /// How far a subscriber has consumed its queue.
+    /// Returns how far a subscriber has consumed its queue.
     case progress(ProgressQuery)
-    /// What became of the QoS 2 publish with this packet id.
+    /// Returns the outcome of the QoS 2 publish with this packet ID.
     case outboxOutcome(SessionName, packetID: UInt16)
 
     enum Kind: UInt8 {
         case claim = 1, list, show, subscriptions, owner, progress, outboxOutcome
     }
 
-    /// The question's bytes.
+    /// The encoded query.
     package var encoded: [UInt8] {
         var writer = ByteWriter(capacity: 128)
         writer.append(InboxLimits.formatVersion)
@@ -56,7 +58,7 @@ package enum InboxQuery: Equatable, Sendable {
         return writer.array
     }
 
-    /// Nil for bytes that are no question of a version known here.
+    /// Returns nil if the bytes are malformed or have an unknown format version.
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> InboxQuery? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion, let kind = Kind(rawValue: fields.u8())
@@ -78,13 +80,13 @@ package enum InboxQuery: Equatable, Sendable {
     }
 }
 
-/// A connection asks for a client id.
+/// A connection's request to own a client ID.
 package struct ClaimQuery: Equatable, Sendable {
     package var session: SessionName
     package var principal: [UInt8]
     package var address: WorkerAddress
     package var connectionToken: UInt64
-    /// Refuse another principal than the one that has the client id.
+    /// If true, the claim is rejected when the client ID belongs to a different principal.
     package var bindsPrincipal: Bool
 
     package init(
@@ -115,10 +117,10 @@ package struct ClaimQuery: Equatable, Sendable {
     }
 }
 
-/// A page of a tenant's sessions.
+/// A query for one page of a tenant's sessions.
 package struct ListQuery: Equatable, Sendable {
     package var tenant: [UInt8]
-    /// The cursor of the answer before, empty for the first page.
+    /// The cursor from the previous response, or empty for the first page.
     package var cursor: [UInt8]
     package var limit: UInt32
 
@@ -129,16 +131,18 @@ package struct ListQuery: Equatable, Sendable {
     }
 }
 
-/// The answer to a claim: version u8, status u8, and if `ok` the fields.
+/// The response to a claim. Encoding: version u8, status u8, then the fields if the status is `ok`.
 package struct ClaimResponse: Equatable, Sendable {
     package var status: InboxStatus
     package var ownerEpoch = OwnerEpoch.none
-    /// There is something to attach to: a stored session, or the will of an earlier connection.
+    /// The range has a record to attach to: a persistent session, or the will of an earlier
+    /// connection.
     package var hasRecord = false
     package var hasStoredSession = false
     package var incarnation: UInt64 = 0
     package var expirySeconds: UInt32 = 0
-    /// To be given to `attach`: entries up to here may have been sent before.
+    /// Entries up to this sequence number may have been sent before. The claimant passes it to
+    /// `attach`.
     package var sentThrough: UInt64 = 0
 
     package init(status: InboxStatus) { self.status = status }
@@ -173,14 +177,14 @@ package struct ClaimResponse: Equatable, Sendable {
     }
 }
 
-/// The answer to `owner`.
+/// The response to an `owner` query.
 package struct OwnerResponse: Equatable, Sendable {
     package var ownerEpoch = OwnerEpoch.none
     package var address: WorkerAddress
     package var connectionToken: UInt64
     package var principal: [UInt8] = []
 
-    /// Nil if nobody owns the client id, or this replica cannot know.
+    /// Returns nil if the client ID has no owner, or if the queried replica is not the leader.
     package static func decode(_ bytes: [UInt8]) -> OwnerResponse? {
         InboxResult.decode(bytes) {
             OwnerResponse(
@@ -197,28 +201,29 @@ package struct OwnerResponse: Equatable, Sendable {
     }
 }
 
-/// A session in a list or in detail.
+/// Describes a session in the responses to `list` and `show`.
 package struct SessionSummary: Equatable, Sendable {
     package var clientID: [UInt8] = []
     package var principal: [UInt8] = []
     package var incarnation: UInt64 = 0
     package var isStored = false
-    /// Range time says a connection holds it; the owner table of the leader is `owner`.
+    /// Whether a connection is attached according to the replicated state.
     package var isAttached = false
     package var ownerEpoch = OwnerEpoch.none
-    /// Where its connection lives, if the leader knows.
+    /// The worker that runs the session's connection, or nil if no connection is attached.
     package var owner: WorkerAddress?
     package var expirySeconds: UInt32 = 0
-    /// When it expires if nobody comes, in range time; zero while attached or never.
+    /// When the session expires unless the client reconnects, in range time. Zero if the session is
+    /// attached or never expires.
     package var expiresAt = WallTime.zero
-    /// When its delayed will is due, zero if none is waiting.
+    /// When the session's delayed will is due, or zero if no will is pending.
     package var willDueAt = WallTime.zero
     package var hasWill = false
     package var subscriptionCount: UInt32 = 0
     package var limits = QueueLimits(messagesMax: 0, bytesMax: 0, policy: .dropOldest)
     package var queuedMessages: UInt32 = 0
     package var queuedBytes: UInt64 = 0
-    /// Entries whose PUBREL is owed.
+    /// The number of entries with a pending PUBREL.
     package var pubrelsOwed: UInt32 = 0
     package var outboxEntries: UInt32 = 0
     package var inboundPacketIDs: UInt32 = 0
@@ -270,16 +275,17 @@ package struct SessionSummary: Equatable, Sendable {
         openIntents = fields.u32()
     }
 
-    /// The answer to `show`; nil if there is no such session.
+    /// Decodes the response to `show`. Returns nil if the session does not exist.
     package static func decode(_ bytes: [UInt8]) -> SessionSummary? {
         InboxResult.decode(bytes) { SessionSummary(&$0) }
     }
 }
 
-/// The answer to `list`.
+/// The response to a `list` query.
 package struct ListResponse: Equatable, Sendable {
     package var sessions: [SessionSummary]
-    /// Where the next page begins, which may be in the next range; empty at the end of the last.
+    /// The start of the next page, which may be in the next range. Empty at the end of the last
+    /// range.
     package var cursor: [UInt8]
 
     package static func decode(_ bytes: [UInt8]) -> ListResponse? {
@@ -294,7 +300,7 @@ package struct ListResponse: Equatable, Sendable {
     }
 }
 
-/// The answer to `subscriptions`.
+/// The response to a `subscriptions` query.
 package struct SubscriptionsResponse: Equatable, Sendable {
     package var subscriptions: [StoredSubscription]
     package var hasMore: Bool

@@ -1,17 +1,19 @@
 import Base
 
-/// What an applied command answers: version u8, status u8, and if the status is `ok` the body.
+/// Decodes the result of an applied command. Encoding: version u8, status u8, then the body if the
+/// status is `ok`.
 ///
-/// The body's type is that of the command (`AttachResult` for `attach`, and so on); commands
-/// without anything to say have an empty body.
+/// The body's type depends on the command (`AttachResult` for `attach`, and so on). Commands that
+/// return no data have an empty body.
 package enum InboxResult {
-    /// Nil for bytes that are no result of a version known here.
+    /// Returns nil if the bytes are malformed or have an unknown format version.
     package static func status(of bytes: [UInt8]) -> InboxStatus? {
         guard bytes.count >= 2, bytes[0] == InboxLimits.formatVersion else { return nil }
         return InboxStatus(rawValue: bytes[1])
     }
 
-    /// Reads the body behind an `ok`; nil for anything else.
+    /// Decodes the body of a result. Returns nil unless the status is `ok` and the body is well
+    /// formed.
     static func decode<Body>(_ bytes: [UInt8], _ body: (inout FieldReader) -> Body) -> Body? {
         guard status(of: bytes) == .ok else { return nil }
         return bytes.withUnsafeBytes { raw in
@@ -30,24 +32,27 @@ extension ByteWriter {
     }
 }
 
-/// The session as it is found by the connection that takes it.
+/// The state of a session when a connection attaches to it.
 package struct AttachResult: Equatable, Sendable {
-    /// CONNACK's flag.
+    /// The Session Present flag of CONNACK.
     package var isSessionPresent = false
-    /// False: nothing but the will is kept here, and no entry will ever be pushed.
+    /// Whether the session is persistent. If false, the range stores only the will and never pushes
+    /// an entry.
     package var isStored = false
     package var incarnation: UInt64 = 0
-    /// The next entry will have this sequence.
+    /// The sequence number that the next entry will get.
     package var nextSequence: UInt64 = 0
-    /// Entries up to here are pushed with DUP.
+    /// Entries up to this sequence number are pushed with DUP.
     package var sentThrough: UInt64 = 0
     package var queuedMessages: UInt32 = 0
     package var queuedBytes: UInt64 = 0
-    /// Subscriptions of the discarded incarnation; their routes go by `intentReady`.
+    /// The number of subscriptions of the discarded incarnation. Their routes are removed through
+    /// `intentReady`.
     package var discardedSubscriptions: UInt32 = 0
     /// QoS 2 packet ids recorded and not yet released by PUBREL.
     package var inboundPacketIDs: [UInt16] = []
-    /// Whether there are more subscriptions than given here: ask by page.
+    /// Whether the session has more subscriptions than `subscriptions` holds. Query the rest page
+    /// by page.
     package var hasMoreSubscriptions = false
     package var subscriptions: [StoredSubscription] = []
 
@@ -86,7 +91,7 @@ package struct AttachResult: Equatable, Sendable {
     }
 }
 
-/// What a detach did.
+/// The result of a detach.
 package struct DetachResult: Equatable, Sendable {
     /// The session ended with its connection.
     package var hasEnded: Bool
@@ -106,23 +111,23 @@ package struct DetachResult: Equatable, Sendable {
 
 /// One result for each filter of a subscribe or unsubscribe.
 package struct SubscriptionResult: Equatable, Sendable {
-    /// What became of one filter.
+    /// The outcome for one filter.
     package enum Outcome: UInt8, Sendable {
-        /// Subscribe: the filter is new. Unsubscribe: it is removed.
+        /// Subscribe: the filter was added. Unsubscribe: the filter was removed.
         case changed = 0
-        /// Subscribe: it was there, and its options are the given ones now.
+        /// Subscribe: the subscription already existed and now has the given options.
         case replaced = 1
-        /// Subscribe: the session has as many filters as it may.
+        /// Subscribe: the session has reached its subscription limit.
         case quotaExceeded = 2
         /// Unsubscribe: there was no such subscription.
         case absent = 3
-        /// Somebody else's change of this filter is on its way to dist: nothing was done, and the
-        /// same is to be asked again soon.
+        /// An earlier change of this filter is not yet applied in dist. Nothing was changed, and
+        /// the caller should retry soon.
         case busy = 4
     }
 
-    /// One filter's outcome and the intent to complete once dist has the change; 0 if dist has
-    /// nothing to do.
+    /// One filter's outcome, and the intent to complete once dist has applied the change. `intent`
+    /// is 0 if no route change is needed.
     package struct Item: Equatable, Sendable {
         package var outcome: Outcome
         package var intent: UInt64
@@ -132,7 +137,7 @@ package struct SubscriptionResult: Equatable, Sendable {
         }
     }
 
-    /// To be carried by the routes.
+    /// The session's incarnation, which its routes must carry.
     package var incarnation: UInt64
     package var items: [Item]
 
@@ -162,10 +167,12 @@ package struct SubscriptionResult: Equatable, Sendable {
     }
 }
 
-/// For each intent whether it was open, and whether its filter is subscribed to now.
+/// Reports for each intent whether it was still open, and whether the session is now subscribed to
+/// its filter.
 ///
-/// An intent that was not open any more was completed by another worker meanwhile; if what this
-/// worker did contradicts `isWanted`, it does the opposite, with the incarnation given here.
+/// An intent that is no longer open was completed by another worker in the meantime. If the route
+/// change that this worker made contradicts `isWanted`, the worker reverses it, using the
+/// incarnation in this result.
 package struct CompleteIntentsResult: Equatable, Sendable {
     /// One intent.
     package struct Item: Equatable, Sendable {
@@ -199,12 +206,13 @@ package struct CompleteIntentsResult: Equatable, Sendable {
     }
 }
 
-/// One outcome for each receiver of an insert, in the order of the command: read in place, valid
-/// as long as the bytes.
+/// One outcome for each receiver of an insert, in command order. The outcomes are read in place, so
+/// the value is valid only as long as the result's bytes are.
 package struct InsertResult {
-    /// Each an `InsertOutcome`.
+    /// One `InsertOutcome` per byte.
     private let raw: UnsafeRawBufferPointer
-    /// Entries that gave way: index of the receiver, and how many of its oldest.
+    /// The receivers whose oldest entries were dropped to make room, as receiver index and entry
+    /// count.
     package private(set) var droppedOldest: [Dropped] = []
 
     /// Dropped entries of one receiver.
@@ -217,8 +225,8 @@ package struct InsertResult {
         }
     }
 
-    /// Layout: receivers u32, one byte each, drops u32, (receiver u32, count u32) each. Nil for
-    /// anything but a success.
+    /// Layout: receivers u32, one outcome byte per receiver, drops u32, then (receiver u32, count
+    /// u32) per drop. Returns nil unless the command succeeded.
     package init?(_ bytes: RawSpan) {
         var fields = bytes.withUnsafeBytes { FieldReader($0) }
         guard fields.u8() == InboxLimits.formatVersion, fields.u8() == InboxStatus.ok.rawValue
@@ -233,7 +241,7 @@ package struct InsertResult {
         guard fields.isFine else { return nil }
     }
 
-    /// Receivers.
+    /// The number of receivers.
     package var count: Int { raw.count }
 
     package subscript(receiver: Int) -> InsertOutcome {
@@ -261,9 +269,11 @@ package struct BatchResult: Equatable, Sendable {
     }
 }
 
-/// One status and outbox sequence for each item of `outboxPut` (and the one of `outboxPublish`).
+/// One status and outbox sequence number for each item of `outboxPut`, or for the single item of
+/// `outboxPublish`.
 package struct OutboxPutResult: Equatable, Sendable {
-    /// `duplicate`: the packet id is recorded; the sequence is that of the first time.
+    /// If the status is `duplicate`, the packet ID was already recorded and `sequence` is that of
+    /// the original publish.
     package struct Item: Equatable, Sendable {
         package var status: InboxStatus
         package var sequence: UInt64
@@ -294,8 +304,8 @@ package struct OutboxPutResult: Equatable, Sendable {
     }
 }
 
-/// A number: sessions that `expireTenant` reached, the incarnation of a joined group, members left
-/// behind by `groupLeave`.
+/// A result that is a single number: the sessions that `expireTenant` changed, the incarnation of a
+/// joined group, or the members that remain after `groupLeave`.
 package struct NumberResult: Equatable, Sendable {
     package var number: UInt64
 

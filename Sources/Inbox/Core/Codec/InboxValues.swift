@@ -1,36 +1,38 @@
 import Base
 import KV
 
-/// How a result or an answer ended. Numbers are part of the wire format.
+/// The status of a command result or query response. The raw values are part of the wire format.
 package enum InboxStatus: UInt8, Sendable, CaseIterable {
     case ok = 0
-    /// The bytes could not be understood; nothing was changed.
+    /// The bytes could not be parsed. Nothing was changed.
     case malformed = 1
-    /// The owner epoch is not the session's: another connection has taken the client id.
+    /// The owner epoch does not match the session's, because another connection has taken over the
+    /// client ID.
     case staleOwner = 2
-    /// There is no such session (or no longer this incarnation of it).
+    /// The session does not exist, or has a different incarnation.
     case noSession = 3
-    /// A limit that came with the command is reached.
+    /// A limit that the command carries has been reached.
     case quotaExceeded = 4
     /// The client id is bound to another principal.
     case notAuthorised = 5
-    /// A newer claimant took the place in the line, or the line is full.
+    /// The claim was displaced by a newer claimant, or the wait queue is full.
     case superseded = 6
-    /// The same connection asked again; only its last question is answered.
+    /// The same connection has repeated its claim. Only its latest query is granted.
     case repeated = 7
-    /// This replica does not lead, so it decides no ownership.
+    /// This replica is not the leader, so it cannot decide ownership.
     case notLeader = 8
-    /// The packet id is recorded already, or the idempotency key is known: nothing was added.
+    /// The packet ID or idempotency key is already recorded. Nothing was added.
     case duplicate = 9
-    /// Stored, but the outbox is half full: the publisher is better answered a little later.
+    /// The message was stored, but the outbox is more than half full. The response to the publisher
+    /// should be delayed a little.
     case crowded = 10
 }
 
-/// What becomes of a message that finds the queue full.
+/// What happens to a message that arrives at a full queue.
 package enum QueuePolicy: UInt8, Sendable, CaseIterable {
     case dropOldest = 0
     case dropNewest = 1
-    /// Like `dropNewest`, and the publisher is to be told.
+    /// Like `dropNewest`, but the publisher is notified.
     case reject = 2
     /// Publishers are slowed while a subscriber is connected; otherwise like `dropNewest`.
     case backpressure = 3
@@ -38,13 +40,14 @@ package enum QueuePolicy: UInt8, Sendable, CaseIterable {
     case disconnect = 4
 }
 
-/// Bounds of one session's queue, from the tenant's settings.
+/// The limits of one session's queue, taken from the tenant's settings.
 package struct QueueLimits: Equatable, Sendable {
     package var messagesMax: UInt32
-    /// Above 4 GiB, a multiple of 4 KiB.
+    /// Values above 4 GiB are rounded down to a multiple of 4 KiB.
     package var bytesMax: UInt64 { UInt64(storedBytesMax) << (countsBlocks ? Self.blockShift : 0) }
     package var policy: QueuePolicy
-    /// What a full queue does for QoS 0, which has a bound of its own of as many messages.
+    /// Whether a full queue drops its oldest QoS 0 message instead of the new one. QoS 0 messages
+    /// are counted separately, against their own limit of `messagesMax`.
     package var dropsOldestQoS0: Bool
     /// `bytesMax` in bytes, or in blocks of 4 KiB if `countsBlocks`.
     private(set) var storedBytesMax: UInt32
@@ -79,8 +82,8 @@ package struct QueueLimits: Equatable, Sendable {
             QueuePolicy(rawValue: storedPolicy & ~(Self.qos0Bit | Self.blocksBit)) ?? .dropOldest
     }
 
-    /// The limits of a shared group's queue. It never drops its oldest messages: a message that
-    /// a member returns must not drive out those that other members are to get.
+    /// The limits of a shared group's queue. Such a queue never drops its oldest messages, because
+    /// a message that one member returns must not displace messages meant for other members.
     package var forGroup: QueueLimits {
         var limits = self
         limits.dropsOldestQoS0 = false
@@ -102,24 +105,27 @@ package struct QueueLimits: Equatable, Sendable {
     }
 }
 
-/// What became of one receiver of an inserted message. Numbers are part of the wire format.
+/// The outcome of an insert for one receiver. The raw values are part of the wire format.
 package enum InsertOutcome: UInt8, Sendable, CaseIterable {
     case stored = 0
-    /// Stored, and older entries were dropped to make room; how many is in the result's list.
+    /// Stored, after older entries were dropped to make room. `InsertResult.droppedOldest` has
+    /// their number.
     case storedDroppingOldest = 1
-    /// The route is stale: no such session or another incarnation. The caller removes the route.
+    /// The route is stale: the session does not exist or has a different incarnation. The caller
+    /// removes the route.
     case noSession = 2
     case droppedFullMessages = 3
     case droppedFullBytes = 4
     /// The queue is full and the policy is `reject`.
     case rejected = 5
-    /// The publisher's outbox sequence was inserted before.
+    /// The publisher's outbox entry with this sequence number was already inserted.
     case duplicate = 6
-    /// QoS 0 that is not to be queued: pushed if the session is online, dropped otherwise.
+    /// A QoS 0 message that is not queued. It is pushed if the session is online and dropped
+    /// otherwise.
     case qos0NotQueued = 7
     /// The message had expired on arrival.
     case expired = 8
-    /// Stored in a queue that is nearly full: the publisher's acknowledgement is to be delayed.
+    /// Stored in a queue that is nearly full. The acknowledgement to the publisher must be delayed.
     case storedCongested = 9
     /// The backlog is larger than the node's budget for queued bytes allows.
     case droppedOverBudget = 10
@@ -135,8 +141,9 @@ package enum InsertOutcome: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// The life of a node whose worker changes the routes of a subscription that it has changed: nobody
-/// else does, since dist may get two changes in any order, until that life is over.
+/// The node and node epoch that is responsible for applying an intent in dist: that of the worker
+/// that changed the subscription. No other worker changes these routes until the epoch is fenced,
+/// because dist may receive two changes in either order.
 package struct IntentCarrier: Equatable, Sendable {
     package var node: NodeID
     package var epoch: LivenessEpoch
@@ -146,7 +153,7 @@ package struct IntentCarrier: Equatable, Sendable {
         self.epoch = epoch
     }
 
-    /// The home worker of the range is asked.
+    /// The range's home worker is responsible.
     package static let home = IntentCarrier(node: NodeID(0), epoch: LivenessEpoch(0))
 
     func encode(into writer: inout ByteWriter) {
@@ -154,7 +161,7 @@ package struct IntentCarrier: Equatable, Sendable {
         writer.append(bigEndian: epoch.rawValue)
     }
 
-    /// Absent before 0.3.0.
+    /// Data written before version 0.3.0 has no carrier and is read as `home`.
     init(_ fields: inout FieldReader) {
         self = .home
         guard fields.remaining > 0 else { return }
@@ -163,20 +170,21 @@ package struct IntentCarrier: Equatable, Sendable {
     }
 }
 
-/// Why queued messages were dropped, counted by tenant and reason by `InboxDroppedMessage`.
+/// Why queued messages were dropped. `InboxDroppedMessage` reports drops so that they are counted
+/// by tenant and reason.
 package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     case messageExpired = 0
     case sessionEnded = 1
     case queueFull = 2
-    /// QoS 0 for a session that is offline, behind or out of credit.
+    /// A QoS 0 message for a session that is offline, lagging or out of credit.
     case qos0Offline = 3
     case groupEnded = 4
-    /// As `sessionEnded`, because its expiry interval had passed.
+    /// Like `sessionEnded`, but caused by the session expiry interval.
     case sessionExpired = 5
-    /// QoS 0 for a session whose worker does not keep up.
+    /// A QoS 0 message for a session whose worker cannot keep up.
     case mailboxFull = 6
 
-    /// The whole session is gone, not only what waited in it.
+    /// Whether the session itself has ended, in addition to its messages being dropped.
     var endsSession: Bool {
         switch self {
         case .sessionEnded, .sessionExpired: true
@@ -185,18 +193,18 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// Why a connection leaves its session.
+/// Why a connection detaches from its session.
 package enum DetachReason: UInt8, Sendable, CaseIterable {
     /// DISCONNECT with reason 0x00: the will is deleted.
     case discardWill = 0
-    /// The connection was lost or closed for an error, or DISCONNECT 0x04: the will is published
-    /// after its delay.
+    /// The connection was lost, closed because of an error, or sent DISCONNECT 0x04. The will is
+    /// published after its delay.
     case connectionLost = 1
-    /// The will is published at once, whatever its delay.
+    /// The will is published immediately, regardless of its delay.
     case willNow = 2
 }
 
-/// What became of the will at a detach.
+/// What happened to the will during a detach.
 package enum WillOutcome: UInt8, Sendable, CaseIterable {
     case none = 0
     case discarded = 1
@@ -204,8 +212,8 @@ package enum WillOutcome: UInt8, Sendable, CaseIterable {
     case delayed = 3
 }
 
-/// One subscription of a session. `options` is opaque here (QoS, no local, retain as published,
-/// retain handling, in the codec's layout).
+/// One subscription of a session. `options` is opaque to this module. It holds QoS, No Local,
+/// Retain As Published and Retain Handling in the codec's layout.
 package struct StoredSubscription: Equatable, Sendable {
     package var filter: [UInt8]
     package var options: UInt8

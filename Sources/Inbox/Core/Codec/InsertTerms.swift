@@ -1,17 +1,18 @@
 import Base
 
-/// The conditions under which queues accept one message, as the publisher's node sees them.
+/// The conditions under which queues accept one message, as determined by the publisher's node.
 ///
-/// They travel in the insert command, so that all replicas decide alike and the queues of offline
-/// sessions follow changed settings. Inserts in logs of format 1 have no terms: they are applied
-/// with each queue's stored limits, and never start paging.
+/// The terms are carried in the insert command, so all replicas make the same decision and the
+/// queues of offline sessions pick up changed settings. Inserts in format 1 logs have no terms.
+/// They are applied with each queue's stored limits and never start paging.
 package struct InsertTerms: Equatable, Sendable {
     package var limits: QueueLimits
     /// A queue that holds more bytes is over the node's budget for queued bytes.
     package var backlogBytesMax: UInt64
     /// The publisher waits for the outcome, so it can be slowed.
     package var isAwaited: Bool
-    /// The publisher is to be held, not refused, if the queue of an offline subscriber is full.
+    /// If the queue of an offline subscriber is full, the publisher is made to wait instead of
+    /// being refused.
     package var holdsWhenFull: Bool
 
     package init(

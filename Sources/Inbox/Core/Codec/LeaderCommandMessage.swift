@@ -1,13 +1,13 @@
 import Base
 
-/// A command that an inbox leader wants in its own log (`MessageKind.inboxCommand`). The home
-/// worker proposes it, and retries until the range has answered.
+/// A command that an inbox leader wants appended to its own log (`MessageKind.inboxCommand`). The
+/// home worker proposes the command and retries until the range responds.
 ///
 /// ```
 ///  version u8 | bucket u16 | command
 /// ```
 package struct LeaderCommandMessage: Equatable, Sendable {
-    /// The bucket of the session or group: it routes the command.
+    /// The bucket of the session or group, which is used to route the command.
     package var bucket: UInt16
     package var command: [UInt8]
 

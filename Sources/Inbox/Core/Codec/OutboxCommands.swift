@@ -1,7 +1,7 @@
 import Base
 
-/// QoS 2 publishes of stored publisher sessions of one tenant: the packet id and the message in
-/// one commit, before PUBREC.
+/// Stores QoS 2 publishes from persistent sessions of one tenant. The packet ID and the message are
+/// committed together, before PUBREC is sent.
 package struct OutboxPutCommand: Equatable, Sendable {
     /// One publish.
     package struct Item: Equatable, Sendable {
@@ -19,7 +19,8 @@ package struct OutboxPutCommand: Equatable, Sendable {
         }
     }
 
-    /// What holds for all items. The byte follows them if it is not zero.
+    /// Options that apply to all items. The byte is encoded after the items, and omitted if it is
+    /// zero.
     package struct Options: OptionSet, Sendable {
         package let rawValue: UInt8
         package init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -64,12 +65,12 @@ package struct OutboxPutCommand: Equatable, Sendable {
     }
 }
 
-/// A publish that must survive its node without a session: by the API with an idempotency key, or
-/// the re-dispatch of a group's message.
+/// Stores a publish that has no session but must survive a node failure: an API publish with an
+/// idempotency key, or the redispatch of a group's message.
 package struct OutboxPublishCommand: Equatable, Sendable {
-    /// The publisher's own identity; it must not be a client id (`InboxKeys.publisherID`).
+    /// The publisher's identity, which must not be a client ID; see `InboxKeys.publisherID`.
     package var publisher: SessionName
-    /// Repeats of a key within `InboxLimits.idempotencyMilliseconds` add nothing.
+    /// A repeat of the key within `InboxLimits.idempotencyMilliseconds` is deduplicated.
     package var idempotencyKey: [UInt8]
     package var record: [UInt8]
 
@@ -92,7 +93,7 @@ package struct OutboxPublishCommand: Equatable, Sendable {
     }
 }
 
-/// These outbox entries are fanned out: every receiver has them.
+/// Removes outbox entries whose fan-out is complete, so that every receiver has them.
 package struct OutboxDoneCommand: Equatable, Sendable {
     /// One publisher's finished entries.
     package struct Item: Equatable, Sendable {
@@ -106,7 +107,7 @@ package struct OutboxDoneCommand: Equatable, Sendable {
 
     package var tenant: [UInt8]
     package var items: [Item]
-    /// A full queue has refused the messages. If so, the byte 1 follows the items.
+    /// Whether a full queue refused the messages. If true, the byte 1 is encoded after the items.
     package var isQueueFull: Bool
 
     package init(tenant: [UInt8], items: [Item], isQueueFull: Bool = false) {
@@ -134,7 +135,7 @@ package struct OutboxDoneCommand: Equatable, Sendable {
     }
 }
 
-/// PUBREL arrived: the packet ids may be used again.
+/// Releases packet IDs for reuse after their PUBREL has arrived.
 package struct PubrelReceivedCommand: Equatable, Sendable {
     /// One publisher's released packet ids.
     package struct Item: Equatable, Sendable {

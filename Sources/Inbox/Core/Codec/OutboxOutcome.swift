@@ -1,21 +1,21 @@
 import Base
 
-/// How far the fan-out of a QoS 2 publish in an outbox has come.
+/// The fan-out status of a QoS 2 publish in an outbox.
 ///
 /// ```
 ///  MessageKind.outboxOutcome:      connection token u64 | sequence u64 | state u8
 ///  InboxQuestion.outboxOutcome:    version u8 | status u8 | sequence u64 | state u8
 /// ```
 package struct OutboxOutcome: Equatable, Sendable {
-    /// Numbers are part of the wire format.
+    /// The raw values are part of the wire format.
     package enum State: UInt8, Sendable {
         case pending = 0
         case accepted = 1
-        /// A full queue has refused the message, and the publisher can be told so.
+        /// A full queue refused the message, and the refusal can be reported to the publisher.
         case refused = 2
     }
 
-    /// Of the entry in the outbox.
+    /// The sequence number of the outbox entry.
     package var sequence: UInt64
     package var state: State
 

@@ -9,7 +9,7 @@ package struct PageInCommand: Equatable, Sendable {
     /// The fields of an entry's row, without the message.
     package struct Entry: Equatable, Sendable {
         package var flags: UInt8
-        /// Range time in milliseconds, 0 if never.
+        /// The expiry in range time, in milliseconds, or 0 if the entry never expires.
         package var expiresAt: UInt64
         package var byteCount: UInt32
     }

@@ -1,15 +1,16 @@
 import Base
 import KV
 
-/// Messages for stored sessions and group inboxes of one tenant: the struct form, for tests
-/// and for ranges that are cut. The data path writes the same bytes with `InsertEncoder`.
+/// Inserts messages into persistent sessions and group inboxes of one tenant. This struct is used
+/// by tests and to divide a command after a range split. The data path writes the same bytes with
+/// `InsertEncoder`.
 package struct InsertCommand: Equatable, Sendable {
-    /// One message and who receives it.
+    /// One message and its receivers.
     package struct Message: Equatable, Sendable {
         package var record: [UInt8]
         /// Remaining message expiry; nil if it never expires.
         package var expirySeconds: UInt32?
-        /// The outbox that it comes from, if any.
+        /// The outbox that the message comes from, if any.
         package var source: OutboxSource?
         package var terms: InsertTerms?
         package var receivers: [Receiver]
@@ -26,7 +27,7 @@ package struct InsertCommand: Equatable, Sendable {
         }
     }
 
-    /// One session by its route.
+    /// One receiving session, as identified by its route.
     package struct Receiver: Equatable, Sendable {
         package var clientID: [UInt8]
         package var incarnation: UInt64
@@ -98,17 +99,17 @@ package struct InsertCommand: Equatable, Sendable {
 }
 
 extension InsertCommand {
-    /// What one part of a range that was cut gets of a message.
+    /// The part of an insert that belongs to one of the ranges that result from a split.
     package struct Share {
         package var part: Int
-        /// Places of its receivers in the whole command.
+        /// The indices of this part's receivers in the original command.
         package var receivers: [Int]
         package var key: [UInt8]
         package var command: [UInt8]
     }
 
-    /// The shares of an encoded command of one message; nil if all of its receivers lie in one
-    /// part, or if it is another command.
+    /// Divides an encoded single-message insert among `parts`. Returns nil if all receivers are in
+    /// one part, or if `command` is not such an insert.
     package static func shares(of command: RawSpan, in parts: [KeyBounds]) -> [Share]? {
         command.withUnsafeBytes { bytes in
             var fields = FieldReader(bytes)
@@ -139,7 +140,7 @@ extension InsertCommand {
     }
 }
 
-/// How a message is delivered to one receiver, one byte on the wire and in store.
+/// How a message is delivered to one receiver. Takes one byte on the wire and in the store.
 @usableFromInline
 package struct DeliveryOptions: Equatable, Sendable {
     @usableFromInline package var rawValue: UInt8
@@ -147,9 +148,9 @@ package struct DeliveryOptions: Equatable, Sendable {
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// - Parameters:
-    ///   - qos: granted, 0 to 2.
-    ///   - queuesQoS0: QoS 0 is kept for an offline session.
-    ///   - sparesOthers: a full queue refuses it, whatever its policy.
+    ///   - qos: The granted QoS, 0 to 2.
+    ///   - queuesQoS0: Whether a QoS 0 message is queued for an offline session.
+    ///   - sparesOthers: Whether a full queue refuses the message regardless of its policy.
     package init(
         qos: UInt8, retain: Bool = false, queuesQoS0: Bool = false, sparesOthers: Bool = false
     ) {
@@ -161,21 +162,22 @@ package struct DeliveryOptions: Equatable, Sendable {
     package var retain: Bool { rawValue & 4 != 0 }
     package var queuesQoS0: Bool { rawValue & 8 != 0 }
     package var sparesOthers: Bool { rawValue & 16 != 0 }
-    /// Only `qos` and `retain`, and `qos` is one of the three.
+    /// The bits that are stored with an entry: `qos`, which is 0, 1 or 2, and `retain`.
     var stored: UInt8 { rawValue & 7 }
     var isValid: Bool { rawValue & 3 != 3 && rawValue & 0xE0 == 0 }
 }
 
-/// Writes an insert command (or the body of `MessageKind.inboxUnlogged`) as receivers are found.
+/// Encodes an insert command (or the body of `MessageKind.inboxUnlogged`) incrementally, as
+/// receivers are found.
 ///
 /// ```
-///  version u8 | kind u8 | tenant16 | messages u16 | message ...
-///  message:  flags u8 (1 expiry, 2 source, 4 terms) | expirySeconds u32
-///            | source 24 bytes, if flagged | terms 18 bytes, if flagged
-///            | record32 | receivers u32 | receiver ...
-///  receiver: client id 16 | incarnation u64 | options u8 | ids u8 | subscription id u32 ...
+///   version u8 | kind u8 | tenant16 | messages u16 | message ...
+///   message:  flags u8 (1 expiry, 2 source, 4 terms) | expirySeconds u32
+///             | source 24 bytes, if flagged | terms 18 bytes, if flagged
+///             | record32 | receivers u32 | receiver ...
+///   receiver: client id 16 | incarnation u64 | options u8 | ids u8 | subscription id u32 ...
 /// ```
-/// Bounded by `InboxLimits.receiversPerCommandMax`; the caller starts another command at it.
+/// The caller must start a new command on reaching `InboxLimits.receiversPerCommandMax`.
 package struct InsertEncoder: ~Copyable {
     private var writer = ByteWriter(capacity: 512)
     private var messageCountAt = 0
@@ -188,7 +190,7 @@ package struct InsertEncoder: ~Copyable {
     /// Starts a command for receivers of one tenant.
     package init(tenant: [UInt8]) { restart(tenant: tenant) }
 
-    /// Starts another command in the same memory.
+    /// Starts a new command, reusing the buffer.
     package mutating func restart(tenant: [UInt8]) {
         writer.removeAll()
         messages = 0
@@ -200,7 +202,7 @@ package struct InsertEncoder: ~Copyable {
         begin(tenant: tenant)
     }
 
-    /// Only the fields behind version and kind.
+    /// Creates an encoder that writes only the fields after version and kind.
     init(body: Void) {}
 
     package var bytes: UnsafeRawBufferPointer { writer.bytes }
@@ -223,7 +225,7 @@ package struct InsertEncoder: ~Copyable {
         }
     }
 
-    /// The same with a record that `write` appends.
+    /// Starts the next message, with a record that `write` appends.
     package mutating func beginMessage(
         expirySeconds: UInt32?, source: OutboxSource?, terms: InsertTerms?,
         _ write: (inout ByteWriter) -> Void
@@ -250,8 +252,8 @@ package struct InsertEncoder: ~Copyable {
         writer.append(bytes16: clientID)
         writer.append(bigEndian: incarnation)
         writer.append(options.rawValue)
-        // More than 255 matching subscription ids are cut: an MQTT packet of such a size is not
-        // worth a wider count in every receiver.
+        // Matching subscription IDs beyond the first 255 are dropped. Such a packet does not
+        // justify a wider count field in every receiver.
         let ids = subscriptionIDs.prefix(255)
         writer.append(UInt8(truncatingIfNeeded: ids.count))
         for id in ids { writer.append(bigEndian: id) }
@@ -266,14 +268,14 @@ package struct InsertEncoder: ~Copyable {
         receiversOfMessage = 0
     }
 
-    /// Writes the counts; the bytes are complete then.
+    /// Completes the command by writing the message and receiver counts.
     package mutating func finish() {
         closeMessage()
         writer.patch(bigEndian: messages, at: messageCountAt)
     }
 }
 
-/// The head of a message in an insert command, in place.
+/// The header of a message in an insert command, read in place.
 struct InsertMessageHead {
     var expirySeconds: UInt32?
     var source: OutboxSource?
@@ -292,7 +294,7 @@ struct InsertMessageHead {
     }
 }
 
-/// A receiver in an insert command, in place.
+/// A receiver in an insert command, read in place.
 struct InsertReceiver {
     var clientID: UnsafeRawBufferPointer
     var incarnation: UInt64
@@ -315,13 +317,14 @@ struct InsertReceiver {
     }
 }
 
-/// How far the client's acknowledgement of an entry went.
+/// The stage that the client's acknowledgement of an entry has reached.
 package enum AcknowledgementKind: UInt8, Sendable, CaseIterable {
-    /// PUBACK, PUBCOMP, PUBREC with a reason of 0x80 or above, or QoS 0 sent: the entry is freed.
+    /// PUBACK, PUBCOMP or a PUBREC with a reason code of 0x80 or above was received, or a QoS 0
+    /// message was sent. The entry is removed.
     case acknowledged = 0
-    /// PUBREC: from now on PUBREL is owed.
+    /// PUBREC was received, so a PUBREL is now pending.
     case pubrecReceived = 1
-    /// Group inboxes only: a member gives the entry back, to be sent to another.
+    /// Group inboxes only: a member returns the entry so that it is sent to another member.
     case released = 2
 }
 

@@ -1,10 +1,10 @@
 import Base
 
-/// A publisher's worker asks how far a subscriber has consumed its queue.
+/// A query from a publisher's worker for how far a subscriber has consumed its queue.
 package struct ProgressQuery: Equatable, Sendable {
     /// A subscriber that has not reached a target in time.
     package struct Timeout: Equatable, Sendable {
-        /// As `QueueProgress` gave them.
+        /// The values from the earlier `QueueProgress` response.
         package var ownerEpoch: OwnerEpoch
         package var target: UInt64
 
@@ -44,7 +44,7 @@ package struct ProgressQuery: Equatable, Sendable {
     }
 }
 
-/// The answer to a `ProgressQuery`.
+/// The response to a `ProgressQuery`.
 package struct QueueProgress: Equatable, Sendable {
     /// Whether publishers have to wait for the queue.
     package enum State: UInt8, Sendable {
@@ -59,15 +59,16 @@ package struct QueueProgress: Equatable, Sendable {
     }
 
     package var state = State.open
-    /// The connection of a session; `.none` for a group.
+    /// The owner epoch of the session's connection, or `.none` for a group.
     package var ownerEpoch = OwnerEpoch.none
-    /// Messages that have left the queue since it began.
+    /// The number of messages that have left the queue since it was created.
     package var consumed: UInt64 = 0
-    /// Messages stored before this answer may be acknowledged once `consumed` has reached it.
+    /// Messages that were stored before this response may be acknowledged once `consumed` reaches
+    /// this value.
     package var target: UInt64 = 0
     /// Sequence of the oldest entry; `UInt64.max` if the queue is empty.
     package var oldestSequence = UInt64.max
-    /// Sequence of the newest entry that the queue has had.
+    /// Sequence of the newest entry that was ever added to the queue.
     package var newestSequence: UInt64 = 0
 
     package init() {}

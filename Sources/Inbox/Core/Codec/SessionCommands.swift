@@ -1,8 +1,8 @@
 import Base
 import KV
 
-/// A connection takes its session: after a granted claim, if the claim's answer says that there is
-/// something stored, or the connection wants a stored session or has a will.
+/// Attaches a connection to its session. Proposed after a granted claim if the claim's response
+/// reports an existing record, or if the connection requests a persistent session or has a will.
 package struct AttachCommand: Equatable, Sendable {
     package var session: SessionName
     package var principal: [UInt8]
@@ -10,14 +10,17 @@ package struct AttachCommand: Equatable, Sendable {
     package var address: WorkerAddress
     package var connectionToken: UInt64
     package var cleanStart: Bool
-    /// 0: the session ends with the connection; `UInt32.max`: never.
+    /// The session expiry interval. 0 ends the session with the connection, and `UInt32.max` never
+    /// ends it.
     package var expirySeconds: UInt32
     package var limits: QueueLimits
-    /// Sessions of the tenant in this range, at most; 0 for no limit.
+    /// The maximum number of the tenant's persistent sessions in this range, or 0 for no limit.
     package var tenantSessionsMax: UInt32
-    /// The tenant may have no more stored sessions: one is taken up only if it is there.
+    /// The tenant has reached its limit of persistent sessions, so only an existing one can be
+    /// resumed.
     package var isNewRefused = false
-    /// From the claim's answer: entries up to here may have been sent before (DUP).
+    /// Taken from the claim's response. Entries up to this sequence number may have been sent
+    /// before and get DUP.
     package var sentThrough: UInt64
     package var will: StoredWill?
 
@@ -76,8 +79,8 @@ package struct AttachCommand: Equatable, Sendable {
     }
 }
 
-/// The tenant's settings have changed while the session is attached: other bounds of its queue.
-/// What is queued beyond them stays.
+/// Updates the queue limits of an attached session after the tenant's settings have changed.
+/// Messages that are already queued beyond the new limits are kept.
 package struct LimitsCommand: Equatable, Sendable {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
@@ -102,14 +105,15 @@ package struct LimitsCommand: Equatable, Sendable {
     }
 }
 
-/// A connection leaves its session.
+/// Detaches a connection from its session.
 package struct DetachCommand: Equatable, Sendable {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
     package var reason: DetachReason
     /// The session expiry interval of DISCONNECT, if it had one.
     package var expirySeconds: UInt32?
-    /// Highest sequence that was sent to the client: up to here a resume sends with DUP.
+    /// The highest sequence number that was sent to the client. A resumed session resends entries
+    /// up to it with DUP.
     package var sentThrough: UInt64
     /// If not 0, the node is shutting down: the will waits this long for the client to reconnect.
     package var postponeWillSeconds: UInt16 = 0
@@ -148,12 +152,14 @@ package struct DetachCommand: Equatable, Sendable {
     }
 }
 
-/// Subscriptions of a stored session. The route changes in dist follow, by intent number.
+/// Adds subscriptions to a persistent session. The matching route changes in dist are applied
+/// afterwards and are tracked by intent number.
 package struct SubscribeCommand: Equatable, Sendable {
     package var session: SessionName
-    /// `.none` on behalf of an administrator.
+    /// `.none` if the command comes from an administrator.
     package var ownerEpoch: OwnerEpoch
-    /// Subscriptions of the session, at most; 0 for no limit, `noneNew` to replace only.
+    /// The maximum number of subscriptions of the session. 0 means no limit, and `noneNew` allows
+    /// only replacing existing ones.
     package var filtersMax: UInt32
     package static let noneNew = UInt32.max
     package var subscriptions: [StoredSubscription]
@@ -189,10 +195,10 @@ package struct SubscribeCommand: Equatable, Sendable {
     }
 }
 
-/// Ends subscriptions of a stored session.
+/// Removes subscriptions from a persistent session.
 package struct UnsubscribeCommand: Equatable, Sendable {
     package var session: SessionName
-    /// `.none` on behalf of an administrator.
+    /// `.none` if the command comes from an administrator.
     package var ownerEpoch: OwnerEpoch
     package var filters: [[UInt8]]
     package var carrier: IntentCarrier
@@ -222,16 +228,16 @@ package struct UnsubscribeCommand: Equatable, Sendable {
     }
 }
 
-/// The route changes of these intents hold in dist.
+/// Records that the route changes of these intents have been applied in dist.
 package struct CompleteIntentsCommand: Equatable, Sendable {
     package var session: SessionName
-    /// Intents with their filters, for the result's `isWanted`.
+    /// The completed intents. Their filters are needed to compute `isWanted` in the result.
     package var intents: [Completed]
-    /// They were carried out by the home worker because nobody had completed them: behind newer
-    /// changes of the same routes, perhaps.
+    /// The home worker applied the intents because no other worker had completed them. They may
+    /// therefore have reached dist after newer changes of the same routes.
     package var isLate = false
 
-    /// An intent that was carried out.
+    /// An intent that was applied in dist.
     package struct Completed: Equatable, Sendable {
         package var number: UInt64
         package var filter: [UInt8]
@@ -267,7 +273,8 @@ package struct CompleteIntentsCommand: Equatable, Sendable {
     }
 }
 
-/// Ends a session by an administrator's will; its owner is told to close.
+/// Ends a session at an administrator's request. The session's owner is told to close its
+/// connection.
 package struct TerminateCommand: Equatable, Sendable {
     package var session: SessionName
     package var publishesWill: Bool
@@ -288,7 +295,7 @@ package struct TerminateCommand: Equatable, Sendable {
     }
 }
 
-/// Lets every offline session of a tenant in this range expire after at most `seconds`.
+/// Makes every offline session of a tenant in this range expire within `seconds`.
 package struct ExpireTenantCommand: Equatable, Sendable {
     package var tenant: [UInt8]
     package var seconds: UInt32

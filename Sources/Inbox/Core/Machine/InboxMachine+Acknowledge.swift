@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// Entries leaving queues.
+/// Removes entries from queues.
 extension InboxMachine {
     func acknowledge(
         _ command: AcknowledgeCommand, _ position: ApplyPosition, _ output: MachineOutput
@@ -24,7 +24,8 @@ extension InboxMachine {
         guard isGroup || item.ownerEpoch.rawValue == session.pointee.ownerEpoch else {
             return .staleOwner
         }
-        // Also of what has expired meanwhile: its member has room again.
+        // End the lease even if the entry has expired in the meantime, so that the member regains
+        // its credit.
         if isGroup { for entry in item.entries { endLease(index, entry.sequence) } }
         guard let queue = session.pointee.queue else { return .ok }
         for entry in item.entries {
@@ -44,7 +45,7 @@ extension InboxMachine {
         return .ok
     }
 
-    /// Takes an entry out of queue and store.
+    /// Removes an entry from the queue and from the store.
     func removeEntry(_ index: Int32, _ at: Int, _ output: MachineOutput) {
         guard let queue = sessions[index].pointee.queue else { return }
         let entry = queue.entries[at]
@@ -62,7 +63,7 @@ extension InboxMachine {
         }
     }
 
-    /// PUBREC: the message is no longer needed, only its number.
+    /// Handles PUBREC: deletes the message and keeps only the entry's sequence number and flags.
     private func releaseEntry(_ index: Int32, _ at: Int, _ output: MachineOutput) {
         guard let queue = sessions[index].pointee.queue else { return }
         let entry = queue.entries[at]
@@ -87,7 +88,7 @@ extension InboxMachine {
         bodies.remove(body)
     }
 
-    /// Takes everything out; returns how many messages that were.
+    /// Removes all entries of a queue and returns the number of messages that it held.
     func removeQueue(_ index: Int32, _ output: MachineOutput) -> Int {
         let session = sessions[index]
         guard let queue = session.pointee.queue else { return 0 }

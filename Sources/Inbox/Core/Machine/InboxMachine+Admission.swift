@@ -10,7 +10,7 @@ import KV
 /// | within the headroom | stored, acknowledgement delayed | refused, or stored and held |
 /// | beyond it | refused, subscriber disconnected | refused |
 extension InboxMachine {
-    /// A queue's limits, with 0 read as no limit and the node's budget applied.
+    /// A queue's effective limits: 0 is treated as unlimited and the node's budget is applied.
     private struct Capacity {
         var messages: UInt64
         var bytes: UInt64
@@ -45,7 +45,7 @@ extension InboxMachine {
             budgetBytes: max(min(backlogBytesMax ?? unlimited, unlimited), budgetFree))
     }
 
-    /// Makes a queue follow the settings that came with a message.
+    /// Updates a queue's limits to those carried by a message.
     func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
         let limits = sessions[index].pointee.kind == .group ? limits.forGroup : limits
         guard sessions[index].pointee.limits != limits else { return }
@@ -61,8 +61,9 @@ extension InboxMachine {
         return terms.holdsWhenFull || sessions[index].pointee.hasConnectedSubscriber
     }
 
-    /// Returns nil if the queue has room now, or else why it refuses the message. QoS 0 has room
-    /// for as many messages of its own, so that it drives out nothing that was acknowledged.
+    /// Returns nil if the queue now has room, or else the reason why it refuses the message. QoS 0
+    /// messages are counted separately against the same limit, so they never displace a message
+    /// that was acknowledged to its publisher.
     func makeRoom(
         _ index: Int32, _ options: DeliveryOptions, _ size: UInt32, _ terms: InsertTerms?,
         _ droppedOldest: inout Int, _ output: MachineOutput
@@ -103,7 +104,7 @@ extension InboxMachine {
         }
     }
 
-    /// Messages by which a queue that drops its oldest is over its limits, about.
+    /// Estimates by how many messages a drop-oldest queue exceeds its limits.
     func excess(_ index: Int32, _ queue: SessionQueue) -> Int {
         guard sessions[index].pointee.limits.policy == .dropOldest, queue.messages > 0 else {
             return 0
@@ -145,8 +146,8 @@ extension InboxMachine {
         return true
     }
 
-    /// A queue has refused a message. Its subscriber must not go on with a gap, unless the
-    /// operator chose to drop.
+    /// Disconnects the subscribers of a queue that has refused a message. A subscriber must not
+    /// continue past a gap, unless the operator chose a policy that drops messages.
     func disconnectAfterRefusal(
         _ index: Int32, _ options: DeliveryOptions, _ terms: InsertTerms?, _ output: MachineOutput
     ) {
@@ -178,9 +179,10 @@ extension InboxMachine {
 
     // MARK: Progress
 
-    /// A delayed acknowledgement is due when the subscriber has brought its backlog back to where
-    /// the congestion began. A subscriber that returns to a full queue therefore only has to keep
-    /// up with its publishers, not to empty the queue in time.
+    /// Responds to a progress query. A delayed acknowledgement is due once the subscriber has
+    /// reduced its backlog to the level at which the congestion began. A subscriber that reconnects
+    /// to a full queue therefore only has to keep up with its publishers. It does not have to drain
+    /// the queue before the timeout.
     func progress(_ query: ProgressQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
         var progress = QueueProgress()
         defer {
@@ -221,7 +223,8 @@ extension InboxMachine {
 
     // MARK: Connected members of groups
 
-    /// On the leader, puts into the log whether a group has connected members, if that changed.
+    /// On the leader, proposes a command that records whether a group has connected members, if
+    /// that has changed.
     func recordPresence(_ index: Int32, _ output: MachineOutput) {
         let isConnected = sessions[index].pointee.leases?.members.isEmpty == false
         guard isConnected != sessions[index].pointee.hasConnectedSubscriber else { return }
@@ -239,12 +242,12 @@ extension InboxMachine {
         extras(index).hasConnectedMember = command.hasConnectedMember
         sessions[index].pointee.queue?.congestionLevel = 0
         putMeta(index, output)
-        // Members may have come or gone while the command was being committed.
+        // Members may have connected or disconnected while the command was being committed.
         if leaderTerm != nil { recordPresence(index, output) }
     }
 }
 
 extension SessionQueue {
-    /// Messages of QoS 1 and 2.
+    /// The number of QoS 1 and 2 messages.
     fileprivate var promisedMessages: UInt64 { UInt64(messages - qos0Messages) }
 }

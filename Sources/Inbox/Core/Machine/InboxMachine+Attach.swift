@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// Connections taking and leaving their sessions.
+/// Attaches connections to sessions and detaches them.
 extension InboxMachine {
     func attach(_ command: AttachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
         guard command.session.clientID.first != 0 else {
@@ -45,7 +45,8 @@ extension InboxMachine {
         return tenantCounts[Int(tenant)].stored >= UInt64(command.tenantSessionsMax)
     }
 
-    /// A transient connection without a will: whatever record there was is a residue now.
+    /// Handles the attach of a transient connection without a will. The existing record becomes a
+    /// residue.
     private func leaveNothing(
         _ index: Int32, _ command: AttachCommand, _ output: MachineOutput
     ) {
@@ -80,8 +81,9 @@ extension InboxMachine {
         if let will = command.will { putWill(index, will, output) }
         putMeta(index, output)
         putCounters(index, output)
-        // What was due without a connection rests now: many that come back must not leave as many
-        // timers behind, which would all be looked at in one apply.
+        // Deadlines that apply only to an offline session are suspended now. Remove the old timer:
+        // otherwise many reconnecting clients would leave as many stale timers, and a single apply
+        // would have to process them all.
         sessions.unschedule(index)
         schedule(index)
     }
@@ -93,14 +95,16 @@ extension InboxMachine {
         output.result.append(status: .ok)
     }
 
-    /// Larger than that of any session this client id had: range time never goes back.
+    /// Returns an incarnation greater than that of any earlier session with this client ID. This
+    /// relies on range time being monotonic.
     func newIncarnation(_ index: Int32, _ position: ApplyPosition) -> UInt64 {
         max(
             sessions[index].pointee.incarnation + 1,
             BodyID.stamp(time, position))
     }
 
-    /// Entries up to `sequence` may have been sent to the client: see `SessionQueue.keep`.
+    /// Records that entries up to `sequence` may have been sent to the client; see
+    /// `SessionQueue.keep`.
     func recordSent(_ index: Int32, through sequence: UInt64) {
         let session = sessions[index]
         session.pointee.sentThrough = max(
@@ -144,7 +148,8 @@ extension InboxMachine {
         output.result.append(will.rawValue)
     }
 
-    /// The connection of a record has gone: what follows for its will, its expiry and the record.
+    /// Handles the end of a record's connection: settles the will, starts the expiry interval or
+    /// ends the session, and stores or removes the record.
     func disconnect(
         _ index: Int32, _ reason: DetachReason, sentThrough: UInt64, _ position: ApplyPosition,
         _ output: MachineOutput
@@ -171,7 +176,7 @@ extension InboxMachine {
         return (hasEnded, will)
     }
 
-    /// The expiry interval begins now.
+    /// Starts the session expiry interval at the current range time.
     private func expireLater(_ index: Int32) {
         let session = sessions[index]
         let seconds = session.pointee.expirySeconds
@@ -179,10 +184,12 @@ extension InboxMachine {
             seconds == .max ? 0 : time.advanced(bySeconds: UInt64(seconds)).milliseconds
     }
 
-    /// Ends a stored session: subscriptions become intents to remove their routes, the queue goes.
+    /// Ends a persistent session: removes its queue and replaces its subscriptions with intents
+    /// that remove their routes.
     ///
-    /// The record stays, as a residue, for the caller to store or remove: outbox, intents and
-    /// idempotency keys outlive the session. A will is published unless it is postponed.
+    /// The record remains as a residue, because the outbox, intents and idempotency keys outlive
+    /// the session. The caller must store or remove the record. The will is published unless it is
+    /// postponed.
     func endSession(
         _ index: Int32, _ position: ApplyPosition, _ output: MachineOutput,
         _ reason: InboxDropReason = .sessionEnded
@@ -244,7 +251,8 @@ extension InboxMachine {
         output.result.append(status: .ok)
     }
 
-    /// Treats whole buckets until the slice is full, so that replicas cut at the same record.
+    /// Processes whole buckets until the per-command limit is reached, so that all replicas stop at
+    /// the same record.
     func expireTenant(
         _ command: ExpireTenantCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {

@@ -1,14 +1,15 @@
 import Base
 import KV
 
-/// What happens by the range's time: message expiry, delayed wills, session expiry.
+/// Handles deadlines in range time: message expiry, delayed wills and session expiry.
 extension InboxMachine {
-    /// When something of a record is due, in range time; `UInt64.max` if nothing is.
+    /// Returns the earliest deadline of a record in range time, or `UInt64.max` if it has none.
     ///
-    /// Message expiry is rounded up to whole seconds, so that a long queue is walked once a second
-    /// at most. It rests while the session is attached: QoS 2 that was sent does not expire
-    /// [MQTT-4.3.3-7], and only the owner knows how far that is. The owner drops what expired
-    /// before it was sent, like any other entry that it finishes.
+    /// Message expiry is rounded up to whole seconds, so a long queue is scanned at most once per
+    /// second. Message expiry is suspended while the session is attached, because a QoS 2 message
+    /// that was sent must not expire [MQTT-4.3.3-7] and only the owner knows which messages were
+    /// sent. The owner drops a message that expires before it is sent, and acknowledges it like any
+    /// other finished entry.
     func due(_ index: Int32) -> UInt64 {
         let session = sessions[index]
         var due = UInt64.max
@@ -26,7 +27,8 @@ extension InboxMachine {
         return min(due, endOfSources(index))
     }
 
-    /// When what an ended group has had is forgotten; `UInt64.max` for other records.
+    /// Returns when the deduplication state of an ended group expires, or `UInt64.max` for other
+    /// records.
     private func endOfSources(_ index: Int32) -> UInt64 {
         let session = sessions[index]
         guard session.pointee.kind == .residue,
@@ -35,14 +37,15 @@ extension InboxMachine {
         return last + InboxLimits.endedGroupMilliseconds
     }
 
-    /// Sees to it that the record is looked at when it is due.
+    /// Arms the record's timer for its earliest deadline.
     func schedule(_ index: Int32) {
         let due = due(index)
         if due != .max { sessions.schedule(index, due: due) }
     }
 
-    /// Carries out what is due, one slice. Replicas agree on the slice: only a record whose exact
-    /// time has come counts, in the order of times and incarnations.
+    /// Processes one batch of due records. All replicas select the same batch: a record counts only
+    /// if its timer matches its exact deadline, and records are ordered by deadline and
+    /// incarnation.
     func carryOutDue(_ position: ApplyPosition, _ output: MachineOutput) {
         var done = 0
         while done < InboxLimits.dueSessionsPerApply, let first = sessions.firstScheduled,
@@ -53,7 +56,7 @@ extension InboxMachine {
                 queue.findNextExpiry()
             }
             if due(first.session) == first.due {
-                // A step of deleted rows counts as much as a quarter of the slice.
+                // A full step of row deletions counts as a quarter of the batch.
                 let rows = deleteDiscardedRows(first.session, output)
                 carryOutDue(first.session, position, output)
                 done +=

@@ -1,23 +1,25 @@
 import Base
 import KV
 
-/// A node whose lives up to an epoch are over, until everything of theirs here has been let go.
+/// A node whose epochs up to `epoch` are fenced. The value is kept until everything that those
+/// epochs held in this range has been released.
 struct InboxFence {
     var node: NodeID
     var epoch: LivenessEpoch
-    /// Buckets below it are done with.
+    /// The sweep has finished all buckets below this one.
     var nextBucket: Int
 }
 
-/// Connections and members that were lost with their node: each session goes on as if its
-/// connection had broken, so wills are published and expiry begins.
+/// Cleans up the connections and group members of a fenced node. Each affected session is treated
+/// as if its connection had been lost, so its will is published and its expiry interval starts.
 ///
-/// In slices of whole buckets, on all replicas alike; how far it has come is in the store:
+/// The sweep runs in steps of whole buckets, identically on all replicas. Its progress is stored:
 /// ```
-///  fence:  first bucket of the range u16 | 3 | node u64
-///  value:  version u8 | epoch u64 | next bucket u32
+///   fence:  first bucket of the range u16 | 3 | node u64
+///   value:  version u8 | epoch u64 | next bucket u32
 /// ```
-/// The node's lanes are fenced by the same entry, so nothing of theirs comes later.
+/// The same log entry also fences the node's lanes, so no command from those epochs is applied
+/// later.
 extension InboxMachine {
     static let fenceArea: UInt8 = 3
 
@@ -26,7 +28,7 @@ extension InboxMachine {
         output: MachineOutput
     ) {
         advance(to: position)
-        // This node's own owners are of its present life: they tell of their end themselves.
+        // Owners on this node belong to its current epoch and report their own release.
         if leaderTerm != nil, node != options.home.node { releaseOwners(of: node, output) }
         let fence = InboxFence(node: node, epoch: epoch, nextBucket: 0)
         if let known = fences.firstIndex(where: { $0.node == node }) {
@@ -36,30 +38,30 @@ extension InboxMachine {
             fences.append(fence)
             fences.sort { $0.node < $1.node }
         }
-        // It may wait behind another for long.
+        // Store the fence now, because it may wait a long time for another fence's sweep.
         putFence(fence, output)
         sweepFences(position, output)
     }
 
-    /// Whether a connection was lost with its node.
+    /// Whether a connection belongs to a fenced node epoch.
     func isFenced(_ connection: SessionConnection) -> Bool {
         fences.contains {
             $0.node == connection.address.node && connection.epoch <= $0.epoch
         }
     }
 
-    /// Lets go of what the fenced lives held, one slice.
+    /// Runs one step of the sweep that releases everything held by fenced epochs.
     func sweepFences(_ position: ApplyPosition, _ output: MachineOutput) {
         var done = 0
         var seen = 0
-        // Alike on all replicas: a bucket has the same records everywhere.
+        // This is deterministic, because a bucket has the same records on all replicas.
         func isLong() -> Bool {
             done >= InboxLimits.fencedSessionsPerApply || seen >= InboxLimits.fencedRecordsPerApply
         }
         while let fence = fences.first, !isLong() {
             var bucket = fence.nextBucket
             while bucket < 65_536, !isLong() {
-                // Records go while they are let go.
+                // Collect the indices first, because releasing a record may remove it.
                 var indices: [Int32] = []
                 sessions.forEach(inBucket: bucket) { indices.append($0) }
                 for index in indices where letGo(index, fence, position, output) { done += 1 }
@@ -72,14 +74,15 @@ extension InboxMachine {
         }
     }
 
-    /// One record; true if there was something to do.
+    /// Releases what the fenced epochs held in one record. Returns true if there was anything to
+    /// release.
     private func letGo(
         _ index: Int32, _ fence: InboxFence, _ position: ApplyPosition, _ output: MachineOutput
     ) -> Bool {
         let session = sessions[index]
         let hadIntents = takeOverIntents(index, of: fence.node, through: fence.epoch, output)
         if session.pointee.kind == .group {
-            // This node's own connections are of its present life, as its owners are.
+            // Connections on this node belong to its current epoch, like its owners.
             if fence.node != options.home.node {
                 session.pointee.leases?.removeStored(lostWith: fence)
             }
@@ -88,7 +91,7 @@ extension InboxMachine {
             }
             var isThere = true
             for member in lost { isThere = removeMember(index, member, output) > 0 }
-            // With the last member the record may have gone.
+            // Removing the last member may have removed the record.
             if isThere { dispatchGroup(index, output) }
             return !lost.isEmpty
         }
@@ -99,13 +102,13 @@ extension InboxMachine {
         guard connection.address.node == fence.node, connection.epoch <= fence.epoch else {
             return hadIntents
         }
-        // Nobody knows any more what was sent: all of it may have been.
+        // It is unknown which entries were sent, so assume that all of them were.
         _ = disconnect(
             index, .connectionLost, sentThrough: session.pointee.nextSequence - 1, position, output)
         return true
     }
 
-    /// Stores how far a fence has come; one that is done with leaves no row.
+    /// Stores the progress of a fence's sweep, or deletes its row if the sweep is complete.
     private func putFence(_ fence: InboxFence, _ output: MachineOutput) {
         key.removeAll()
         key.append(bigEndian: firstBucket)
@@ -125,7 +128,7 @@ extension InboxMachine {
                 node: node, epoch: LivenessEpoch(row.u64()), nextBucket: Int(row.u32())))
     }
 
-    /// The right half of a cut range goes on with every fence that is not done with.
+    /// Lets the right half of a split continue every unfinished sweep.
     func inheritFences(_ others: [InboxFence], _ output: MachineOutput) {
         fences = others
         for fence in fences { putFence(fence, output) }
@@ -140,12 +143,13 @@ extension InboxMachine {
     }
 }
 
-/// A transient member of a shared group, as its name tells (Docs/FORMATS.md, Inbox).
+/// The node and epoch of a transient member of a shared group, parsed from the member's name
+/// (Docs/FORMATS.md, Inbox).
 struct InboxMember {
     var node: NodeID
     var epoch: LivenessEpoch
 
-    /// Nil for the name of a stored session.
+    /// Returns nil for the name of a persistent session.
     init?(_ name: [UInt8]) {
         guard name.first == 0 else { return nil }
         let fields = name.withUnsafeBytes { raw in

@@ -1,24 +1,26 @@
 import Base
 import KV
 
-/// Which members of a shared group are online and what they hold: the leader's, volatile.
+/// The online members of a shared group and the entries leased to them. This state exists only on
+/// the leader and is not replicated.
 final class GroupLeases {
     /// A member that is online.
     struct Member {
-        /// The name it joined under.
+        /// The name under which the member joined.
         let name: [UInt8]
         let address: WorkerAddress
-        /// Of its connection, unique at its place.
+        /// The token of the member's connection, unique within its worker.
         let token: UInt64
-        /// Tells which of two connections of the member is the later one.
+        /// Determines which of two connections of the same member is newer.
         let ownerEpoch: OwnerEpoch
-        /// Messages it may hold unacknowledged.
+        /// The number of unacknowledged messages that the member may hold.
         var credit: Int
-        /// Sequences of the messages it holds.
+        /// The sequence numbers of the messages leased to the member.
         var held: [UInt64] = []
-        /// Bytes of their records.
+        /// The total size of those messages' records, in bytes.
         var heldBytes = 0
-        /// The fence of its node that was under way when it came online: it is of a later life.
+        /// The epoch of the fence that was being swept for the member's node when the member came
+        /// online. The member belongs to a later epoch.
         var fenced: LivenessEpoch
 
         var room: Int {
@@ -26,22 +28,25 @@ final class GroupLeases {
         }
     }
 
-    /// In the order of going online, but the last takes the place of one that goes.
+    /// The members in the order in which they came online, except that removing one moves the last
+    /// member into its slot.
     private(set) var members: [Member] = []
-    /// Where each name is in `members`; looked up, never walked.
+    /// The index in `members` for each name. Used only for lookups and never iterated.
     private var positions: [[UInt8]: Int] = [:]
-    /// Members with room for a message.
+    /// The number of members that can accept another message.
     private var withRoom = 0
-    /// Name of the member that an entry is leased to, and the entry's bytes; looked up, never
-    /// walked.
+    /// For each leased entry, the name of its holder and its size in bytes. Used only for lookups
+    /// and never iterated.
     private var holders: [UInt64: (name: [UInt8], byteCount: Int)] = [:]
-    /// Entries before it are leased, or wait for a member that has taken them.
+    /// Entries before this sequence number are leased, or are waiting for the member that has taken
+    /// them.
     var nextUnleased: UInt64 = 0
     var isReading = false
-    /// Whose turn it is to get a message that is not stored.
+    /// The round-robin position for messages that are not stored.
     private var turn = 0
 
-    /// The next member online, for a message that is not stored; nil if there is none.
+    /// Returns the next online member in round-robin order, for a message that is not stored.
+    /// Returns nil if no member is online.
     func nextOnline() -> Member? {
         guard !members.isEmpty else { return nil }
         turn = (turn + 1) % members.count
@@ -82,13 +87,15 @@ final class GroupLeases {
         }
     }
 
-    /// An entry did not reach its member: it is to be leased again.
+    /// Cancels the lease of an entry that did not reach its member, so that the entry is leased
+    /// again.
     func takeBack(_ sequence: UInt64) {
         end(sequence)
         nextUnleased = min(nextUnleased, sequence)
     }
 
-    /// A member is online and may hold so much. An earlier connection under its name has gone.
+    /// Records that a member is online with the given credit. This replaces an earlier connection
+    /// of the same member.
     func grant(
         _ credit: Int, to name: [UInt8], _ address: WorkerAddress, token: UInt64,
         ownerEpoch: OwnerEpoch,
@@ -107,11 +114,12 @@ final class GroupLeases {
                 name: name, address: address, token: token, ownerEpoch: ownerEpoch, credit: credit,
                 fenced: fenced))
         if credit > 0 { withRoom += 1 }
-        // It may have taken entries that were passed over.
+        // Rescan from the start, because entries that this member has taken may have been skipped.
         nextUnleased = 0
     }
 
-    /// A connection has gone, if it still stands for its member: what it holds goes to others.
+    /// Removes the member of a closed connection, unless a newer connection has replaced it. Its
+    /// leased entries become available to other members.
     func remove(_ address: WorkerAddress, token: UInt64) {
         guard let gone = members.first(where: { $0.address == address && $0.token == token }) else {
             return
@@ -119,7 +127,7 @@ final class GroupLeases {
         remove(gone.name)
     }
 
-    /// A member has gone: what it holds goes to others.
+    /// Removes a member. Its leased entries become available to other members.
     func remove(_ name: [UInt8]) {
         guard let at = positions.removeValue(forKey: name) else { return }
         let gone = members[at]
@@ -135,8 +143,8 @@ final class GroupLeases {
         }
     }
 
-    /// Stored members stay members when their node is lost, but their connections have gone.
-    /// Transient ones go altogether.
+    /// Marks the persistent members on a fenced node as offline. They remain members of the group.
+    /// Transient members are removed from the group separately.
     func removeStored(lostWith fence: InboxFence) {
         let lost = members.filter {
             $0.address.node == fence.node && $0.fenced < fence.epoch && InboxMember($0.name) == nil
@@ -144,7 +152,8 @@ final class GroupLeases {
         for member in lost { remove(member.name) }
     }
 
-    /// The member with the most room, the first of equals; nil if none has any.
+    /// The index of the member with the most free credit, or nil if no member has any. The first
+    /// member wins a tie.
     var best: Int? {
         guard withRoom > 0 else { return nil }
         var best = 0
@@ -153,22 +162,22 @@ final class GroupLeases {
     }
 }
 
-/// Inboxes of shared groups: messages that found no member with room wait here, and are leased to
-/// members as they come.
+/// Inboxes of shared groups. Messages that no member could accept are queued here and leased to
+/// members as credit becomes available.
 ///
 /// | QoS | before sending | connection ends | reason code 0x80 or above |
 /// |---|---|---|---|
 /// | 1 | leased | to another member [MQTT-4.8.2-4] | removed [MQTT-4.8.2-6] |
-/// | 2 | taken, durably | stays that member's [MQTT-4.8.2-5] | removed [MQTT-4.8.2-6] |
+/// | 2 | taken, durably | stays with the member [MQTT-4.8.2-5] | removed [MQTT-4.8.2-6] |
 /// | 2, not taken | leased | to another member | |
-/// | 0 | sent to one of those online, in turn, unlogged | | |
-/// | 0, stored | taken, durably | stays that member's | |
+/// | 0 | sent round-robin to an online member, unlogged | | |
+/// | 0, stored | taken, durably | stays with the member | |
 ///
-/// A member is named by bytes that mean nothing here: one life of a session, so that the leave of
-/// an earlier life takes nothing from a later one.
+/// A member's name is opaque here. It identifies one incarnation of a session, so the leave of an
+/// earlier incarnation does not affect a later one.
 ///
-/// Leases are the leader's and go with it: a QoS 1 message may then reach a second member, a taken
-/// QoS 2 message never does.
+/// Leases exist only on the leader and are lost when leadership changes. A QoS 1 message may then
+/// be delivered to a second member, but a taken QoS 2 message never is.
 extension InboxMachine {
     private func group(_ name: SessionName, _ output: MachineOutput) -> Int32? {
         let index = find(name)
@@ -217,8 +226,8 @@ extension InboxMachine {
         output.result.append(bigEndian: UInt64(left))
     }
 
-    /// Returns how many members are left, for whom `dispatchGroup` is to be called; the group goes
-    /// with the last one.
+    /// Removes a member and returns the number of remaining members. If any remain, the caller must
+    /// call `dispatchGroup`. Removing the last member ends the group.
     func removeMember(_ index: Int32, _ member: [UInt8], _ output: MachineOutput) -> Int {
         let extras = extras(index)
         if extras.hasMember(member) {
@@ -233,8 +242,9 @@ extension InboxMachine {
         return left
     }
 
-    /// Its last member has gone. Which messages of outboxes it has had is remembered for a while: a
-    /// publisher's next leader may send one again to members that have come meanwhile.
+    /// Ends a group whose last member has left. The deduplication state for outbox messages is kept
+    /// for a while, because the next leader of a publisher's range may resend a message after new
+    /// members have joined.
     private func endGroup(_ index: Int32, _ output: MachineOutput) {
         let dropped = removeQueue(index, output)
         reportDropped(index, .groupEnded, dropped, output)
@@ -246,7 +256,8 @@ extension InboxMachine {
         putMetaOrRemove(index, output)
     }
 
-    /// A member's session has ended: nobody else gets what it may have sent [MQTT-4.8.2-5].
+    /// Drops the entries taken by a member whose session has ended. The member may have sent them,
+    /// so no other member may get them [MQTT-4.8.2-5].
     private func removeTaken(_ index: Int32, by member: [UInt8], _ output: MachineOutput) {
         let taken = extras(index).taken.filter { $0.member == member }
         for one in taken {
@@ -257,7 +268,7 @@ extension InboxMachine {
         reportDropped(index, .groupEnded, taken.count, output)
     }
 
-    /// An entry is no member's own any more.
+    /// Removes the record of which member has taken an entry.
     func forgetTaker(_ index: Int32, _ sequence: UInt64, _ output: MachineOutput) {
         extras(index).removeTaken(sequence)
         beginKey(index, .inFlight, sequence)
@@ -274,7 +285,7 @@ extension InboxMachine {
         for sequence in command.sequences {
             result.statuses.append(take(index, sequence, command.member, output))
         }
-        // Whoever held what is gone has room for others.
+        // Members that held entries which no longer exist have free credit again.
         if result.statuses.contains(.noSession) { dispatchGroup(index, output) }
         output.result.append(status: .ok)
         result.encode(into: &output.result)
@@ -299,7 +310,7 @@ extension InboxMachine {
         return .ok
     }
 
-    /// A member gives an entry back that it did not send.
+    /// Makes an entry available again after a member has returned it unsent.
     func giveBack(_ index: Int32, _ at: Int, _ output: MachineOutput) {
         guard let queue = sessions[index].pointee.queue else { return }
         let sequence = queue.entries[at].sequence
@@ -316,7 +327,7 @@ extension InboxMachine {
         sessions[index].pointee.leases?.end(sequence)
     }
 
-    /// `MessageKind.groupCredit`.
+    /// Handles `MessageKind.groupCredit`.
     func groupCredit(
         _ credit: GroupCreditMessage, _ address: WorkerAddress, _ output: MachineOutput
     ) {
@@ -338,7 +349,7 @@ extension InboxMachine {
         dispatchGroup(index, output)
     }
 
-    /// QoS 0 that is not stored: for one of the members online.
+    /// Pushes a QoS 0 message that is not stored to one online member.
     func pushUnloggedToMember(
         _ index: Int32, _ receiver: InsertReceiver, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
@@ -364,14 +375,15 @@ extension InboxMachine {
         }
     }
 
-    /// Leases what waits to members with room, oldest first; the bodies are read then.
+    /// Leases queued entries, oldest first, to members with free credit, and then reads their
+    /// messages.
     func dispatchGroup(_ index: Int32, _ output: MachineOutput) {
         leaseNextPage(index, output)
         loadPagedEntries(index, output)
     }
 
-    /// Leases a new entry without reading it, if every earlier one has been sent and a member has
-    /// room. The lease then leaves before the insert is answered.
+    /// Leases a new entry without reading it from the store, if every earlier entry has been sent
+    /// and a member has free credit. The push is then sent before the insert's result.
     func leaseAtApply(
         _ index: Int32, _ entry: SessionQueue.Entry, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
@@ -410,7 +422,8 @@ extension InboxMachine {
         while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
             if !entry.isGone, !leases.isLeased(entry.sequence) {
-                // What was taken goes to its member alone, which may not have it after all.
+                // A taken entry goes only to the member that took it. That member may not have the
+                // message yet.
                 let member =
                     entry.isReleased ? taker(index, entry.sequence, leases) : leases.best
                 if member == nil, !entry.isReleased { break }
@@ -427,7 +440,7 @@ extension InboxMachine {
         _ = read(index, page.keys, .group(page.entries), output)
     }
 
-    /// The member online that has taken an entry.
+    /// Returns the index of the member that has taken an entry, if that member is online.
     private func taker(_ index: Int32, _ sequence: UInt64, _ leases: GroupLeases) -> Int? {
         extras(index).taker(of: sequence).flatMap { leases.position(of: $0) }
     }
@@ -459,7 +472,7 @@ extension InboxMachine {
                 let bytes = writer.append(
                     entry, one, values, owesPubrel: false, isRedelivery: false)
                 if bytes == nil {
-                    // Not readable yet: the next credit tries again.
+                    // The row is not readable yet. The next credit triggers a retry.
                     writer.patch(bigEndian: UInt16(0), at: countAt)
                     leases.takeBack(one.sequence)
                     isWhole = false

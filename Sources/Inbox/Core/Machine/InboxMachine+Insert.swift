@@ -1,18 +1,19 @@
 import Base
 import KV
 
-/// Messages entering queues: the hot command of the range, read in place.
+/// Inserts messages into queues. This is the range's hot path, so the command is read in place.
 ///
-/// First walk: the whole command is checked, receivers are looked up and the lowest bucket of each
-/// message's receivers is found, so that a shared body lies left of everything that refers to it.
-/// Second walk: entries are stored, and pushed to owners that are caught up with the bytes at hand.
+/// The first pass validates the whole command, looks up the receivers and finds the lowest bucket
+/// among each message's receivers. A shared body is stored in that bucket, so no entry in a lower
+/// bucket refers to it. The second pass stores the entries and pushes them to owners that are
+/// caught up, directly from the command's bytes.
 extension InboxMachine {
-    /// What one message of the command needs while its receivers are stored.
+    /// The state of one message of the command while its entries are being stored.
     private struct Insertion {
         var head: InsertMessageHead
         var bucket: UInt16
         var bodyID: BodyID
-        /// More than one receiver: the body is stored once.
+        /// The message has more than one receiver, so its body is stored once and shared.
         var isShared: Bool
         /// The shared body, once it is stored.
         var body: Int32 = -1
@@ -53,7 +54,8 @@ extension InboxMachine {
         }
     }
 
-    /// Checks the command and fills the scratch tables; false if the bytes are damaged.
+    /// Validates the command and fills the scratch tables. Returns false if the command is
+    /// malformed.
     func findReceivers(_ fields: FieldReader) -> Bool {
         var fields = fields
         foundSessions.removeAll(keepingCapacity: true)
@@ -70,7 +72,8 @@ extension InboxMachine {
                 if let tenant, fields.isFine { index = sessions.find(tenant, receiver.clientID) }
                 if index >= 0 {
                     let session = sessions[index]
-                    // A group is found by its name: its publishers do not know its life.
+                    // A group is matched by name alone, because publishers do not know its
+                    // incarnation.
                     if session.pointee.hasQueue,
                         session.pointee.incarnation == receiver.incarnation
                             || session.pointee.kind == .group && receiver.incarnation == 0
@@ -155,8 +158,8 @@ extension InboxMachine {
         }
     }
 
-    /// QoS 0 for who is online, of a message that others get with more. The repeats of an outbox
-    /// are known as such here, too: it comes once at most.
+    /// Pushes a message at QoS 0 to an online receiver, when other receivers get it at a higher
+    /// QoS. Outbox messages are deduplicated here as well, so delivery is at most once.
     private func passOn(
         _ index: Int32, _ receiver: InsertReceiver, _ insertion: Insertion, _ output: MachineOutput
     ) {
@@ -219,7 +222,7 @@ extension InboxMachine {
         return isThere && extras.sources[at].entries.has(source.sequence)
     }
 
-    /// Remembers that the receiver has this entry of the publisher's outbox.
+    /// Records for deduplication that the receiver has this entry of the publisher's outbox.
     private func mark(_ index: Int32, _ source: OutboxSource, _ output: MachineOutput) {
         let extras = extras(index)
         let (at, isThere) = extras.source(source)
@@ -243,9 +246,10 @@ extension InboxMachine {
         put(output)
     }
 
-    /// Makes room for another publisher: the least recent go if no repeat of theirs can come any
-    /// more, or if there are too many. Many of a whole second go together, so that a long list is
-    /// not walked for each message.
+    /// Makes room for the deduplication state of another publisher. The least recently used
+    /// publishers are evicted if their messages can no longer be resent, or if there are too many.
+    /// Publishers last seen in the same second are evicted in a batch, so that a long list is not
+    /// scanned for every message.
     private func forgetSources(_ index: Int32, _ output: MachineOutput) {
         let extras = extras(index)
         let second = time.milliseconds / 1000
@@ -256,7 +260,8 @@ extension InboxMachine {
         guard isFull || isOld(extras.sourcesUsedSince) else { return }
         let oldest = extras.sources.lazy.map(\.usedAt).min() ?? 0
         extras.sourcesUsedSince = oldest
-        // Replicas that have loaded the rows come here more often: nothing may go for that alone.
+        // A replica that loaded its state from rows reaches this point more often, so reaching it
+        // must not by itself evict anything.
         let most =
             isOld(oldest)
             ? InboxLimits.sourceMarksKept

@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// From rows back to memory, when a replica starts or has received a snapshot.
+/// Rebuilds the in-memory state from stored rows when a replica starts or installs a snapshot.
 extension InboxMachine {
     package func load(key: RawSpan, value: RawSpan) {
         key.withUnsafeBytes { rawKey in
@@ -27,7 +27,8 @@ extension InboxMachine {
                 let name = SessionName(tenant: tenant, clientID: clientID)
                 var index = find(name)
                 if index < 0 {
-                    // Meta comes first in key order; a record without it holds nothing.
+                    // The meta row comes first in key order. Rows of a record without one are
+                    // ignored.
                     guard kind == .meta else { return }
                     index = create(name, .residue)
                 }
@@ -74,7 +75,7 @@ extension InboxMachine {
                 .init(
                     identity: identity, origin: origin,
                     entries: SequenceWindow(highest: highest, earlier: row.u64()), usedAt: usedAt))
-        case .will: break  // Its record stays in the engine; meta or outbox refers to it.
+        case .will: break  // Stays in the engine; the meta or an outbox row refers to it.
         case .member: extras(index).members.append([UInt8](suffix.slice(suffix.remaining)))
         case .idempotency:
             let extras = extras(index)
@@ -135,7 +136,7 @@ extension InboxMachine {
         if first < end { extras(index).discarded = .init(sequences: first..<end, dueAt: dueAt) }
     }
 
-    /// The queue of a record, made if it has none.
+    /// Returns the queue of a record, creating it if needed.
     func queue(_ index: Int32) -> SessionQueue {
         if let queue = sessions[index].pointee.queue { return queue }
         let queue = SessionQueue(queueTotals, line(index))
@@ -150,7 +151,8 @@ extension InboxMachine {
         var entry = SessionQueue.Entry(
             sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: row.u8())
         let expiresAt = row.u64()
-        // The counters come before the entries. As `SessionQueue.keep` has it.
+        // Apply the rule of `SessionQueue.keep`. The counters row is loaded before the entries, so
+        // `sentThrough` is known.
         let isKept = entry.qos == 2 && sequence <= sessions[index].pointee.sentThrough
         entry.expiresAt = isKept ? 0 : expiresAt
         _ = row.slice(Int(row.u8()) * 4)
@@ -178,8 +180,8 @@ extension InboxMachine {
             sessions[index].pointee.nextSequence, sequence + 1)
     }
 
-    /// After the entries in key order: a group's row marks an entry as taken, a session's stands
-    /// for an entry whose PUBREL is owed.
+    /// Loads an in-flight row. These rows follow the entries in key order. For a group, the row
+    /// marks an entry as taken. For a session, it represents an entry with a pending PUBREL.
     private func loadInFlight(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
         let flags = row.u8()
         let queue = queue(index)

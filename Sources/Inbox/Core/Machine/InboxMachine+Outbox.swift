@@ -1,15 +1,15 @@
 import Base
 import KV
 
-/// Outboxes: messages that must survive their node until they are fanned out.
+/// Outboxes store messages that must survive a node failure until they are fanned out.
 ///
 /// ```
-///  outboxPut --commit--> entry --outboxReady--> home worker: match, insert with source, deliver
-///                          |                                          |
-///                          +<-------------- outboxDone ---------------+
+///   outboxPut --commit--> entry --outboxReady--> home worker: match, insert with source,
+///                           |                                          |       deliver
+///                           +<-------------- outboxDone ---------------+
 /// ```
-/// Sent in the order of sequences, `InboxLimits.outboxWindow` at a time; sent again after a change
-/// of leader or `retryMilliseconds`. Receivers drop repeats by source.
+/// Entries are sent in sequence order, at most `InboxLimits.outboxWindow` at a time. They are
+/// resent after a leader change or after `retryMilliseconds`. Receivers deduplicate them by source.
 extension InboxMachine {
     func outboxPut(
         _ command: OutboxPutCommand, _ position: ApplyPosition, _ output: MachineOutput
@@ -109,7 +109,8 @@ extension InboxMachine {
         schedule(index)
     }
 
-    /// Adds an entry, with its record or the number of the will that holds it.
+    /// Appends an outbox entry that holds either its record or the number of the will whose row
+    /// holds the record.
     ///
     /// Value: version u8, will number u64 (0: the record follows), bytes u32, record.
     @discardableResult
@@ -118,7 +119,8 @@ extension InboxMachine {
         _ position: ApplyPosition, _ output: MachineOutput
     ) -> UInt64 {
         let extras = extras(index)
-        // Receivers may know sequences that a recovered range has forgotten.
+        // After a recovery, skip ahead: receivers may have seen sequence numbers that the range has
+        // lost.
         extras.outboxNext = max(extras.outboxNext, position.recoveries << 32)
         let sequence = extras.outboxNext
         extras.outboxNext += 1
@@ -147,13 +149,14 @@ extension InboxMachine {
         return sequence
     }
 
-    /// Not so far ahead of the oldest open entry that receivers' marks could not tell them apart.
+    /// Whether `sequence` is close enough to the oldest pending entry for the receivers'
+    /// deduplication windows to cover both.
     private func isWithinWindow(_ sequence: UInt64, of extras: SessionExtras) -> Bool {
         guard let oldest = extras.outbox.first?.sequence else { return true }
         return sequence - oldest < UInt64(InboxLimits.outboxWindow)
     }
 
-    /// Hands an entry to the home worker.
+    /// Sends an entry to the home worker for fan-out.
     private func emitOutbox(
         _ index: Int32, _ sequence: UInt64, isWill: Bool, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
@@ -175,7 +178,7 @@ extension InboxMachine {
         }
     }
 
-    /// Reads the entries that may be sent and were not yet.
+    /// Reads the entries that are within the window and have not been sent yet.
     func pumpOutbox(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let extras = sessions[index].pointee.extras,
             !extras.isReadingOutbox
@@ -208,7 +211,7 @@ extension InboxMachine {
                 extras.outbox.contains(where: { $0.sequence == entry.sequence })
             else { continue }
             let head = entry.willNumber > 0 ? 1 : 13
-            // Nothing overtakes an entry that cannot be read: it is tried again later.
+            // Stop at an entry that cannot be read, to preserve the order. It is retried later.
             guard let value, value.count >= head else { return }
             value.withUnsafeBytes {
                 emitOutbox(
@@ -284,9 +287,9 @@ extension InboxMachine {
         return .ok
     }
 
-    // MARK: Work that is not finished
+    // MARK: Pending work
 
-    /// Puts a record on the list of those with an outbox or intents.
+    /// Adds a record to `work`, the list of records with pending outbox entries or intents.
     func addWork(_ index: Int32) {
         let extras = extras(index)
         guard extras.workPosition < 0 else { return }
@@ -299,17 +302,18 @@ extension InboxMachine {
         guard let extras = sessions[index].pointee.extras, extras.workPosition >= 0 else { return }
         let position = Int(extras.workPosition)
         extras.workPosition = -1
-        // A record that moves to the other half of a range goes on where it was.
+        // Keep the position if entries remain, so that a record that moves to the other half of a
+        // split resumes where it was.
         if extras.outbox.isEmpty { extras.emittedThrough = extras.outboxNext - 1 }
         guard let last = work.popLast(), last != index else { return }
         work[position] = last
         self.extras(last).workPosition = Int32(position)
     }
 
-    /// Sends everything that is open for a record, from the start.
+    /// Resends a record's pending intents and outbox entries from the start.
     func emitWork(_ index: Int32, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras else { return }
-        // Rows do not say since when a carrier is at it.
+        // The rows do not store when a carrier started, so restart the timeouts now.
         for at in extras.intents.indices { extras.intents[at].emittedAt = time.milliseconds }
         emitIntents(index, from: 0, output)
         pumpOutboxAgain(index, extras, output)
@@ -328,7 +332,7 @@ extension InboxMachine {
         nextRetry = time.milliseconds + InboxLimits.retryMilliseconds
     }
 
-    /// Sends again what was sent long ago and is still open.
+    /// Resends the intents and outbox entries that are still pending after their timeout.
     func retryWork(_ output: MachineOutput) {
         guard time.milliseconds >= nextRetry else { return }
         for index in work {
@@ -346,7 +350,7 @@ extension InboxMachine {
 }
 
 extension SessionExtras {
-    /// Where a packet id is or belongs.
+    /// Returns the index of a packet ID in `inbound`, or the index at which to insert it.
     func inboundIndex(_ packetID: UInt16) -> Int {
         var low = 0
         var high = inbound.count

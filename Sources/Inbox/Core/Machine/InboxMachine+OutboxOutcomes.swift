@@ -1,10 +1,10 @@
 import Base
 import KV
 
-/// Records how the fan-out of a QoS 2 publish ended, for the PUBREC of its publisher.
+/// Records the outcome of a QoS 2 publish's fan-out, which determines the PUBREC for its publisher.
 ///
-/// The outcome is committed before the publisher hears it. A publisher that reconnects and sends
-/// the message again therefore gets the same answer, and no subscriber gets the message twice.
+/// The outcome is committed before it is sent to the publisher. A publisher that reconnects and
+/// resends the message therefore gets the same response, and no subscriber gets the message twice.
 extension InboxMachine {
     func putInbound(_ index: Int32, _ inbound: SessionExtras.Inbound, _ output: MachineOutput) {
         beginKey(index, .inbound)
@@ -32,7 +32,8 @@ extension InboxMachine {
         }
     }
 
-    /// An entry of the outbox has been fanned out. The leader tells the publisher's connection.
+    /// Records that an outbox entry has been fanned out. The leader notifies the publisher's
+    /// connection.
     func recordOutcome(
         _ index: Int32, _ sequence: UInt64, isQueueFull: Bool, _ output: MachineOutput
     ) {
@@ -56,7 +57,7 @@ extension InboxMachine {
         }
     }
 
-    /// Answers a connection that has not heard the outcome.
+    /// Responds to a query from a connection that has not received the outcome.
     func outboxOutcome(
         _ name: SessionName, packetID: UInt16, _ ticket: QueryTicket, _ output: MachineOutput
     ) {

@@ -1,7 +1,8 @@
 import Base
 import KV
 
-/// Client ids and their owners. Volatile: nothing here reaches the log but the epochs.
+/// Manages the ownership of client IDs. This state is volatile: only the owner epochs are written
+/// to the log.
 extension InboxMachine {
     func claim(_ claim: ClaimQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
         guard leaderTerm != nil else { return respond(ticket, .notLeader, output) }
@@ -45,8 +46,8 @@ extension InboxMachine {
         return session.clientID.withUnsafeBytes { owners.find(tenant, $0) }
     }
 
-    /// A new leader knows from the log who holds an attached session; a worker that no longer knows
-    /// the connection releases it at once.
+    /// Restores the owner of an attached session from the replicated state, which a new leader
+    /// needs. If that worker no longer has the connection, it releases the client ID immediately.
     private func adoptLoggedOwner(_ record: Int32, _ name: SessionName) -> Int32 {
         let session = sessions[record]
         guard session.pointee.connection >= 0 else { return -1 }
@@ -69,7 +70,7 @@ extension InboxMachine {
         }
     }
 
-    /// A split brings an owner along.
+    /// Adds an owner that moves to this range in a split.
     func inherit(
         _ name: SessionName, principal: [UInt8], _ address: WorkerAddress, token: UInt64,
         epoch: UInt64
@@ -77,7 +78,7 @@ extension InboxMachine {
         _ = addOwner(name, principal: principal, address, token: token, epoch: epoch)
     }
 
-    /// Leadership has gone, and with it what only a leader knows.
+    /// Discards all owners when leadership changes, because only a leader tracks them.
     func forgetOwners() {
         for owner in owners.indices {
             let tenant = owners[owner].pointee.tenant
@@ -93,13 +94,14 @@ extension InboxMachine {
         grant(owner, ticket, output)
     }
 
-    /// Above every epoch of this range and of ranges it came from, and above the term's first.
+    /// Returns an owner epoch above every epoch of this range and of the ranges that it was split
+    /// from, and above the base value of the current term.
     private func nextEpoch() -> UInt64 {
         epochMax = max(epochMax &+ 1, (leaderTerm ?? 0) << 32 &+ 1)
         return epochMax
     }
 
-    /// The owner hears its epoch and what there is to attach to.
+    /// Responds to a claim with the owner's epoch and the state of any existing record.
     private func grant(_ owner: Int32, _ ticket: QueryTicket, _ output: MachineOutput) {
         var result = ClaimResponse(status: .ok)
         result.ownerEpoch = OwnerEpoch(owners[owner].pointee.epoch)
@@ -116,8 +118,9 @@ extension InboxMachine {
         output.respond(ticket) { result.encode(into: &$0) }
     }
 
-    /// What the client may have been sent: by the log if its connection took leave, by the pushes
-    /// of this leader if it did not, and everything if even the leader is new.
+    /// Returns the highest sequence number that may have been sent to the client. If the connection
+    /// has detached, the replicated value is used. If it has not, this leader's push position is
+    /// used. If this leader has no push position, every entry may have been sent.
     private func sentThrough(_ record: Int32) -> UInt64 {
         let session = sessions[record]
         guard session.pointee.connection >= 0 else { return session.pointee.sentThrough }
@@ -152,7 +155,8 @@ extension InboxMachine {
         }
     }
 
-    /// An administrator's word: the owner, if the leader knows one, is told to close.
+    /// Tells the owner of a session to close its connection at an administrator's request, if the
+    /// leader knows of an owner.
     func evictOwner(
         of session: SessionName, _ reason: OwnerEvictMessage.Reason, _ output: MachineOutput
     ) {
@@ -161,15 +165,16 @@ extension InboxMachine {
         if owner >= 0 { evict(owner, reason, output) }
     }
 
-    /// A connection speaks of a stored session that was ended when no leader could tell it.
+    /// Evicts a connection that sends credit for a persistent session that was terminated while no
+    /// leader could notify it.
     func evictLeftover(_ credit: CreditMessage, _ output: MachineOutput) {
         let owner = findOwner(credit.session)
         guard owner >= 0, owners[owner].pointee.epoch == credit.ownerEpoch.rawValue else { return }
         evict(owner, .terminated, output)
     }
 
-    /// The owner of a client id, -1 if there is none. A new leader knows that of an attached
-    /// session from the log.
+    /// Returns the owner of a client ID, or -1 if there is none. A new leader restores the owner of
+    /// an attached session from the replicated state.
     private func knownOwner(_ session: SessionName) -> Int32 {
         let owner = findOwner(session)
         if owner >= 0 { return owner }
@@ -177,7 +182,7 @@ extension InboxMachine {
         return record < 0 ? -1 : adoptLoggedOwner(record, session)
     }
 
-    /// Who owns a client id.
+    /// Responds to a query for the owner of a client ID.
     func showOwner(_ session: SessionName, _ ticket: QueryTicket, _ output: MachineOutput) {
         guard leaderTerm != nil else {
             return output.respond(ticket) { $0.append(status: .notLeader) }
@@ -204,7 +209,7 @@ extension InboxMachine {
         release(owner, output)
     }
 
-    /// The client id is free: the next in line has it, or nobody.
+    /// Releases a client ID and grants it to the next waiting claimant, if any.
     private func release(_ owner: Int32, _ output: MachineOutput) {
         guard let (waiter, hasMore) = owners.nextWaiter(owner) else {
             let tenant = owners[owner].pointee.tenant
@@ -221,7 +226,8 @@ extension InboxMachine {
         }
     }
 
-    /// A connection that a leader before this one knew. Of several the youngest is the owner.
+    /// Registers a connection that an earlier leader made the owner. If several announce the same
+    /// client ID, the highest owner epoch wins.
     func ownerAnnounced(_ message: OwnerAnnounceMessage, _ address: WorkerAddress) {
         epochMax = max(epochMax, message.ownerEpoch.rawValue)
         let known = findOwner(message.session)
@@ -237,7 +243,8 @@ extension InboxMachine {
             epoch: message.ownerEpoch.rawValue)
     }
 
-    /// The connections of a node are gone, also those in line.
+    /// Releases all client IDs owned by connections on a node, and cancels that node's waiting
+    /// claims.
     func releaseOwners(of node: NodeID, _ output: MachineOutput) {
         for ticket in owners.removeWaiters(where: { $0.address.node == node }) {
             respond(QueryTicket(ticket), .superseded, output)

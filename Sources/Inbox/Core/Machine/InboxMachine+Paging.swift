@@ -4,11 +4,11 @@ import KV
 /// Keeps the memory of a long queue constant: only its oldest entries are in memory.
 ///
 /// ```
-///  insert ──> memory, or paged once `residentMax` entries are there
-///  leader: few entries left ──read rows──> home worker ──pageIn command──> memory on all replicas
-///  session ends: paged rows are deleted in steps
+///   insert ──> memory, or paged once `residentMax` entries are in memory
+///   leader: few entries left ─read rows─> home worker ─pageIn─> memory on all replicas
+///   session ends: paged rows are deleted in steps
 /// ```
-/// Acknowledgements, expiry and drop policies work on entries in memory alone.
+/// Acknowledgements, expiry and drop policies apply only to entries in memory.
 extension InboxMachine {
     // MARK: Paging out
 
@@ -29,7 +29,7 @@ extension InboxMachine {
     enum EntryPlacement {
         case resident
         case paged
-        /// In memory behind the paged entries: see `PagedEntries.recent`.
+        /// In memory, after the paged entries; see `PagedEntries.recent`.
         case recent
     }
 
@@ -43,7 +43,8 @@ extension InboxMachine {
         return isCatchingUp ? .recent : .paged
     }
 
-    /// Adds an entry. The counters row says where paged and recent entries begin.
+    /// Adds an entry, and updates the counters row if the start of the paged or recent entries
+    /// changes.
     func append(
         _ entry: SessionQueue.Entry, to queue: SessionQueue, of index: Int32,
         _ placement: EntryPlacement, _ output: MachineOutput
@@ -62,10 +63,12 @@ extension InboxMachine {
         }
     }
 
-    /// The session has gone offline. The caller stores the counters.
+    /// Pages out the newest entries of a session that has gone offline. The caller stores the
+    /// counters.
     func pageOut(_ index: Int32) {
         let session = sessions[index]
-        // A stored policy of format 1 means that a log of that format may be replayed.
+        // Page out only under `backpressure`. A stored policy from format 1 means that a log of
+        // that format may be replaying.
         guard session.pointee.limits.policy == .backpressure else { return }
         session.pointee.queue?.pageOut(
             keeping: residentMax(index), sentThrough: session.pointee.sentThrough,
@@ -96,7 +99,7 @@ extension InboxMachine {
             .pagedEntries(first: sequences.lowerBound), output)
     }
 
-    /// How many entries more should be in memory.
+    /// Returns how many more entries should be loaded into memory.
     private func entriesWanted(_ index: Int32, _ queue: SessionQueue) -> Int {
         let session = sessions[index]
         func unsent(from sequence: UInt64) -> Int {
@@ -113,13 +116,14 @@ extension InboxMachine {
             let usable = min(credit, residentMax(index))
             return usable + prefetched - unsent(from: leases.nextUnleased)
         }
-        // Offline, entries leave by expiry and by the drop policy.
+        // While no subscriber is connected, entries are removed only by expiry and by the drop
+        // policy.
         guard queue.residentCount < min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
         else { return 0 }
         return max(excess(index, queue), 1)
     }
 
-    /// Sends the rows that were read through the log.
+    /// Proposes the rows that were read as a `pageIn` command.
     func completePagedRead(
         _ index: Int32, first: UInt64, _ rows: [[UInt8]?], _ output: MachineOutput
     ) {
@@ -133,7 +137,7 @@ extension InboxMachine {
             guard let entry = row.flatMap(PageInCommand.Entry.init(row:)) else { break }
             entries.append(entry)
         }
-        // As with a push, a row that cannot be read is tried again with the next credit.
+        // As with a push, a row that cannot be read is retried with the next credit.
         guard !entries.isEmpty else { return paged.loading = .idle }
         let command = PageInCommand(
             session: name(index), incarnation: sessions[index].pointee.incarnation, first: first,
@@ -150,7 +154,7 @@ extension InboxMachine {
         if paged.first == command.first {
             let sentThrough = sessions[index].pointee.sentThrough
             for (sequence, row) in zip(paged.first..<paged.end, command.entries) {
-                // QoS 2 that may have been sent does not expire: see `SessionQueue.keep`.
+                // A QoS 2 message that may have been sent does not expire; see `SessionQueue.keep`.
                 let isKept = row.flags & 3 == 2 && sequence <= sentThrough
                 queue.pageIn(
                     SessionQueue.Entry(
@@ -183,7 +187,7 @@ extension InboxMachine {
         }
     }
 
-    /// Restarts the reads that a split or a change of leader has cut off.
+    /// Restarts the reads that a split or a leader change has interrupted.
     func restartReads(_ output: MachineOutput) {
         mustRestartReads = false
         for bucket in 0..<65_536 {
@@ -195,12 +199,14 @@ extension InboxMachine {
 
     // MARK: Ending
 
-    /// Gives up the paged and recent entries of a queue that ends. The caller stores the counters.
+    /// Discards the paged and recent entries of a queue that is being removed. The caller stores
+    /// the counters.
     func discard(_ paged: PagedEntries, of index: Int32, _ output: MachineOutput) {
         paged.pageOutRecent()
         for shared in paged.sharedBodies { releaseBody(shared.body, output) }
         let extras = extras(index)
-        // Every row between an earlier queue's and these has been deleted.
+        // The two spans can be merged, because every row between those of an earlier queue and
+        // these has already been deleted.
         let first = extras.discarded?.sequences.lowerBound ?? paged.first
         extras.discarded = .init(sequences: first..<paged.end, dueAt: max(time.milliseconds, 1))
         schedule(index)

@@ -1,21 +1,24 @@
 import Base
 import KV
 
-/// Who is online for a session, and how far it was pushed to: the leader's, volatile.
+/// The online owner of a session, with its push position and credit. This state exists only on the
+/// leader and is not replicated.
 final class Pusher {
     let address: WorkerAddress
     let token: UInt64
     let epoch: UInt64
-    /// Everything before it was pushed (or is no longer there).
+    /// Every entry before this sequence number has been pushed or removed.
     var nextSequence: UInt64
-    /// Granted since the start, and pushed of it.
+    /// The credit granted since the last restart of pushing, and how much of it has been used.
     var messagesTotal: UInt64 = 0
     var bytesTotal: UInt64 = 0
     var messagesPushed: UInt64 = 0
     var bytesPushed: UInt64 = 0
-    /// The read that is under way, 0 if none: nothing is pushed past it.
+    /// The token of the in-flight read, or 0 if there is none. No later entry is pushed until that
+    /// read completes.
     var readToken: UInt64 = 0
-    /// Its next page waits until there is room for the read: see `pumpWaiting`.
+    /// The next page is waiting for the range's read limits to allow another read; see
+    /// `pumpWaiting`.
     var waitsForRoom = false
 
     init(address: WorkerAddress, token: UInt64, epoch: UInt64, nextSequence: UInt64) {
@@ -28,7 +31,8 @@ final class Pusher {
     var hasCredit: Bool { messagesPushed < messagesTotal && bytesPushed < bytesTotal }
 }
 
-/// Entries on their way to owners: at apply with the bytes at hand, or read in pages.
+/// Pushes entries to owners, either directly from the command during apply or by reading pages from
+/// the store.
 extension InboxMachine {
     func credit(_ credit: CreditMessage, _ address: WorkerAddress, _ output: MachineOutput) {
         let index = find(credit.session)
@@ -56,13 +60,13 @@ extension InboxMachine {
         pump(index, output)
     }
 
-    /// Whether an entry fits the window in which packet ids are unique.
+    /// Whether an entry is within the window in which packet IDs are unique.
     private func fitsWindow(_ queue: SessionQueue?, _ sequence: UInt64) -> Bool {
         guard let oldest = queue?.oldestSequence else { return true }
         return sequence < oldest || sequence - oldest < InboxLimits.packetIDWindow
     }
 
-    /// A new entry goes straight to an owner that has everything before it.
+    /// Pushes a new entry immediately if the owner already has every earlier entry.
     func pushAtApply(
         _ index: Int32, _ entry: SessionQueue.Entry, _ ids: UnsafeRawBufferPointer,
         _ record: UnsafeRawBufferPointer, _ output: MachineOutput
@@ -75,7 +79,8 @@ extension InboxMachine {
         guard let pusher = session.pointee.pusher, pusher.readToken == 0, pusher.hasCredit,
             fitsWindow(session.pointee.queue, entry.sequence)
         else { return }
-        // Something before it was not pushed, as after a cut of the range: it comes with that.
+        // An earlier entry has not been pushed, for example after a split. Push the new entry
+        // together with it.
         if pusher.nextSequence < entry.sequence { return pump(index, output) }
         guard pusher.nextSequence == entry.sequence else { return }
         pusher.nextSequence = entry.sequence + 1
@@ -86,7 +91,8 @@ extension InboxMachine {
         }
     }
 
-    /// Notes an owner of a message that several queues share, for `pushShared`.
+    /// Adds an owner to the recipients of a message that several queues share. `pushShared` sends
+    /// the message.
     private func share(
         _ pusher: Pusher, _ entry: SessionQueue.Entry, _ ids: UnsafeRawBufferPointer
     ) {
@@ -96,8 +102,8 @@ extension InboxMachine {
             sharer: pusher, sequence: entry.sequence, flags: entry.flags & 7, ids)
     }
 
-    /// Sends a message to all owners that `share` has noted: its bytes go once to each place. Comes
-    /// before anything else is pushed to them, so that their entries stay in order.
+    /// Sends a message to all owners that `share` has collected, with one copy per worker. Must be
+    /// called before anything else is pushed to these owners, so that their entries stay in order.
     func pushShared(_ record: UnsafeRawBufferPointer, _ output: MachineOutput) {
         guard sharers.mayHaveMail else { return }
         for block in sharers.blocks where !block.bytes.isEmpty {
@@ -111,8 +117,9 @@ extension InboxMachine {
         sharers.settled()
     }
 
-    /// QoS 0 that is not stored: for an owner, whose own bounds decide what becomes of it. It takes
-    /// no part in the order of the queue, so neither does it wait for what is behind there.
+    /// Pushes a QoS 0 message that is not stored. The owner's own limits decide whether it is
+    /// delivered. The message is not ordered with the queue, so it does not wait for the queue's
+    /// backlog.
     func pushUnlogged(
         _ index: Int32, _ receiver: InsertReceiver, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
@@ -132,7 +139,8 @@ extension InboxMachine {
             output)
     }
 
-    /// Whether QoS 0 may still go to a worker in this turn: each receiver gets a copy of its own.
+    /// Whether more QoS 0 messages may be sent to a worker in this turn. The limit is needed
+    /// because every receiver gets its own copy.
     func hasMailRoom(for address: WorkerAddress, _ output: MachineOutput) -> Bool {
         output.sendBuffer.block(to: address).bytes.count < InboxLimits.unloggedMailMax
     }
@@ -156,7 +164,7 @@ extension InboxMachine {
         }
     }
 
-    /// `MessageKind.inboxUnlogged`: the fields of an insert command.
+    /// Handles `MessageKind.inboxUnlogged`, whose body has the format of an insert command.
     func deliverUnlogged(_ fields: FieldReader, _ output: MachineOutput) {
         var fields = fields
         guard fields.u8() == InboxLimits.formatVersion,
@@ -176,7 +184,7 @@ extension InboxMachine {
         }
     }
 
-    /// Goes on pushing what the owner does not have, as far as its credit goes: one page is read.
+    /// Reads the next page of entries that the owner does not have yet, within the owner's credit.
     func pump(_ index: Int32, _ output: MachineOutput) {
         readNextPage(index, output)
         loadPagedEntries(index, output)
@@ -222,7 +230,7 @@ extension InboxMachine {
         }
     }
 
-    /// Puts a record into the line of those that wait until fewer reads are open.
+    /// Queues a record until fewer reads are in flight.
     func waitToRead(_ index: Int32) {
         guard let parts = sessions[index].pointee.parts else { return }
         parts.session = index
@@ -233,12 +241,12 @@ extension InboxMachine {
         reads.count < RangeLimits.openReadsMax && readBytes < InboxLimits.openReadBytesMax
     }
 
-    /// Goes on with those that found no room for a read, in their order, as far as there is some.
+    /// Resumes the records that are waiting to read, in FIFO order, while the read limits allow.
     func pumpWaiting(_ output: MachineOutput) {
         while nextPump < waitingPumps.count, hasRoomForRead {
             let parts = waitingPumps[nextPump]
             nextPump += 1
-            // The record may have gone since.
+            // The record may have been removed in the meantime.
             guard parts.session >= 0 else { continue }
             parts.pusher?.waitsForRoom = false
             if let paged = parts.queue?.paged, paged.loading == .waitingToRead {
@@ -256,7 +264,8 @@ extension InboxMachine {
         entry.expiresAt != 0 && entry.expiresAt <= time.milliseconds
     }
 
-    /// Asks for what is needed to push an entry: its row, its shared body, both, or neither.
+    /// Adds an entry to a page, with the keys that are needed to push it: its row, its shared body,
+    /// both or neither.
     func add(_ entry: SessionQueue.Entry, of index: Int32, to page: inout EntryPage) {
         var read = EntryRead(sequence: entry.sequence, rowValue: -1, bodyValue: -1)
         if !entry.isReleased || sessions[index].pointee.kind == .group {
@@ -317,7 +326,7 @@ extension InboxMachine {
                         let bytes = writer.append(
                             entry, one, values, owesPubrel: entry.isReleased,
                             isRedelivery: entry.qos > 0 && entry.sequence <= sentThrough)
-                        // Not readable yet: the push stops here, and the next credit tries again.
+                        // The row is not readable yet. Stop here; the next credit triggers a retry.
                         guard let bytes else { break }
                         pusher.messagesPushed += 1
                         pusher.bytesPushed += UInt64(bytes)
@@ -357,8 +366,8 @@ extension ByteWriter {
         append(ids)
     }
 
-    /// Appends a pushed entry from the values read for it; returns its record's bytes, or nil if
-    /// nothing was appended because its row is gone.
+    /// Appends a pushed entry from the values that were read for it, and returns the size of its
+    /// record. Returns nil and appends nothing if the entry's row is missing.
     mutating func append(
         _ entry: SessionQueue.Entry, _ read: EntryRead, _ values: [[UInt8]?], owesPubrel: Bool,
         isRedelivery: Bool
@@ -397,7 +406,7 @@ struct StoredEntry {
     /// Big-endian subscription ids of four bytes each.
     var idBytes: [UInt8] = []
     var record: ArraySlice<UInt8> = []
-    /// The shared body, if the record is not here.
+    /// The shared body, if the record is not stored in this row.
     var body: (bucket: UInt16, id: BodyID, byteCount: UInt32)?
 
     static func decode(_ value: [UInt8]) -> StoredEntry? {

@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// Answers for the API and the console, from memory.
+/// Serves admin API queries from memory.
 extension InboxMachine {
     func summary(_ index: Int32) -> SessionSummary {
         let session = sessions[index]
@@ -49,14 +49,15 @@ extension InboxMachine {
         output.respond(ticket) { writer in
             writer.append(status: index < 0 ? .noSession : .ok)
             guard index >= 0 else { return }
-            // A filter has up to 65,535 bytes: a page takes two of the longest.
+            // A filter can have 65,535 bytes. This page size fits two filters of that length.
             subscriptionPage(index, skip: skip, bytesMax: 160 << 10).encode(into: &writer)
         }
     }
 
-    /// In the order of buckets, and of client ids within one. The cursor is the last bucket looked
-    /// at and, if it was not finished, the last client id of it. So it begins with the key of the
-    /// range that goes on, however ranges are cut between two pages.
+    /// Lists sessions ordered by bucket, and by client ID within a bucket. The cursor is the bucket
+    /// at which to continue, followed by the last client ID returned if that bucket is unfinished.
+    /// The cursor therefore starts with a routing key for the right range, even if ranges split
+    /// between two pages.
     func list(_ list: ListQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
         var response = ListResponse(
             sessions: [], cursor: endBucket.map(InboxKeys.bucketStart) ?? [])
@@ -89,7 +90,7 @@ extension InboxMachine {
         }
     }
 
-    /// A tenant's sessions of a bucket behind a client id, sorted.
+    /// Returns a tenant's sessions in one bucket whose client IDs sort after `behind`, in order.
     private func sessionsOfBucket(
         _ bucket: Int, _ tenant: UInt32, behind: [UInt8], _ scanned: inout Int
     ) -> [(clientID: [UInt8], index: Int32)] {

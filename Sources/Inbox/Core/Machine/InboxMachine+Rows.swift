@@ -1,9 +1,10 @@
 import Base
 import KV
 
-/// Writing the rows of a session; `InboxMachine+Load` reads them. Layouts: Docs/FORMATS.md.
+/// Writes the rows of a session. `InboxMachine+Load` reads them, and Docs/FORMATS.md describes
+/// their layouts.
 extension InboxMachine {
-    /// Begins a row's key in the scratch.
+    /// Starts a row's key in the scratch buffer.
     func beginKey(_ index: Int32, _ kind: InboxKeys.RowKind) {
         let session = sessions[index]
         key.removeAll()
@@ -23,18 +24,18 @@ extension InboxMachine {
         key.append(suffix)
     }
 
-    /// Begins a value in the scratch.
+    /// Starts a value in the scratch buffer.
     func beginValue() {
         value.removeAll()
         value.append(InboxLimits.formatVersion)
     }
 
-    /// Puts the scratch key with the scratch value.
+    /// Writes the scratch value under the scratch key.
     func put(_ output: MachineOutput) {
         key.withSpan { key in value.withSpan { output.writes.put(key: key, value: $0) } }
     }
 
-    /// Puts the scratch key, which has no value now, with the scratch value.
+    /// Writes the scratch value under the scratch key, which must not exist yet.
     func insert(_ output: MachineOutput) {
         key.withSpan { key in value.withSpan { output.writes.insert(key: key, value: $0) } }
     }
@@ -75,7 +76,8 @@ extension InboxMachine {
         put(output)
     }
 
-    /// Numbers that the other rows do not show once those with the highest ones are deleted.
+    /// Writes the counters, which cannot be derived from the other rows once the rows with the
+    /// highest numbers are deleted.
     func putCounters(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
         beginKey(index, .counters)
@@ -97,7 +99,7 @@ extension InboxMachine {
         put(output)
     }
 
-    /// The extras of a record, made if it has none.
+    /// Returns the extras of a record, creating them if needed.
     func extras(_ index: Int32) -> SessionExtras {
         if let extras = sessions[index].pointee.extras { return extras }
         let extras = SessionExtras()
@@ -105,8 +107,8 @@ extension InboxMachine {
         return extras
     }
 
-    /// Gives back what an idle session does not need. An outbox keeps its origin and its next
-    /// sequence: receivers know it by them.
+    /// Frees the memory that an idle session does not need. An outbox keeps its origin and next
+    /// sequence number, because receivers deduplicate by them.
     func trim(_ index: Int32) {
         let session = sessions[index]
         if let extras = session.pointee.extras, extras.isEmpty, extras.outboxOrigin == 0 {
@@ -123,13 +125,13 @@ extension InboxMachine {
             clientID: [UInt8](session.pointee.bytes.clientID))
     }
 
-    /// The record of a session, or -1.
+    /// Returns the index of a session's record, or -1.
     func find(_ name: SessionName) -> Int32 {
         guard let tenant = tenants.find(name.tenant) else { return -1 }
         return name.clientID.withUnsafeBytes { sessions.find(tenant, $0) }
     }
 
-    /// A new record; its incarnation is set by the caller.
+    /// Creates a record. The caller sets its incarnation.
     func create(_ name: SessionName, _ kind: Session.Kind) -> Int32 {
         let tenant = retainTenant(name.tenant)
         let bucket = InboxKeys.bucket(tenant: name.tenant, clientID: name.clientID)
@@ -138,7 +140,8 @@ extension InboxMachine {
         }
     }
 
-    /// A tenant's number with one more user, and room for its counts.
+    /// Adds a reference to a tenant and returns its number, making sure that `tenantCounts` has an
+    /// element for it.
     func retainTenant(_ name: [UInt8]) -> UInt32 {
         let tenant = tenants.retain(name)
         while tenantCounts.count <= Int(tenant) {
@@ -150,7 +153,7 @@ extension InboxMachine {
         return tenant
     }
 
-    /// Takes a record out of memory and store: nothing refers to it any more.
+    /// Removes a record from memory and from the store. Nothing may refer to the record any more.
     func removeRecord(_ index: Int32, _ output: MachineOutput) {
         beginKey(index, .meta)
         delete(output)
@@ -163,7 +166,8 @@ extension InboxMachine {
         tenants.release(session.tenant)
     }
 
-    /// Removes the record if nothing keeps it, otherwise stores its meta row.
+    /// Removes the record if it is a residue with no remaining state. Otherwise writes its meta
+    /// row.
     func putMetaOrRemove(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
         let isKept = session.pointee.extras.map { !$0.isEmpty } ?? false
@@ -197,12 +201,12 @@ extension InboxMachine {
         }
     }
 
-    /// Where what the tenant of a record holds is counted.
+    /// Returns the usage ledger line of a record's tenant.
     func line(_ index: Int32) -> UsageLedger.Line {
         tenantCounts[Int(sessions[index].pointee.tenant)].line
     }
 
-    /// Counts subscriptions of a session that come or go.
+    /// Updates the tenant's usage for an added or removed subscription.
     func countSubscription(_ index: Int32, _ filter: [UInt8], _ change: Int) {
         let line = line(index)
         line.amounts.subscriptions += change
@@ -213,7 +217,7 @@ extension InboxMachine {
         }
     }
 
-    /// The same for all subscriptions of a session.
+    /// Updates the tenant's usage for all subscriptions of a session.
     func countSubscriptions(_ index: Int32, _ change: Int) {
         sessions[index].pointee.bytes.forEachSubscription {
             countSubscription(index, $0.filter, change)
@@ -221,7 +225,7 @@ extension InboxMachine {
         }
     }
 
-    /// Sets or ends the connection of a record, as the log says.
+    /// Sets or clears the replicated connection of a record.
     func setAttached(_ index: Int32, _ connection: SessionConnection?) {
         let session = sessions[index]
         if session.pointee.connection >= 0 {
@@ -233,7 +237,7 @@ extension InboxMachine {
         }
     }
 
-    /// Tells the home worker of dropped messages, to be counted and evented.
+    /// Reports dropped messages to the home worker, for metrics and events.
     func reportDropped(
         _ index: Int32, _ reason: InboxDropReason, _ count: Int, _ output: MachineOutput
     ) {

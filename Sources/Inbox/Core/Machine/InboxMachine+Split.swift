@@ -1,14 +1,14 @@
 import Base
 import KV
 
-/// Cutting the range, always between buckets.
+/// Splits the range. A split point is always a bucket boundary.
 ///
-/// A shared body lies in the lowest bucket of its receivers, so only bodies of the left half are
-/// needed on the right: they are copied to the first bucket of the right half. Rows that refer to
-/// them stay as they are: a row of cut `marker` at that bucket says that what refers to a bucket
-/// before it means the bucket of the marker.
+/// A shared body is stored in the lowest bucket among its receivers. The right half may therefore
+/// need bodies from the left half, but never the reverse. Those bodies are copied to the first
+/// bucket of the right half, and the rows that refer to them are not rewritten. Instead, a marker
+/// row at that bucket redirects every reference to a lower bucket to the marker's bucket.
 /// ```
-///  marker: bucket u16 | 0        value: version u8
+///   marker: bucket u16 | 0        value: version u8
 /// ```
 extension InboxMachine {
     static let markerArea: UInt8 = 0
@@ -41,7 +41,8 @@ extension InboxMachine {
         return InboxKeys.bucketStart(UInt16(weights[weights.count - 1].bucket))
     }
 
-    /// The cut that holds for references of a bucket's sessions.
+    /// Returns the bucket that holds a shared body for a session, given the bucket in the stored
+    /// reference and the split markers.
     func effectiveBucket(_ bucket: UInt16, of session: Int32) -> UInt16 {
         let own = sessions[session].pointee.bucket
         let cut = cuts.last { $0 <= own } ?? 0
@@ -97,7 +98,7 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         dropWork(index)
-        // The answer to a read that is under way comes to this half, which has no use for it.
+        // An in-flight read completes on the left half, which ignores the result.
         sessions[index].pointee.extras?.isReadingOutbox = false
         sessions[index].pointee.pusher?.readToken = 0
         sessions[index].pointee.pusher?.waitsForRoom = false
@@ -124,7 +125,7 @@ extension InboxMachine {
         right.schedule(there)
     }
 
-    /// What was being read for members is not leased to them any more.
+    /// Cancels the leases of the entries that were being read for a group's members.
     private func forgetGroupRead(_ index: Int32) {
         guard let parts = sessions[index].pointee.parts, let leases = parts.leases,
             leases.isReading
@@ -136,7 +137,7 @@ extension InboxMachine {
         }
     }
 
-    /// Entries of a moving session refer to the right half's bodies from now on.
+    /// Makes the entries of a moving session refer to the right half's body table.
     private func moveBodies(
         _ index: Int32, to right: InboxMachine, _ cut: UInt16, _ moved: inout [Int32: Int32],
         _ copies: inout [BodyCopy]
@@ -154,7 +155,8 @@ extension InboxMachine {
                         id: body.id, bucket: max(body.bucket, cut), count: 1,
                         byteCount: body.byteCount))
                 moved[old] = there
-                // Kept here until it is copied, whatever becomes of the left half's entries.
+                // Hold a reference until the body is copied, even if the left half's entries are
+                // removed first.
                 if body.bucket < cut { copies.append(BodyCopy(body: old, bucket: cut)) }
                 if body.bucket < cut { bodies[old].pointee.count += 1 }
             }
@@ -164,7 +166,7 @@ extension InboxMachine {
         }
     }
 
-    /// Owners go along; who waits in line asks again.
+    /// Moves the owners to the right half. Waiting claimants get `notLeader` and retry.
     private func moveOwners(to right: InboxMachine, _ cut: Int, _ output: MachineOutput) {
         guard leaderTerm != nil else { return }
         for owner in owners.indices {
@@ -189,7 +191,7 @@ extension InboxMachine {
         }
     }
 
-    /// Reads bodies in slices; `completeCopy` writes them to the right half.
+    /// Reads bodies in batches. `completeCopy` writes them to the right half.
     private func copyBodies(_ copies: [BodyCopy], _ output: MachineOutput) {
         var rest = copies[...]
         while !rest.isEmpty {
@@ -220,7 +222,7 @@ extension InboxMachine {
     }
 }
 
-/// A body of the left half that the right half needs, and the bucket it goes to.
+/// A body of the left half that the right half needs, and its destination bucket.
 struct BodyCopy {
     var body: Int32
     var bucket: UInt16

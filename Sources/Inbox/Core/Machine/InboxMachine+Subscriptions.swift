@@ -1,16 +1,19 @@
 import Base
 import KV
 
-/// Subscriptions of stored sessions, and the intents that bring their routes to dist.
+/// Subscriptions of persistent sessions, and the intents that update their routes in dist.
 ///
-/// An intent is recorded in the commit that changes the subscription and lives until
-/// `completeIntents`: so a route change survives whoever was to carry it out. Whoever changed
-/// subscriptions by a command carries out its intents, for as long as its node lives; those of a
-/// dead node and of a session's end go to the home worker, again and again until they are done. A
-/// filter's changes follow each other, since dist may get them in any order: until the intent of
-/// one is completed the next is `busy`.
+/// An intent is recorded in the same commit as the subscription change and is kept until
+/// `completeIntents`. A route change therefore survives the failure of the worker that was to apply
+/// it. The worker that proposed the subscription change applies its intents, as long as its node is
+/// alive. The intents of a fenced node and those created when a session ends are sent to the home
+/// worker, and are retried until they complete.
+///
+/// Changes of one filter are serialized, because dist may receive them in any order. Until the
+/// intent of one change is completed, the next change returns `busy`.
 extension InboxMachine {
-    /// The session that a command of its owner, or of an administrator, is for.
+    /// Returns the persistent session that a command from its owner or from an administrator
+    /// targets. Otherwise writes the error status and returns nil.
     func owned(
         _ name: SessionName, _ epoch: OwnerEpoch, _ output: MachineOutput
     ) -> Int32? {
@@ -99,8 +102,8 @@ extension InboxMachine {
         result.encode(into: &output.result)
     }
 
-    /// Whether an earlier change of the filter is under way. One of an earlier life of the session
-    /// is not in the way: routes know whose they are.
+    /// Whether an earlier change of the filter is pending. A change by an earlier incarnation of
+    /// the session does not block, because routes carry their incarnation.
     private func isBusy(
         _ index: Int32, _ filter: [UInt8], before number: UInt64, _ output: MachineOutput
     ) -> Bool {
@@ -149,7 +152,7 @@ extension InboxMachine {
         of incarnation: UInt64? = nil, carrier: IntentCarrier = .home,
         _ output: MachineOutput
     ) -> UInt64 {
-        // The proposer carries it out; only if it does not is the home worker asked.
+        // The proposer applies the intent. The home worker is used only if the proposer does not.
         let intent = SessionExtras.Intent(
             number: nextNumber(index), isAddition: isAddition,
             incarnation: incarnation ?? sessions[index].pointee.incarnation,
@@ -172,8 +175,8 @@ extension InboxMachine {
         put(output)
     }
 
-    /// The life of a node is over: what its workers were to carry out is the home worker's. False
-    /// if there was nothing.
+    /// Reassigns the intents of a fenced node epoch to the home worker. Returns false if there were
+    /// none.
     func takeOverIntents(
         _ index: Int32, of node: NodeID, through epoch: LivenessEpoch, _ output: MachineOutput
     ) -> Bool {
@@ -209,10 +212,12 @@ extension InboxMachine {
             let filter = done?.subscription.filter ?? intent.filter
             let wanted = isStored ? session.pointee.bytes.subscription(filter) : nil
             result.items.append(.init(wasOpen: done != nil, isWanted: wanted != nil))
-            // What is completed together was done by one, in this order.
+            // Intents in one command were applied by one worker in this order, so only the last one
+            // for each filter matters.
             if let later = last[filter], later > position { continue }
             if let done, done.isAddition, !isStored || done.incarnation != result.incarnation {
-                // Its life is over: the removal that came with the end may have been first.
+                // The intent's incarnation has ended, and the removal issued at its end may have
+                // reached dist before this addition.
                 removeLate(index, done, output)
             } else if done.map({ command.isLate && !$0.leaves(wanted, of: result.incarnation) })
                 ?? true
@@ -227,9 +232,9 @@ extension InboxMachine {
         result.encode(into: &output.result)
     }
 
-    /// Two have carried out the same intent, or it was carried out late and the subscription has
-    /// changed since. It may be behind the newer change of the route, which is brought to what
-    /// holds now.
+    /// Adds an intent that makes a route match the current subscription. This is needed when two
+    /// workers applied the same intent, or when an intent was applied late and the subscription has
+    /// changed since. In both cases the old change may have reached dist after a newer one.
     private func repairRoute(
         _ index: Int32, _ filter: [UInt8], _ wanted: StoredSubscription?, _ output: MachineOutput
     ) {
@@ -262,7 +267,8 @@ extension InboxMachine {
         return intent
     }
 
-    /// The session ends: every route is to go, by the home worker.
+    /// Removes all subscriptions of an ending session and asks the home worker to remove their
+    /// routes.
     func removeAllSubscriptions(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
         var all: [StoredSubscription] = []
@@ -284,12 +290,12 @@ extension InboxMachine {
         emitIntents(index, from: firstNumber, output)
     }
 
-    /// Sends open intents from a number on to the home worker.
+    /// Sends the home worker its pending intents, starting at `number`.
     func emitIntents(_ index: Int32, from number: UInt64, _ output: MachineOutput) {
         emitIntents(index, output) { $0.number >= number && $0.carrier == .home }
     }
 
-    /// Sends those that nobody has completed for long.
+    /// Sends the home worker the intents that have not been completed within their timeout.
     func emitOverdueIntents(_ index: Int32, _ output: MachineOutput) {
         emitIntents(index, output) {
             let patience =
@@ -323,7 +329,7 @@ extension InboxMachine {
         }
     }
 
-    /// Subscriptions from the given one on, as many as fit a page.
+    /// Returns as many subscriptions as fit in `bytesMax`, omitting the first `skip`.
     func subscriptionPage(_ index: Int32, skip: Int, bytesMax: Int) -> SubscriptionsResponse {
         var response = SubscriptionsResponse(subscriptions: [], hasMore: false)
         var skipped = 0

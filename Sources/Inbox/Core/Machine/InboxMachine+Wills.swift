@@ -1,32 +1,34 @@
 import Base
 import KV
 
-/// Wills: kept with the connection, published through the outbox, exactly once.
+/// Wills are stored with the connection and published exactly once, through the outbox.
 ///
 /// | event | will without delay | will with delay |
 /// |---|---|---|
 /// | DISCONNECT 0x00 | deleted | deleted |
-/// | connection lost, session lives on | published | published after the delay |
+/// | connection lost, session persists | published | published after the delay |
 /// | connection lost, session ends with it | published | published |
 /// | taken over, resumed | published | deleted |
 /// | taken over, clean start | published | published |
 /// | session expires while delayed | | published |
 ///
-/// A will is *postponed* when its node shuts down in good order. It then outlives its session, is
-/// deleted when the same user connects with the client id, and is published otherwise. The wait
-/// starts again after a restart, so that downtime does not count against the client.
+/// A will is *postponed* when its node shuts down gracefully. A postponed will outlives its
+/// session. It is deleted if the same user connects with the client ID, and is published otherwise.
+/// The delay starts again after a restart, so that downtime does not count against the client.
 extension InboxMachine {
-    /// A postponed will that is this many milliseconds overdue fell due while the range was down.
+    /// A postponed will that is overdue by more than this many milliseconds is assumed to have
+    /// become due while the range was down.
     private static let missedAfter: UInt64 = 1_000
 
-    /// The delay counts only as long as the session lives on without its connection.
+    /// Returns the will delay, capped by how long the session outlives its connection.
     private func effectiveDelay(_ index: Int32, _ will: SessionExtras.Will) -> UInt32 {
         let session = sessions[index]
         return session.pointee.kind == .stored
             ? min(will.delaySeconds, session.pointee.expirySeconds) : 0
     }
 
-    /// Another connection takes the session while there is a will of the one before.
+    /// Publishes or discards the previous connection's will when another connection attaches to the
+    /// session.
     func settleWillAtTakeover(
         _ index: Int32, _ command: AttachCommand, _ position: ApplyPosition,
         _ output: MachineOutput
@@ -74,7 +76,7 @@ extension InboxMachine {
         extras.will?.isPostponed = true
     }
 
-    /// A node has restarted or died: the wait of a postponed will begins again. Returns whether
+    /// Restarts the delay of a postponed will after a node has restarted or died. Returns whether
     /// the record has such a will.
     func renewPostponedWill(_ index: Int32, _ output: MachineOutput) -> Bool {
         guard let extras = sessions[index].pointee.extras, let will = extras.will,
@@ -86,7 +88,8 @@ extension InboxMachine {
         return true
     }
 
-    /// Publishes a will whose time has come; the caller writes the meta row.
+    /// Publishes a will that is due. If a postponed will became due while the range was down, its
+    /// delay is restarted once instead. The caller writes the meta row.
     func settleDueWill(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
         guard will.isPostponed, !will.wasMissed, time.milliseconds > will.dueAt + Self.missedAfter
@@ -114,7 +117,8 @@ extension InboxMachine {
         extras.will = nil
     }
 
-    /// The will becomes an outbox entry, which refers to its row; the caller writes the meta row.
+    /// Turns the will into an outbox entry that refers to the will's row. The caller writes the
+    /// meta row.
     func publishWill(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
         extras.will = nil
@@ -123,7 +127,7 @@ extension InboxMachine {
             output)
     }
 
-    /// Numbers intents and wills of a record.
+    /// Allocates the next number for an intent or will of a record.
     func nextNumber(_ index: Int32) -> UInt64 {
         let session = sessions[index]
         defer { session.pointee.nextNumber += 1 }

@@ -1,27 +1,30 @@
 import Base
 import KV
 
-/// The machine of one inbox range: stored sessions, their queues, outboxes, wills and owners.
+/// The state machine of one inbox range: persistent sessions with their queues, outboxes, wills and
+/// owners.
 ///
-/// Decides who owns a client id, what a session has subscribed to, what is queued for it and how
-/// far each entry got; when sessions and messages expire and wills are published. Owned by the
-/// worker loop that is the replica's home. In memory: one compact record per session and 32 bytes
-/// for each of its oldest queued entries; later entries and all message bytes only in the engine.
-/// It leaves routes to dist (told by intents),
-/// fan-out of outbox messages to a worker of its node, and packets to the Broker.
+/// The machine decides which connection owns a client ID. It tracks each session's subscriptions,
+/// its queued messages and the delivery state of each entry. It also expires sessions and messages
+/// and publishes wills. It leaves routes to dist, which it updates through intents, the fan-out of
+/// outbox messages to a worker on its node, and MQTT packets to the Broker.
+///
+/// The machine is owned by the replica's home worker. Memory holds one compact record per session
+/// and 32 bytes for each of the session's oldest queued entries. Later entries and all message
+/// bytes are only in the storage engine.
 ///
 /// Parts: `InboxMachine+Attach` (connections, wills, ends), `InboxMachine+Subscriptions`,
 /// `InboxMachine+Insert`, `InboxMachine+Acknowledge`, `InboxMachine+Push`, `InboxMachine+Outbox`,
 /// `InboxMachine+Owners`, `InboxMachine+Groups`, `InboxMachine+Due`, `InboxMachine+Queries`,
 /// `InboxMachine+Load` (rows to memory), `InboxMachine+Split`.
 package final class InboxMachine: RangeMachine {
-    /// What a replica knows of its node.
+    /// The configuration that a replica gets from its node.
     package struct Options {
-        /// The replica's home: fan-out and route changes are sent there.
+        /// The replica's home worker, which receives fan-out requests and route changes.
         package var home: WorkerAddress
-        /// Seed of tables in memory, from the system.
+        /// The system-provided seed for in-memory hash tables.
         package var hashSeed: UInt64
-        /// Where what tenants hold is counted.
+        /// The ledger that counts each tenant's resource usage.
         package var usage: UsageLedger
 
         package init(home: WorkerAddress, hashSeed: UInt64, usage: UsageLedger = UsageLedger()) {
@@ -34,56 +37,58 @@ package final class InboxMachine: RangeMachine {
     let options: Options
     let hash: TableHash
     var tenants: TenantTable
-    /// Counts of each tenant by its number.
+    /// Per-tenant counts, indexed by tenant number.
     var tenantCounts: [TenantCounts] = []
-    /// Subscriptions of all sessions.
+    /// The total number of subscriptions of all sessions.
     package internal(set) var subscriptionTotal: UInt64 = 0
-    /// Of all queues.
+    /// The total messages and bytes of all queues.
     package let queueTotals = QueueTotals()
     var sessions: SessionTable
     var connections = Slab<SessionConnection>()
     var bodies = BodyTable()
-    /// The range's time: the largest seen.
+    /// The range time: the latest timestamp seen so far.
     var time = WallTime.zero
-    /// No owner epoch was ever higher.
+    /// The highest owner epoch seen so far.
     var epochMax: UInt64 = 0
 
-    /// Nodes that are gone and still have something here, in order.
+    /// The fenced nodes whose sweep is unfinished, sorted by node ID.
     var fences: [InboxFence] = []
-    /// Where the range begins, and where the next one does, if there is one.
+    /// The first bucket of this range, and that of the next range if there is one.
     var firstBucket: UInt16 = 0
     var endBucket: UInt16?
 
-    /// Volatile: set while this replica leads.
+    /// The current term while this replica is the leader, otherwise nil. Not replicated.
     var leaderTerm: UInt64?
     var owners: OwnerTable
-    /// Records with an outbox or intents. The order matters to nobody.
+    /// The records that have pending outbox entries or intents, in no particular order.
     var work: [Int32] = []
-    /// When unfinished work is next looked at, in range time.
+    /// When pending outbox entries and intents are next checked for a retry, in range time.
     var nextRetry = UInt64.max
     var reads: [UInt64: PendingRead] = [:]
-    /// Bytes of messages that those for owners will bring.
+    /// The total bytes of messages that in-flight reads for queues will return.
     var readBytes = 0
     var lastReadToken: UInt64 = 0
-    /// Records whose owners wait for room for a read, from `nextPump` on: see `pumpWaiting`.
+    /// The records that are waiting to start a read, from index `nextPump` on; see `pumpWaiting`.
     var waitingPumps: [SessionParts] = []
     var nextPump = 0
-    /// Leader's: reads for queues were cut off, and the next `applyDue` starts them again.
+    /// Leader only: reads for queues were interrupted, and the next `applyDue` restarts them.
     var mustRestartReads = false
-    /// Scratch of `load`.
+    /// Scratch state for `load`.
     var loadedPaging = LoadedPaging()
-    /// Bodies being copied to the right half of a split, by read.
+    /// The bodies that are being copied to the right half of a split, by read token.
     var copies: [UInt64: [BodyCopy]] = [:]
-    /// Buckets at which this range was cut from another, rising; see `InboxMachine+Split`.
+    /// The buckets at which this range was split from another, in ascending order; see
+    /// `InboxMachine+Split`.
     var cuts: [UInt16] = []
 
-    /// Scratch for keys and values of rows, reused.
+    /// Reusable scratch buffers for the keys and values of rows.
     var key = ByteWriter(capacity: 256)
     var value = ByteWriter(capacity: 1024)
-    /// Scratch of `insert`: records of the receivers, and lowest buckets of the messages.
+    /// Scratch state for `insert`: each receiver's record, and each message's lowest bucket.
     var foundSessions: [Int32] = []
     var foundBuckets: [UInt16] = []
-    /// Scratch of `insert`: who gets the message at hand at once, by place; see `share`.
+    /// Scratch state for `insert`: the owners that get the current message immediately, grouped by
+    /// worker; see `share`.
     let sharers = SendBuffer()
 
     package init(options: Options) {
@@ -94,7 +99,7 @@ package final class InboxMachine: RangeMachine {
         owners = OwnerTable(hash: hash)
     }
 
-    /// What a tenant has in this range.
+    /// A tenant's usage in this range.
     struct TenantCounts {
         var stored: UInt64 = 0
         var line: UsageLedger.Line
@@ -214,7 +219,7 @@ package final class InboxMachine: RangeMachine {
         }
     }
 
-    /// Bodies that the right half of a cut needs are still on their way to it.
+    /// False while bodies are still being copied to the right half of a split.
     package var isWhole: Bool { copies.isEmpty }
 
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
@@ -223,7 +228,7 @@ package final class InboxMachine: RangeMachine {
         }
         guard let read = reads.removeValue(forKey: token) else { return }
         readBytes -= read.byteCount
-        // Before this one asks for its next page.
+        // Serve the waiting records before this one requests its next page.
         pumpWaiting(output)
         let index = read.parts.session
         guard leaderTerm != nil, index >= 0 else { return }
@@ -252,7 +257,7 @@ package final class InboxMachine: RangeMachine {
         restartReads(output)
     }
 
-    /// Range time moves with the log.
+    /// Advances range time to the timestamp of a log position.
     func advance(to position: ApplyPosition) {
         bodies.finishLoading()
         time = max(time, position.time)
@@ -273,7 +278,7 @@ package final class InboxMachine: RangeMachine {
     }
 }
 
-/// A read from the engine that is under way, and what it was for.
+/// An in-flight read from the storage engine, and its purpose.
 struct PendingRead {
     /// What is done with the values.
     enum Purpose {
@@ -287,14 +292,15 @@ struct PendingRead {
         case pagedEntries(first: UInt64)
     }
 
-    /// They know the record, as long as it has a use for the read.
+    /// The parts of the record that requested the read. They hold the record's index for as long as
+    /// the record still needs the result.
     var parts: SessionParts
     var purpose: Purpose
-    /// Its part of `InboxMachine.readBytes`.
+    /// This read's contribution to `InboxMachine.readBytes`.
     var byteCount: Int
 }
 
-/// An entry whose row, body or both were asked for.
+/// An entry whose row, shared body or both are being read.
 struct EntryRead {
     var sequence: UInt64
     /// Index of the row's value among those read, or -1.

@@ -1,23 +1,24 @@
 import Base
 import KV
 
-/// What an inbox range holds in memory, for the console and for tests.
+/// The memory usage of an inbox range, for diagnostics and tests.
 package struct InboxMetrics: Sendable {
-    /// Records, of whatever kind.
+    /// The number of records of all kinds.
     package var sessions = 0
-    /// Cells, table slots, timers and allocations of records, without queues and extras.
+    /// The bytes of the records' cells, table slots, timers and allocations, excluding queues and
+    /// extras.
     package var sessionBytes = 0
-    /// Records with entries queued, and with wills, outboxes or intents.
+    /// The number of records with a queue, and the number with a will, an outbox or intents.
     package var queues = 0
     package var extras = 0
-    /// Cells of queued entries, without their messages.
+    /// The bytes of the queues' index entries, excluding their messages.
     package var queueBytes = 0
-    /// Bodies that several queues share.
+    /// The number of bodies that several queues share.
     package var bodies = 0
     package var owners = 0
-    /// Cells and table slots of owners, with their client ids and principals.
+    /// The bytes of the owners' cells and table slots, including client IDs and principals.
     package var ownerBytes = 0
-    /// Records with outbox entries or intents that are not done with.
+    /// The number of records with pending outbox entries or intents.
     package var unfinished = 0
 }
 
@@ -28,11 +29,11 @@ extension InboxMachine {
     /// Bytes of owners, client ids and principals included.
     package var ownerBytes: Int { owners.byteCount }
 
-    /// Bytes of records' cells, table slots and timers, without what the records allocate: walks
-    /// nothing.
+    /// The bytes of the records' cells, table slots and timers, excluding the records' own
+    /// allocations. Does not iterate over the records.
     package var recordBytes: Int { sessions.byteCount }
 
-    /// Walks all records: not for every turn.
+    /// Iterates over all records, so do not call this in every turn.
     package var metrics: InboxMetrics {
         var metrics = InboxMetrics()
         metrics.sessions = sessions.count
@@ -44,7 +45,7 @@ extension InboxMachine {
         for bucket in 0..<65_536 {
             sessions.forEach(inBucket: bucket) { index in
                 let session = sessions[index]
-                // An allocator rounds to 16 bytes and keeps 8 of its own.
+                // Assume that the allocator adds 8 bytes of overhead and rounds up to 16 bytes.
                 metrics.sessionBytes += (session.pointee.bytes.byteCount + 8 + 15) / 16 * 16
                 if let queue = session.pointee.queue {
                     metrics.queues += 1
@@ -58,10 +59,11 @@ extension InboxMachine {
         return metrics
     }
 
-    /// Stored sessions of all tenants.
+    /// The number of persistent sessions of all tenants.
     package var storedSessions: UInt64 { tenantCounts.reduce(0) { $0 + $1.stored } }
 
-    /// The replicated state of a record in words, to compare replicas; nil if there is none.
+    /// Returns the replicated state of a record as text, for comparing replicas. Returns nil if the
+    /// record does not exist.
     package func describe(_ session: SessionName) -> String? {
         let index = find(session)
         guard index >= 0 else { return nil }

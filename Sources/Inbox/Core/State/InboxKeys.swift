@@ -4,16 +4,17 @@ import KV
 /// The keys of an inbox range (Docs/FORMATS.md).
 ///
 /// ```
-///  session rows:  bucket u16 | 1 | tenant string | client id string | kind u8 | suffix
-///  shared bodies: bucket u16 | 2 | stamp u64 | ordinal u16
+///   session rows:  bucket u16 | 1 | tenant string | client id string | kind u8 | suffix
+///   shared bodies: bucket u16 | 2 | stamp u64 | ordinal u16
 /// ```
-/// Strings are those of `KeySchema`; no key of one session is a prefix of another's. A range is cut
-/// between buckets: sessions and the bodies that lie beside them stay together.
+/// Strings use the `KeySchema` encoding, so no key of one session is a prefix of another session's
+/// key. A range is split only between buckets, so the sessions and bodies of one bucket stay
+/// together.
 package enum InboxKeys {
     static let sessionArea: UInt8 = 1
     package static let bodyArea: UInt8 = 2
 
-    /// What a session row is. Numbers are part of the stored format.
+    /// The type of a session row. The raw values are part of the storage format.
     enum RowKind: UInt8 {
         case meta = 1
         case counters = 2
@@ -21,7 +22,8 @@ package enum InboxKeys {
         case subscription = 3
         /// Suffix: sequence u64.
         case entry = 4
-        /// Suffix: sequence u64. PUBREC was received (a group's inbox: a member has taken it).
+        /// Suffix: sequence u64. PUBREC was received or, in a group's inbox, a member has taken the
+        /// entry.
         case inFlight = 5
         /// Suffix: outbox sequence u64.
         case outbox = 6
@@ -33,18 +35,18 @@ package enum InboxKeys {
         case source = 9
         /// Suffix: number u64.
         case will = 10
-        /// Suffix: member's client id.
+        /// Suffix: the member's name.
         case member = 11
         /// Suffix: idempotency key.
         case idempotency = 12
     }
 
-    /// The bucket of a session: what spreads sessions over ranges.
+    /// Returns the bucket of a session. Buckets distribute sessions over ranges.
     package static func bucket(tenant: [UInt8], clientID: [UInt8]) -> UInt16 {
         KeySchema.bucket(tenant: tenant, id: clientID)
     }
 
-    /// A number for a session's name, the same in every range and release.
+    /// Returns a hash of a session's name that is the same in every range and every release.
     package static func identity(tenant: [UInt8], clientID: [UInt8]) -> UInt64 {
         var writer = ByteWriter(capacity: tenant.count + clientID.count + 2)
         writer.append(lengthPrefixed16: tenant)
@@ -52,18 +54,18 @@ package enum InboxKeys {
         return BucketHash.hash(writer.bytes)
     }
 
-    /// The key that decides in which range a session lies: that of its bucket, since ranges are cut
-    /// between buckets alone.
+    /// Returns the key that determines a session's range. This is the first key of the session's
+    /// bucket, because ranges are split only between buckets.
     package static func routingKey(_ session: SessionName) -> [UInt8] {
         bucketStart(bucket(tenant: session.tenant, clientID: session.clientID))
     }
 
-    /// The same key of a bucket, for as long as the call.
+    /// Calls `body` with the routing key of a bucket. The key is valid only during the call.
     package static func withRoutingKey<R>(_ bucket: UInt16, _ body: (RawSpan) -> R) -> R {
         withUnsafeBytes(of: bucket.bigEndian) { body(RawSpan(_unsafeBytes: $0)) }
     }
 
-    /// What all rows of a session begin with.
+    /// Returns the key prefix shared by all rows of a session.
     package static func sessionPrefix(_ session: SessionName) -> [UInt8] {
         var writer = ByteWriter(capacity: session.tenant.count + session.clientID.count + 8)
         session.clientID.withUnsafeBytes {
@@ -91,30 +93,33 @@ package enum InboxKeys {
         writer.append(bigEndian: id.ordinal)
     }
 
-    /// The first key of a bucket: where ranges may be cut.
+    /// Returns the first key of a bucket, which is a valid split point.
     package static func bucketStart(_ bucket: UInt16) -> [UInt8] {
         [UInt8(bucket >> 8), UInt8(bucket & 0xFF)]
     }
 
-    /// A shared group's inbox, as the client id of a session: begins with a zero byte, which no
-    /// client id contains [MQTT-1.5.4-2].
+    /// Returns the pseudo client ID of a shared group's inbox. It starts with a zero byte, which a
+    /// real client ID cannot contain [MQTT-1.5.4-2].
     package static func groupID(share: String, group: [UInt8], filter: [UInt8]) -> [UInt8] {
         [0] + Array(share.utf8) + [0x2F] + group + [0x2F] + filter
     }
 
-    /// A publisher without a session (the API, a re-dispatching group), as the client id of one.
+    /// Returns the pseudo client ID of a publisher without a session, such as the API or a group
+    /// that redispatches a message.
     package static func publisherID(_ name: [UInt8]) -> [UInt8] { [0, 0] + name }
 }
 
-/// Names a shared body within its bucket: range time and index of the command, message in it.
+/// Identifies a shared body within its bucket by the range time and log position of the command,
+/// and the message's index in that command.
 struct BodyID: Hashable {
     var stamp: UInt64
     var ordinal: UInt16
 
-    /// A number that is new for every command: milliseconds above the low bits of entry and place
-    /// in it, so that it stays new when a session comes to another range whose log is shorter. An
-    /// entry has at most 1,024 commands, and a range commits less than 1,024 entries a
-    /// millisecond.
+    /// Returns a number that is unique for every command. The high bits are the time in
+    /// milliseconds, and the low bits come from the log index and the command's position in the
+    /// entry. The time keeps the number unique when a session moves to a range with a shorter log.
+    /// This assumes that an entry has at most 1,024 commands and that a range commits fewer than
+    /// 1,024 entries per millisecond.
     static func stamp(_ time: WallTime, _ position: ApplyPosition) -> UInt64 {
         (time.milliseconds << 20) | ((position.index << 10 | UInt64(position.ordinal)) & 0xF_FFFF)
     }

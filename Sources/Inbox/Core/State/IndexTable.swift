@@ -1,11 +1,13 @@
 import Base
 
-/// A hash table from keys that lie elsewhere to 32-bit indices: open addressing, linear probing.
+/// A hash table from externally stored keys to 32-bit indices. It uses open addressing with linear
+/// probing.
 ///
 /// ```
-///  slot: tag u32 | index + 1 u32        0 = free; removal shifts back, so there are no tombstones
+///   slot: tag u32 | index + 1 u32        0 = free
 /// ```
-/// The owner compares keys itself. Eight bytes a slot, at most three quarters full.
+/// Removal shifts later slots back, so there are no tombstones. The caller compares the keys. Each
+/// slot takes eight bytes, and the table is at most three quarters full.
 struct IndexTable: ~Copyable {
     private var slots: UnsafeMutablePointer<UInt64>
     private var mask: Int
@@ -34,7 +36,7 @@ struct IndexTable: ~Copyable {
         return -1
     }
 
-    /// Adds an index that is not there.
+    /// Adds an index, which must not be in the table.
     mutating func insert(_ tag: UInt32, _ index: Int32) {
         if (count + 1) * 4 > (mask + 1) * 3 { grow() }
         insertEntry(UInt64(tag) << 32 | UInt64(UInt32(bitPattern: index &+ 1)))
@@ -57,7 +59,7 @@ struct IndexTable: ~Copyable {
         old.deallocate()
     }
 
-    /// Removes an index that is there.
+    /// Removes an index, which must be in the table.
     mutating func remove(_ tag: UInt32, _ index: Int32) {
         let slot = UInt64(tag) << 32 | UInt64(UInt32(bitPattern: index &+ 1))
         var hole = Int(tag) & mask
@@ -78,11 +80,11 @@ struct IndexTable: ~Copyable {
         count -= 1
     }
 
-    /// Bytes held.
+    /// The allocated size in bytes.
     var byteCount: Int { (mask + 1) * 8 }
 }
 
-/// Names of tenants by small number, counted by use: sessions and owners hold the number.
+/// Interns tenant names as small reference-counted numbers. Sessions and owners store the number.
 struct TenantTable: ~Copyable {
     private var names: [[UInt8]] = []
     private var users: [Int32] = []
@@ -96,7 +98,7 @@ struct TenantTable: ~Copyable {
         UInt32(truncatingIfNeeded: hash.hash(name))
     }
 
-    /// The number of a tenant that somebody uses, or nil.
+    /// Returns the number of a tenant, or nil if nothing refers to the tenant.
     func find(_ name: UnsafeRawBufferPointer) -> UInt32? {
         let index = table.find(tag(name)) { index in
             names[Int(index)].withUnsafeBytes { equal($0, name) }
@@ -108,7 +110,7 @@ struct TenantTable: ~Copyable {
 
     func name(_ tenant: UInt32) -> [UInt8] { names[Int(tenant)] }
 
-    /// The number of a tenant, with one more user.
+    /// Adds a reference to a tenant and returns its number.
     mutating func retain(_ name: [UInt8]) -> UInt32 {
         if let known = find(name) {
             users[Int(known)] += 1
@@ -137,7 +139,7 @@ struct TenantTable: ~Copyable {
     }
 }
 
-/// Whether two stretches of bytes are the same.
+/// Whether two buffers contain the same bytes.
 @inline(__always)
 func equal(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
     guard left.count == right.count else { return false }
@@ -157,7 +159,7 @@ func equal(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> B
     return true
 }
 
-/// Whether the first stretch comes before the second, byte by byte.
+/// Whether `left` sorts before `right` in lexicographic byte order.
 func precedes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
     left.lexicographicallyPrecedes(right)
 }

@@ -1,18 +1,20 @@
 import Base
 import KV
 
-/// Who owns each client id of the range, stored session or not: the leader's volatile knowledge.
+/// The owner of each client ID in the range, whether or not its session is persistent. This state
+/// exists only on the leader and is not replicated.
 ///
 /// ```
-///  free --claim--> owned --claim of another--> evicting (evict sent, claimants wait in line)
-///    ^               |                              |
-///    +---released----+                              +--released--> owned by the next in line
+///   free --claim--> owned --another claim--> evicting (eviction sent, claimants wait)
+///     ^               |                         |
+///     +---released----+                         +--released--> owned by the next claimant
 /// ```
-/// At most one owner at a time: a claimant is answered only after the owner before it has released.
-/// The line is bounded by `InboxLimits.claimsWaitingMax`; who is pushed out is told so. About 45
-/// bytes an owner, and its client id and principal, which lie together in an arena.
+/// A client ID has at most one owner at a time: a claim is granted only after the previous owner
+/// has released the ID. The wait queue is bounded by `InboxLimits.claimsWaitingMax`, and a
+/// displaced claimant is notified. Each owner takes about 45 bytes, plus its client ID and
+/// principal, which are stored together in an arena.
 struct OwnerTable: ~Copyable {
-    /// An owner: 32 bytes, since every connected client costs one.
+    /// One owner. It is kept to 32 bytes because every connected client needs one.
     struct Owner: BitwiseCopyable {
         var token: UInt64
         var epoch: UInt64
@@ -23,11 +25,11 @@ struct OwnerTable: ~Copyable {
         var tenant: UInt32
         /// Index in `addresses`.
         var address: UInt16
-        /// Claimants wait for it.
+        /// Whether claimants are waiting for this owner to release the client ID.
         var isEvicted = false
     }
 
-    /// A claimant in line.
+    /// A claimant in the wait queue.
     struct Waiter {
         var ticket: QueryTicketNumber
         var address: WorkerAddress
@@ -35,7 +37,7 @@ struct OwnerTable: ~Copyable {
         var principal: [UInt8]
     }
 
-    /// The raw value of a question's ticket.
+    /// The raw value of a query's ticket.
     typealias QueryTicketNumber = UInt64
 
     private var slab = Slab<Owner>()
@@ -43,9 +45,10 @@ struct OwnerTable: ~Copyable {
     private var table = IndexTable()
     private let hash: TableHash
     private var addresses: [WorkerAddress] = []
-    /// Which cells are in use, for walks.
+    /// Which cells are in use, for iteration.
     private var used: [Bool] = []
-    /// Claimants by the owner they wait for. In what order they are walked must not show.
+    /// The waiting claimants, by the index of the current owner. No result may depend on this
+    /// dictionary's iteration order.
     private var lines: [Int32: [Waiter]] = [:]
 
     init(hash: TableHash) { self.hash = hash }
@@ -148,7 +151,7 @@ struct OwnerTable: ~Copyable {
     }
 
     private mutating func rename(_ index: Int32, _ principal: [UInt8]) {
-        // Its own copy: what is freed is not to be read again.
+        // Copy the client ID first, because its storage is about to be freed.
         let clientID = [UInt8](clientID(index))
         freeName(index)
         let name = clientID.withUnsafeBytes { makeName($0, principal) }
@@ -164,8 +167,9 @@ struct OwnerTable: ~Copyable {
         slab.remove(index)
     }
 
-    /// Puts a claimant at the end of the line; returns who is answered instead of waiting on: an
-    /// earlier question of the same connection, or the oldest claimant of a full line.
+    /// Appends a claimant to the wait queue. Returns the tickets that stop waiting and need a
+    /// response: `repeated` is an earlier query from the same connection, and `pushed` is the
+    /// oldest claimant of a full queue.
     mutating func wait(for index: Int32, _ waiter: Waiter) -> (repeated: UInt64?, pushed: UInt64?) {
         var line = lines[index] ?? []
         var repeated: UInt64?
@@ -184,14 +188,14 @@ struct OwnerTable: ~Copyable {
         return (repeated, pushed)
     }
 
-    /// Takes claimants out of every line; returns their tickets, in order.
+    /// Removes the matching claimants from all wait queues and returns their tickets, sorted.
     mutating func removeWaiters(where isGone: (Waiter) -> Bool) -> [QueryTicketNumber] {
         let gone = lines.values.flatMap { $0.filter(isGone) }
         lines = lines.mapValues { $0.filter { !isGone($0) } }.filter { !$0.value.isEmpty }
         return gone.map(\.ticket).sorted()
     }
 
-    /// The next claimant in line, taken from it; and whether others wait behind.
+    /// Dequeues the next waiting claimant, and reports whether more are waiting.
     mutating func nextWaiter(_ index: Int32) -> (waiter: Waiter, hasMore: Bool)? {
         guard var line = lines[index], !line.isEmpty else { return nil }
         let waiter = line.removeFirst()

@@ -10,10 +10,10 @@
 /// Owned by one `SessionQueue`. `first`, `end` and `recent` are equal on all replicas. Memory is 8
 /// bytes for each page and 16 for each entry with a shared body; the machine bounds `recent`.
 final class PagedEntries {
-    /// How far the leader is with loading the next entries. Not replicated.
+    /// The leader's progress in loading the next entries. Not replicated.
     enum Loading {
         case idle
-        /// Too many reads are open: see `InboxMachine.pumpWaiting`.
+        /// Too many reads are in flight; see `InboxMachine.pumpWaiting`.
         case waitingToRead
         /// The rows are being read, or the command that carries them is being committed.
         case inFlight
@@ -21,13 +21,14 @@ final class PagedEntries {
 
     private(set) var first: UInt64
     private(set) var end: UInt64
-    /// Entries behind the paged ones, with consecutive sequences from `end`.
+    /// The entries after the paged ones. Their sequence numbers are consecutive and start at `end`.
     private(set) var recent: [SessionQueue.Entry] = []
     /// Paged entries that refer to a shared body, in sequence order.
     private(set) var sharedBodies: ArraySlice<(sequence: UInt64, body: Int32)> = []
     var loading = Loading.idle
 
-    /// The sequence behind each full page. Pages only bound reads: replicas may cut them otherwise.
+    /// The exclusive end sequence of each full page. Pages only bound the size of reads, so
+    /// replicas may have different page boundaries.
     private var pageEnds: ArraySlice<UInt64> = []
     private var lastPage = PageFill()
 
@@ -36,7 +37,7 @@ final class PagedEntries {
         end = first
     }
 
-    /// Paged entries, without the recent ones.
+    /// The number of paged entries, excluding the recent ones.
     var count: Int { Int(end - first) }
 
     /// Adds the newest entry and keeps it in memory.
@@ -49,13 +50,13 @@ final class PagedEntries {
         if lastPage.add(entry) { pageEnds.append(end) }
     }
 
-    /// Makes the recent entries paged ones.
+    /// Pages out the recent entries.
     func pageOutRecent() {
         for entry in recent { appendPaged(entry) }
         recent = []
     }
 
-    /// Takes back entries that stand directly before `first`.
+    /// Pages out entries that come directly before `first`.
     func prepend(_ entries: ArraySlice<SessionQueue.Entry>) {
         guard let oldest = entries.first else { return }
         var page = PageFill()
@@ -75,7 +76,8 @@ final class PagedEntries {
         return sharedBodies.first?.sequence == first ? sharedBodies.removeFirst().body : -1
     }
 
-    /// The next entries to read: whole pages until there are `wanted` entries, and how many pages.
+    /// Returns the next entries to read and the number of pages that they span. Whole pages are
+    /// added until they cover `wanted` entries.
     func nextRead(wanted: Int) -> (sequences: Range<UInt64>, pages: Int) {
         var pages = 0
         for pageEnd in pageEnds {
@@ -87,7 +89,7 @@ final class PagedEntries {
         return (first..<end, pages + 1)
     }
 
-    /// Gives entries the shared bodies of another table.
+    /// Remaps the entries' shared body indices to another body table.
     func replaceBodies(_ replacement: (Int32) -> Int32) {
         for index in sharedBodies.indices {
             sharedBodies[index].body = replacement(sharedBodies[index].body)

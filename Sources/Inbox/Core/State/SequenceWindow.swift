@@ -1,11 +1,12 @@
-/// Which entries of a publisher's outbox a receiver has had.
+/// Tracks which entries of a publisher's outbox a receiver has already received, for deduplication.
 ///
-/// They come out of order: each is routed by its topic, and one may be sent again after others. An
-/// outbox sends none that is `InboxLimits.outboxWindow` ahead of its oldest, which is less than
-/// there are bits: what lies behind them is done.
+/// Entries can arrive out of order, because each is routed by its topic and one may be resent after
+/// later ones. An outbox never sends an entry that is `InboxLimits.outboxWindow` or more ahead of
+/// its oldest pending entry. That window is smaller than the 64 bits tracked here, so any entry
+/// older than those bits is complete.
 package struct SequenceWindow: Equatable, Sendable {
     package private(set) var highest: UInt64
-    /// Bit n: `highest - 1 - n` is here too.
+    /// Bit n is set if sequence `highest - 1 - n` has been received.
     package private(set) var earlier: UInt64
 
     package init(highest: UInt64, earlier: UInt64 = 0) {
@@ -19,7 +20,7 @@ package struct SequenceWindow: Equatable, Sendable {
         return back >= 64 || earlier & 1 << back != 0
     }
 
-    /// An entry that is not here yet.
+    /// Records an entry that has not been received before.
     package mutating func add(_ sequence: UInt64) {
         if sequence > highest {
             let step = sequence - highest

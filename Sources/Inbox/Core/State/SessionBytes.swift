@@ -1,12 +1,13 @@
 import Base
 
-/// The variable part of a session in one allocation: client id, principal, subscriptions.
+/// The variable-length data of a session in one allocation: client ID, principal and subscriptions.
 ///
 /// ```
-///  client id | principal | filter length u16, options u8, subscription id u32, filter | ...
+///   client id | principal | subscription ...
+///   subscription: filter length u16 | options u8 | subscription id u32 | filter
 /// ```
-/// The allocation has the exact size up to `exactBytesMax`, as most sessions need it; a longer list
-/// grows in steps, so that not every change copies all of it.
+/// Up to `exactBytesMax`, which covers most sessions, the allocation has the exact size. Larger
+/// allocations grow in steps, so that not every change copies all the data.
 struct SessionBytes: ~Copyable {
     private static let exactBytesMax = 1024
 
@@ -33,7 +34,8 @@ struct SessionBytes: ~Copyable {
     /// Bytes of the allocation.
     var byteCount: Int { Self.capacity(for: usedBytes) }
 
-    /// The size of the allocation for so many bytes: beyond `exactBytesMax` up to an eighth more.
+    /// Returns the allocation size for `count` bytes. Above `exactBytesMax` it is rounded up by at
+    /// most an eighth.
     private static func capacity(for count: Int) -> Int {
         guard count > exactBytesMax else { return count }
         let step = 1 << (Int.bitWidth - count.leadingZeroBitCount - 4)
@@ -49,7 +51,7 @@ struct SessionBytes: ~Copyable {
     var principal: UnsafeRawBufferPointer { part(Int(clientCount), Int(principalCount)) }
     var subscriptions: UnsafeRawBufferPointer { part(head, Int(subscriptionBytes)) }
 
-    /// Replaces `count` bytes at `offset` by `bytes`, which lie elsewhere.
+    /// Replaces `count` bytes at `offset` with `bytes`, which must not point into this allocation.
     private mutating func splice(
         _ offset: Int, _ count: Int, _ bytes: UnsafeRawBufferPointer
     ) {
@@ -85,7 +87,7 @@ struct SessionBytes: ~Copyable {
         subscriptionBytes = 0
     }
 
-    /// Position of a filter's record behind the head, or nil.
+    /// Returns the offset of a filter's record within `subscriptions`, or nil.
     private func position(of filter: [UInt8]) -> Int? {
         let bytes = subscriptions
         var offset = 0
@@ -134,9 +136,10 @@ struct SessionBytes: ~Copyable {
         }
     }
 
-    /// Adds a subscription in the order of filters, or replaces that of the same filter.
+    /// Inserts a subscription in filter order, or replaces the subscription with the same filter.
     ///
-    /// Sorted, so that a rebuilt session lists them in the same order as one that lived on.
+    /// The list is sorted so that a session loaded from the store has the same order as one that
+    /// stayed in memory.
     mutating func putSubscription(_ subscription: StoredSubscription) {
         removeSubscription(subscription.filter)
         var offset = 0
@@ -150,12 +153,13 @@ struct SessionBytes: ~Copyable {
         insert(subscription, at: offset)
     }
 
-    /// Adds a subscription whose filter comes after all others: so they come from the store.
+    /// Appends a subscription whose filter sorts after all others, as is the case when loading from
+    /// the store.
     mutating func appendSubscription(_ subscription: StoredSubscription) {
         insert(subscription, at: Int(subscriptionBytes))
     }
 
-    /// `offset`: behind the head.
+    /// `offset` is relative to the start of `subscriptions`.
     private mutating func insert(_ subscription: StoredSubscription, at offset: Int) {
         var writer = ByteWriter(capacity: subscription.filter.count + 7)
         writer.append(bigEndian: UInt16(subscription.filter.count))

@@ -1,41 +1,45 @@
 import Base
 import KV
 
-/// What few sessions have: a will, an outbox, route changes under way, group members.
+/// State that only some records need: a will, an outbox, pending route changes and group members.
 ///
-/// Made when first needed and kept while any of it is; `isEmpty` says when it may go.
+/// It is allocated on first use and may be freed when `isEmpty` is true.
 final class SessionExtras {
-    /// The will of a connection; its record lies in the row of its number.
+    /// The will of a connection. Its record is stored in the will row with this `number`.
     struct Will: Equatable {
         var number: UInt64
         var delaySeconds: UInt32
-        /// Range time in milliseconds; 0 while its connection lives.
+        /// When the will is due, in milliseconds of range time. 0 while its connection is attached.
         var dueAt: UInt64
         var byteCount: UInt32
-        /// Its node shut down. The client has `delaySeconds` to reconnect, whatever its session.
+        /// The connection's node shut down. The client has `delaySeconds` to reconnect, regardless
+        /// of its session's type and expiry.
         var isPostponed = false
-        /// The range was not running when the postponed will fell due, and the wait began again.
+        /// The range was down when the postponed will became due, and the delay was restarted.
         var wasMissed = false
 
-        /// Its bits in the flags of the meta row.
+        /// The will's bits in the flags of the meta row.
         var flags: UInt8 { 2 | (isPostponed ? 4 : 0) | (wasMissed ? 8 : 0) }
     }
 
-    /// A message to be fanned out; its record lies in its row, or in that of a will.
+    /// A message that is waiting for fan-out. Its record is stored in the entry's row or in a
+    /// will's row.
     struct OutboxEntry: Equatable {
         var sequence: UInt64
-        /// Number of the will whose row holds the record, 0 if this entry's does.
+        /// The number of the will whose row holds the record, or 0 if the entry's own row holds it.
         var willNumber: UInt64
         var byteCount: UInt32
     }
 
     /// A QoS 2 packet id between PUBLISH and PUBREL, or one whose message was refused.
     struct Inbound: Equatable {
-        /// Whether a full queue leads to a negative PUBREC. Numbers are part of the stored format.
+        /// Whether a full queue leads to a negative PUBREC. The raw values are part of the storage
+        /// format.
         enum Refusal: UInt8 {
             case never = 0
             case possible = 1
-            /// The id is free. The mark stays so that a redelivery gets the same answer.
+            /// The message was refused and the packet ID is free. The mark is kept so that a
+            /// redelivery gets the same response.
             case refused = 2
         }
 
@@ -44,25 +48,25 @@ final class SessionExtras {
         var sequence: UInt64
     }
 
-    /// A route change that dist does not have yet.
+    /// A route change that is not yet confirmed in dist.
     struct Intent: Equatable {
         var number: UInt64
         var isAddition: Bool
         var incarnation: UInt64
         var subscription: StoredSubscription
         var carrier: IntentCarrier
-        /// Leader's: when somebody was last asked to carry it out, in range time.
+        /// Leader only: when the intent was last handed to a worker, in range time.
         var emittedAt: UInt64
 
-        /// Whether the route is as it is to be now, if this was the last that was done to it. A
-        /// removal concerns the route of its own incarnation alone.
+        /// Whether the route matches `wanted`, assuming that this intent was the last change
+        /// applied to it. A removal affects only the route of its own incarnation.
         func leaves(_ wanted: StoredSubscription?, of incarnation: UInt64) -> Bool {
             let isCurrent = self.incarnation == incarnation
             return isAddition ? isCurrent && wanted == subscription : !isCurrent || wanted == nil
         }
     }
 
-    /// The entries of a publisher's outbox that this receiver has.
+    /// The entries of one publisher's outbox that this receiver has received, for deduplication.
     struct SourceMark: Equatable {
         var identity: UInt64
         var origin: UInt64
@@ -71,14 +75,14 @@ final class SessionExtras {
         var usedAt: UInt64
     }
 
-    /// An idempotency key and the outbox entry it made.
+    /// An idempotency key and the outbox entry that it created.
     struct IdempotencyMark: Equatable {
         var key: [UInt8]
         var sequence: UInt64
         var expiresAt: UInt64
     }
 
-    /// A group's QoS 2 message that a member has committed itself to.
+    /// A group's QoS 2 message that is durably assigned to one member.
     struct Taken: Equatable {
         var sequence: UInt64
         var member: [UInt8]
@@ -95,35 +99,38 @@ final class SessionExtras {
     /// Set by `GroupPresenceCommand`.
     var hasConnectedMember = false
     var will: Will?
-    /// Which life of the outbox it is: set with the first entry, told to receivers with each.
+    /// Identifies the incarnation of the outbox. It is set with the first entry and sent to
+    /// receivers with every entry.
     var outboxOrigin: UInt64 = 0
-    /// Sequence of the next outbox entry; from 1.
+    /// The sequence number of the next outbox entry, starting at 1.
     var outboxNext: UInt64 = 1
-    /// In the order of sequences.
+    /// Sorted by sequence number.
     var outbox: [OutboxEntry] = []
-    /// In the order of packet ids.
+    /// Sorted by packet ID.
     var inbound: [Inbound] = []
-    /// In the order of numbers.
+    /// Sorted by intent number.
     var intents: [Intent] = []
-    /// In the order of (identity, origin).
+    /// Sorted by (identity, origin).
     var sources: [SourceMark] = []
-    /// None of them was last used before, in range time: whether one is old is known without a
-    /// walk. Rows do not have it; 0 is always true.
+    /// A lower bound on `usedAt` of all `sources`, in range time. It avoids a scan when no source
+    /// can be old. The bound is not stored, and 0 is always valid.
     var sourcesUsedSince: UInt64 = 0
-    /// Their names, sorted.
+    /// The names of the group's members, sorted.
     var members: [[UInt8]] = []
-    /// In the order of sequences.
+    /// Sorted by sequence number.
     var taken: [Taken] = []
-    /// In the order of expiry.
+    /// Sorted by expiry.
     var idempotency: [IdempotencyMark] = []
 
-    /// Leader's: outbox entries up to here were sent to be fanned out; 0 for none.
+    /// Leader only: outbox entries up to this sequence number have been sent for fan-out. 0 if none
+    /// have.
     var emittedThrough: UInt64 = 0
-    /// Leader's: when the outbox was last sent, in range time.
+    /// Leader only: when outbox entries were last sent for fan-out, in range time.
     var emittedAt: UInt64 = 0
-    /// Leader's: a read of outbox records is under way.
+    /// Leader only: whether a read of outbox records is in flight.
     var isReadingOutbox = false
-    /// Position in the machine's list of sessions with work for dist or fan-out, -1 if not there.
+    /// The record's index in `InboxMachine.work`, or -1 if it has no pending outbox entries or
+    /// intents.
     var workPosition: Int32 = -1
 
     var hasWork: Bool { !outbox.isEmpty || !intents.isEmpty }
@@ -132,7 +139,7 @@ final class SessionExtras {
             && idempotency.isEmpty && taken.isEmpty && discarded == nil
     }
 
-    /// Where a member's name is or belongs.
+    /// Returns the index of a name in `members`, or the index at which to insert it.
     func memberIndex(_ name: [UInt8]) -> Int {
         var low = 0
         var high = members.count
@@ -152,7 +159,7 @@ final class SessionExtras {
         return at < members.count && members[at] == name
     }
 
-    /// Where an entry that a member has taken is or belongs.
+    /// Returns the index of an entry in `taken`, or the index at which to insert it.
     private func takenIndex(_ sequence: UInt64) -> Int {
         var low = 0
         var high = taken.count

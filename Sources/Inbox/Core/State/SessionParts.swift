@@ -1,17 +1,18 @@
-/// What a record has only while something happens with it: made with the first of these, gone
-/// with the last.
+/// The optional state of a record. The object is allocated when the first part is set and freed
+/// when the last part is cleared.
 final class SessionParts {
     var queue: SessionQueue?
     var extras: SessionExtras?
-    /// Leader's: who is online to be pushed to.
+    /// Leader only: the online owner that entries are pushed to.
     var pusher: Pusher?
-    /// Leader's: the members' leases of a group's inbox.
+    /// Leader only: the online members of a group's inbox and their leases.
     var leases: GroupLeases?
-    /// Index of the record for a read that is under way; -1 once the record has no use for it.
+    /// The index of the record, for use by an in-flight read. -1 once the record no longer needs
+    /// the result.
     var session: Int32 = -1
 
-    /// The same for a record that goes to another table: a read that is under way keeps the old
-    /// one, which has no record any more.
+    /// Returns a copy for a record that moves to another table. An in-flight read keeps the
+    /// original, which no longer refers to a record.
     func moved() -> SessionParts {
         let parts = SessionParts()
         (parts.queue, parts.extras) = (queue, extras)

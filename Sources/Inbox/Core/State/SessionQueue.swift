@@ -1,29 +1,32 @@
 import Base
 import KV
 
-/// What all queues of a machine hold together.
+/// The total messages and bytes of all queues in one state machine.
 package final class QueueTotals {
     package fileprivate(set) var messages: UInt64 = 0
     package fileprivate(set) var bytes: UInt64 = 0
 }
 
-/// The index of one session's queue: where each entry stands, never its bytes.
+/// The in-memory index of one session's queue. It holds the state of each entry but never the
+/// message bytes.
 ///
-/// `entries` holds the oldest entries in the order of their sequences. An entry that leaves the
-/// middle stays as a gap until everything before it has left, or until gaps are most of the array.
-/// The rest of a long queue is in `paged`. All counts include that rest.
+/// `entries` holds the oldest entries in sequence order. An entry that is removed from the middle
+/// remains as a gap until all earlier entries are removed, or until gaps make up most of the array.
+/// The rest of a long queue is in `paged`, and the message and byte counts include it.
 final class SessionQueue {
     /// One queued message. 32 bytes.
     struct Entry {
         var sequence: UInt64
-        /// Range time in milliseconds, 0 if never.
+        /// The expiry in range time, in milliseconds, or 0 if the entry never expires.
         var expiresAt: UInt64
-        /// Index in the table of shared bodies, or -1: the body lies in the entry's own row.
+        /// The index in the table of shared bodies, or -1 if the body is stored in the entry's own
+        /// row.
         var body: Int32
         /// Bytes of the record.
         var byteCount: UInt32
-        /// Bits 0 and 1 QoS, 2 retain (as `DeliveryOptions.stored`), 3 PUBREC received or taken by
-        /// a group's member, 4 the row holds subscription ids, 7 gone.
+        /// Bits 0 and 1: QoS. Bit 2: retain (as in `DeliveryOptions.stored`). Bit 3: PUBREC
+        /// received, or taken by a group member. Bit 4: the row holds subscription IDs. Bit 7:
+        /// removed.
         var flags: UInt8
 
         static let released: UInt8 = 8
@@ -37,28 +40,28 @@ final class SessionQueue {
     }
 
     private(set) var entries: [Entry] = []
-    /// Everything before it has left.
+    /// All entries before this index have been removed.
     private(set) var head = 0
-    /// Entries that hold a message (not gone, not released).
+    /// The number of entries that hold a message, which excludes removed and released entries.
     private(set) var messages: UInt32 = 0
-    /// Their bytes.
+    /// The total size of those messages, in bytes.
     private(set) var bytes: UInt64 = 0
-    /// Those of them with QoS 0.
+    /// How many of those messages have QoS 0.
     private(set) var qos0Messages: UInt32 = 0
-    /// Entries whose PUBREL is owed.
+    /// The number of entries with a pending PUBREL.
     private(set) var releasedCount: UInt32 = 0
-    /// No entry in `entries` expires before it (it may be too early); `UInt64.max` if none does.
+    /// A lower bound on the earliest expiry in `entries`, or `UInt64.max` if no entry expires.
     var nextExpiry = UInt64.max
-    /// The entries behind `entries`; nil unless at least one of them is only in the store.
+    /// The entries after `entries`. Nil unless at least one of them is only in the store.
     private(set) var paged: PagedEntries?
-    /// Entries in `entries` that are not gone.
+    /// The number of elements of `entries` that have not been removed.
     private(set) var residentCount = 0
     /// Messages that were queued when publishers were first slowed; 0 while they are not slowed.
     /// Only the leader reads it, and it is not stored.
     var congestionLevel: UInt32 = 0
-    /// Where the bytes count towards the tenant's space.
+    /// The ledger line that charges the queue's bytes to the tenant's storage.
     private var line: UsageLedger.Line
-    /// The machine's, in which this queue is counted.
+    /// The state machine's totals, which include this queue.
     private var totals: QueueTotals
 
     init(_ totals: QueueTotals, _ line: UsageLedger.Line) {
@@ -71,10 +74,10 @@ final class SessionQueue {
         totals.bytes -= bytes
     }
 
-    /// The queue goes with everything in it.
+    /// Subtracts the queue's bytes from the tenant's usage, before the queue is removed or moved.
     func forgetBytes() { line.amounts.storedBytes -= Int(bytes) }
 
-    /// The session goes to another machine.
+    /// Transfers the queue's accounting when its session moves to another state machine.
     func move(to other: QueueTotals, _ otherLine: UsageLedger.Line) {
         forgetBytes()
         line = otherLine
@@ -105,7 +108,7 @@ final class SessionQueue {
         countTotals(entry, 1)
     }
 
-    /// Adds the newest entry behind the paged ones, and keeps it in memory.
+    /// Adds the newest entry after the paged ones, and keeps it in memory.
     func appendRecent(_ entry: Entry) {
         paged?.appendRecent(entry)
         countTotals(entry, 1)
@@ -128,8 +131,9 @@ final class SessionQueue {
         if entry.expiresAt != 0 { nextExpiry = min(nextExpiry, entry.expiresAt) }
     }
 
-    /// Pages out the newest entries until `kept` are in memory. It stops at a gap in the sequences
-    /// and at an entry that may have been sent. `end` is the sequence behind the newest entry.
+    /// Pages out the newest entries until only `kept` remain in memory. Stops at a gap in the
+    /// sequence numbers or at an entry that may have been sent. `end` is the sequence number after
+    /// the newest entry.
     func pageOut(keeping kept: Int, sentThrough: UInt64, end: UInt64) {
         paged?.pageOutRecent()
         var first = paged?.first ?? end
@@ -149,7 +153,8 @@ final class SessionQueue {
         head = 0
     }
 
-    /// Puts an entry where its sequence belongs; rows are loaded by kind, not by sequence.
+    /// Inserts an entry in sequence order. This is needed because rows are loaded by kind, not by
+    /// sequence number.
     func insertSorted(_ entry: Entry) {
         let position = firstIndex(atOrAfter: entry.sequence)
         entries.insert(entry, at: position)
@@ -177,7 +182,8 @@ final class SessionQueue {
         }
     }
 
-    /// Index of the first entry, gone or not, at or behind a sequence.
+    /// Returns the index of the first entry, removed or not, whose sequence number is at least
+    /// `sequence`.
     func firstIndex(atOrAfter sequence: UInt64) -> Int {
         var low = head
         var high = entries.count
@@ -188,7 +194,7 @@ final class SessionQueue {
         return low
     }
 
-    /// Index of a live entry.
+    /// Returns the index of an entry, or nil if it has been removed or is not in `entries`.
     func index(of sequence: UInt64) -> Int? {
         let index = firstIndex(atOrAfter: sequence)
         guard index < entries.count, entries[index].sequence == sequence, !entries[index].isGone
@@ -196,7 +202,8 @@ final class SessionQueue {
         return index
     }
 
-    /// Index of the oldest entry that may be dropped: of QoS 0, of the others, or of any.
+    /// Returns the index of the oldest entry that may be dropped. `isQoS0` selects QoS 0 entries
+    /// (true), QoS 1 and 2 entries (false) or any entry (nil).
     func oldestDroppable(isQoS0: Bool?) -> Int? {
         var index = head
         while index < entries.count {
@@ -210,7 +217,7 @@ final class SessionQueue {
         return nil
     }
 
-    /// Takes an entry out: indices of others do not hold any more.
+    /// Removes an entry. This invalidates the indices of the other entries.
     func remove(at index: Int) {
         count(entries[index], -1)
         entries[index].flags |= Entry.gone
@@ -228,7 +235,7 @@ final class SessionQueue {
         }
     }
 
-    /// PUBREC received: only the PUBREL is owed from now on.
+    /// Records that PUBREC was received, so only the PUBREL remains to be sent.
     func release(at index: Int) {
         count(entries[index], -1)
         entries[index].flags |= Entry.released
@@ -238,21 +245,23 @@ final class SessionQueue {
         count(entries[index], 1)
     }
 
-    /// A group's member has taken it: it stays, and expires no more.
+    /// Marks an entry as taken by a group member. The entry stays in the queue and no longer
+    /// expires.
     func take(at index: Int) {
         count(entries[index], -1)
         entries[index].flags |= Entry.released
         count(entries[index], 1)
     }
 
-    /// A group's member gave a taken entry back.
+    /// Clears the taken mark of an entry that a group member has returned.
     func giveBack(at index: Int) {
         count(entries[index], -1)
         entries[index].flags &= ~Entry.released
         count(entries[index], 1)
     }
 
-    /// Entries up to `sequence` may have been sent: those of QoS 2 expire no more [MQTT-4.3.3-7].
+    /// Records that entries up to `sequence` may have been sent. Those with QoS 2 no longer expire
+    /// [MQTT-4.3.3-7].
     func keep(through sequence: UInt64) {
         // Paged entries get the same treatment when they are loaded.
         if let paged, sequence >= paged.end { paged.pageOutRecent() }
@@ -262,7 +271,7 @@ final class SessionQueue {
         }
     }
 
-    /// Gives entries the shared bodies of another table.
+    /// Remaps the entries' shared body indices to another body table.
     func replaceBodies(_ replacement: (Int32) -> Int32) {
         for index in head..<entries.count where !entries[index].isGone && entries[index].body >= 0 {
             entries[index].body = replacement(entries[index].body)
@@ -270,7 +279,7 @@ final class SessionQueue {
         paged?.replaceBodies(replacement)
     }
 
-    /// Makes `nextExpiry` exact again.
+    /// Recomputes the exact value of `nextExpiry`.
     func findNextExpiry() {
         nextExpiry = .max
         for entry in entries[head...]

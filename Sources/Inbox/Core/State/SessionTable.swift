@@ -1,16 +1,19 @@
 import Base
 
-/// A record of the range: a stored session, a group's inbox, or what is left of one.
+/// One record of the range: a persistent session, a group's inbox, or the state that remains after
+/// one has ended.
 ///
-/// 120 bytes, and one allocation for its bytes; `SessionParts` only where there are any.
+/// A record takes 120 bytes plus one allocation for `bytes`. `SessionParts` is allocated only when
+/// needed.
 struct Session: ~Copyable {
-    /// What the record is.
+    /// The type of a record.
     enum Kind: UInt8 {
-        /// No session or group: kept until its outbox, intents, idempotency keys and, of a group,
-        /// known sources are done with.
+        /// Neither a session nor a group. The record is kept until its outbox entries and intents
+        /// are complete and its idempotency keys and, for a group, its deduplication state have
+        /// expired.
         case residue = 0
         case stored = 1
-        /// A transient session with a will, kept while it is owned.
+        /// A transient session with a will. The record is kept while the session has an owner.
         case willOnly = 2
         /// The inbox of a shared group.
         case group = 3
@@ -29,23 +32,25 @@ struct Session: ~Copyable {
     private var messagesMax: UInt32 = 0
     private var storedBytesMax: UInt32 = 0
     var subscriptionCount: UInt32 = 0
-    /// Range time in milliseconds when the session ends, 0 if it is attached or never expires.
+    /// When the session expires, in milliseconds of range time. 0 if it is attached or never
+    /// expires.
     var expiresAt: UInt64 = 0
-    /// Sequence of the next entry; from 1.
+    /// The sequence number of the next entry, starting at 1.
     var nextSequence: UInt64 = 1
-    /// Entries up to here may have been sent to the client.
+    /// Entries up to this sequence number may have been sent to the client.
     var sentThrough: UInt64 = 0
-    /// Number of the next intent or will; from 1.
+    /// The number of the next intent or will, starting at 1.
     var nextNumber: UInt64 = 1
-    /// The time for which the queue of timers has this record, in range time.
+    /// The deadline under which this record is in the timer queue, in range time.
     fileprivate(set) var scheduledDue: UInt64 = 0
-    /// Where that queue has it, or -1.
+    /// The record's position in the timer queue, or -1.
     var timerPosition: Int32 = -1
-    /// Index in the table of connections, while a connection holds the session by the log; or -1.
+    /// The index in the table of connections while the replicated state has a connection attached,
+    /// otherwise -1.
     var connection: Int32 = -1
     var nextInBucket: Int32 = -1
     var previousInBucket: Int32 = -1
-    /// Queue, extras, pusher and leases are in it.
+    /// Holds the queue, extras, pusher and leases.
     var parts: SessionParts?
 
     init(bytes: consuming SessionBytes, tenant: UInt32, bucket: UInt16, kind: Kind) {
@@ -55,7 +60,7 @@ struct Session: ~Copyable {
         self.kind = kind
     }
 
-    /// Bounds of the queue.
+    /// The limits of the queue.
     var limits: QueueLimits {
         get {
             QueueLimits(
@@ -69,8 +74,8 @@ struct Session: ~Copyable {
         }
     }
 
-    /// Whether the log says that a subscriber is connected: the session's client, or a member of
-    /// the group.
+    /// Whether a subscriber is connected according to the replicated state. The subscriber is the
+    /// session's client or a member of the group.
     var hasConnectedSubscriber: Bool {
         connection >= 0 || kind == .group && extras?.hasConnectedMember == true
     }
@@ -79,15 +84,15 @@ struct Session: ~Copyable {
     var hasQueue: Bool { kind == .stored || kind == .group }
 }
 
-/// Where the connection of an attached session lives, as the log says.
+/// The location of an attached session's connection, according to the replicated state.
 struct SessionConnection {
     var address: WorkerAddress
     var token: UInt64
-    /// The life of its node.
+    /// The epoch of the connection's node.
     var epoch: LivenessEpoch
 }
 
-/// All records of the range: found by tenant and client id, walked by bucket.
+/// All records of the range, with lookup by tenant and client ID and iteration by bucket.
 struct SessionTable: ~Copyable {
     private var slab = Slab<Session>()
     private var table = IndexTable()
@@ -136,7 +141,7 @@ struct SessionTable: ~Copyable {
         }
     }
 
-    /// A new record.
+    /// Creates a record and returns its index.
     mutating func insert(
         tenant: UInt32, bucket: UInt16, clientID: UnsafeRawBufferPointer, kind: Session.Kind
     ) -> Int32 {
@@ -175,7 +180,7 @@ struct SessionTable: ~Copyable {
         }
     }
 
-    /// Takes a record out.
+    /// Removes a record and returns it.
     @discardableResult
     mutating func remove(_ index: Int32) -> Session {
         unlink(index)
@@ -186,7 +191,8 @@ struct SessionTable: ~Copyable {
         return slab.remove(index)
     }
 
-    /// Puts a record that another table held; its tenant is a number of this machine already.
+    /// Inserts a record from another table. Its `tenant` must already be a tenant number of this
+    /// state machine.
     mutating func adopt(_ record: consuming Session) -> Int32 {
         let index = slab.insert(record)
         let cell = slab[pointer: index]
@@ -198,13 +204,13 @@ struct SessionTable: ~Copyable {
 
     // MARK: Timers
 
-    /// The record to be looked at next, and when; nil if there is none.
+    /// The record with the earliest timer, and its deadline. Nil if no timer is armed.
     var firstScheduled: (session: Int32, due: UInt64)? {
         let first = timers.first
         return first < 0 ? nil : (first, slab[pointer: first].pointee.scheduledDue)
     }
 
-    /// Sees to it that a record is looked at when `due` has come, or earlier.
+    /// Arms a record's timer for `due`, unless it is already armed for an earlier time.
     mutating func schedule(_ index: Int32, due: UInt64) {
         let session = slab[pointer: index]
         if session.pointee.timerPosition < 0 {
@@ -220,14 +226,15 @@ struct SessionTable: ~Copyable {
         if slab[pointer: index].pointee.timerPosition >= 0 { timers.remove(index, slab) }
     }
 
-    /// The incarnation decides between timers of the same time.
+    /// Sets the incarnation and reorders the timer, because the incarnation breaks ties between
+    /// equal deadlines.
     mutating func setIncarnation(_ index: Int32, _ incarnation: UInt64) {
         let session = slab[pointer: index]
         session.pointee.incarnation = incarnation
         if session.pointee.timerPosition >= 0 { timers.reorder(index, slab) }
     }
 
-    /// The records of a bucket, in no particular order.
+    /// Calls `body` for each record of a bucket, in no particular order.
     func forEach(inBucket bucket: Int, _ body: (Int32) -> Void) {
         guard let heads else { return }
         var index = heads[bucket]
@@ -241,13 +248,13 @@ struct SessionTable: ~Copyable {
     func isEmpty(bucket: Int) -> Bool { heads.map { $0[bucket] < 0 } ?? true }
 }
 
-/// Bodies that several queues of the range share, counted by the entries that refer to them.
+/// The message bodies that several queues of the range share, with one reference count per body.
 struct BodyTable: ~Copyable {
-    /// A body in the engine.
+    /// A body in the storage engine.
     struct Body {
         var id: BodyID
         var bucket: UInt16
-        /// Entries that refer to it.
+        /// The number of entries that refer to the body.
         var count: UInt32
         var byteCount: UInt32
     }
@@ -258,7 +265,8 @@ struct BodyTable: ~Copyable {
     }
 
     private var slab = Slab<Body>()
-    /// Only while loading: entries name bodies by key.
+    /// Maps a body's key to its index. Used only while loading, because stored entries refer to
+    /// bodies by key.
     private var byKey: [Key: Int32] = [:]
 
     init() {}
@@ -270,7 +278,7 @@ struct BodyTable: ~Copyable {
     mutating func insert(_ body: Body) -> Int32 { slab.insert(body) }
     mutating func remove(_ index: Int32) { slab.remove(index) }
 
-    /// The body that a loaded entry names, with one more entry.
+    /// Adds a reference to the body that a loaded entry refers to, and returns the body's index.
     mutating func retainLoaded(_ id: BodyID, bucket: UInt16, byteCount: UInt32) -> Int32 {
         let key = Key(id: id, bucket: bucket)
         if let known = byKey[key] {

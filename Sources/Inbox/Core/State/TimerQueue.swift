@@ -1,11 +1,12 @@
 import Base
 
-/// Records by the range time at which something of theirs is due: a binary heap of their indices.
+/// A binary heap of record indices, ordered by each record's next deadline in range time.
 ///
-/// What is due lies in the records themselves (expiry, will, message expiry), which every replica
-/// rebuilds from its rows; so the order of times needs no rows of its own and survives a change of
-/// leader by being the same everywhere. Time, tie and place in the heap lie in the record, too: a
-/// change of either is followed by `reorder`.
+/// The deadlines (session expiry, will delay, message expiry) are part of the records, which every
+/// replica rebuilds from its rows. The heap therefore needs no rows of its own, and it survives a
+/// leader change because its order is the same on every replica. Each record also holds its sort
+/// key (deadline and incarnation) and its heap position. Call `reorder` after changing the sort
+/// key.
 struct TimerQueue {
     private var heap: [Int32] = []
 
@@ -26,7 +27,7 @@ struct TimerQueue {
         reorder(last, cells)
     }
 
-    /// Puts a record where its time and tie belong now.
+    /// Restores the heap order after a record's deadline or incarnation has changed.
     mutating func reorder(_ session: Int32, _ cells: borrowing Slab<Session>) {
         sink(session, from: Int(cells[pointer: session].pointee.timerPosition), cells)
         rise(session, from: Int(cells[pointer: session].pointee.timerPosition), cells)

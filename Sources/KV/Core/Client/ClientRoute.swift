@@ -1,45 +1,48 @@
 import Base
 
-/// The proposer's side of one lane, with what waits to enter it.
+/// The proposer's side of one lane, including the batches that wait to enter it.
 ///
 /// ```
-///  waiting (no number yet)          in flight (numbered, sent, not answered)
-///  [open] [full] [full]   --seal-->  next-1 ... oldest      at most 16 apart
+///   waiting (no number yet)          in flight (numbered, sent, no response yet)
+///   [open] [full] [full]   --seal-->  next-1 ... oldest      at most 16 apart
 /// ```
-/// Its descriptor is the one the lane was numbered under. News of a cut is taken up only when it
-/// is certain which numbers were applied before it: with nothing in flight, or by the range's
-/// own answer. Owned by a `RangeClient`; there is one for every part of the key space.
+/// `descriptor` is the one under which the lane's batches were numbered. The route adopts a split
+/// only when it is certain which numbers were applied before the split: either nothing is in
+/// flight, or the range's own response says so. Owned by a `RangeClient`, which has one route for
+/// every part of the key space.
 final class ClientRoute {
-    /// The part of the key space this lane serves, and where it is sent.
+    /// The part of the key space that this lane serves, and the leader to send to.
     var descriptor: RangeDescriptor
-    /// Nobody has told that `descriptor.leader` leads: it is asked next, or was hinted at.
+    /// Whether `descriptor.leader` is unconfirmed: it is only the next member to try, or came from
+    /// a hint.
     private(set) var isLeaderGuessed = false
-    /// Place among the voters of the member that was last asked in its turn.
+    /// The index among the voters of the member that was last tried in round-robin order.
     private var lastAsked = -1
-    /// First bytes of the start, for quick search.
+    /// The first eight bytes of the start key, to speed up the search.
     let prefix: UInt64
-    /// Number of the next batch. The range accepts no other after those in flight.
+    /// The number of the next batch. After the batches in flight, the range accepts only this
+    /// number.
     var nextNumber: UInt64
-    /// Ascending numbers; answers may come in any order.
+    /// Sorted by ascending number. Responses may arrive in any order.
     var inFlight: [CommandBatch] = []
     /// In order of arrival; the last one may be open.
     var waiting: [CommandBatch] = []
     var waitingCommands = 0
     var waitingBytes = 0
-    /// Questions to send at the next flush, by request.
+    /// The request IDs of the queries to send at the next flush.
     var queries: [UInt64] = []
-    /// When what is in flight is sent again.
+    /// When to resend the batches in flight.
     var retryAt = Instant.distantFuture
-    /// Sendings since the range last said anything, and refusals since the last sign of progress.
+    /// Send attempts since the range last responded, and rejections since the last progress.
     var attempts = 0
     var refusals = 0
-    /// What is in flight goes out again at the next flush.
+    /// Whether the next flush resends the batches in flight.
     var mustResend = false
-    /// Refused: no new number before one in flight has been applied.
+    /// Set after a rejection. No new batch is numbered until one in flight has been applied.
     var isStopped = false
-    /// When the range last said anything, or another member was last tried.
+    /// When the range last responded, or when the route last switched to another member.
     var heardAt = Instant.zero
-    /// In the client's list of routes to flush.
+    /// Whether the route is in the client's list of routes to flush.
     var isDirty = false
 
     init(descriptor: RangeDescriptor, nextNumber: UInt64) {
@@ -48,14 +51,14 @@ final class ClientRoute {
         prefix = descriptor.bounds.start.withUnsafeBytes { KeyOrder.prefix($0) }
     }
 
-    /// Whether one more number stays within the ring of results, counted from the oldest number
-    /// that may still be repeated.
+    /// Whether one more number fits in the range's ring of results, counted from the oldest number
+    /// that may still be retried.
     var hasWindow: Bool {
         guard let oldest = inFlight.first else { return true }
         return nextNumber - oldest.number < UInt64(RangeLimits.laneWindow)
     }
 
-    /// The moment at which `RangeClient.tick` has something to do here.
+    /// The time at which `RangeClient.tick` next has work for this route.
     var deadline: Instant {
         var earliest = retryAt
         if let first = waiting.first {
@@ -67,9 +70,10 @@ final class ClientRoute {
         return earliest
     }
 
-    /// Whoever was asked does not know who leads, or is silent: another member's first worker is
-    /// asked, who knows or is told. All get their turn, whatever hints say: members that are wrong
-    /// about the leader could lead from one to the other for good.
+    /// Switches to the first worker of the next voter, which knows the leader or will learn it.
+    /// Called when the current target is silent or does not know the leader. Every voter is tried
+    /// in turn regardless of hints, because members with wrong information could redirect to each
+    /// other forever.
     func askNextMember() {
         let members = descriptor.voters
         guard members.count > 1 || descriptor.leader == nil, !members.isEmpty else { return }
@@ -81,8 +85,9 @@ final class ClientRoute {
         isLeaderGuessed = true
     }
 
-    /// Somebody has answered as only a leader does. Else a guess might stay for good: what is sent
-    /// unconfirmed gets no refusal. True if it had been a guess.
+    /// Confirms the leader after a response that only a leader can give. Without this a guess could
+    /// stay forever, because unacknowledged messages are never rejected. Returns true if the leader
+    /// had been a guess.
     @discardableResult
     func heardLeader(_ address: WorkerAddress) -> Bool {
         guard isLeaderGuessed else { return false }
@@ -91,8 +96,9 @@ final class ClientRoute {
         return true
     }
 
-    /// What `known` says of leader and members, if that is new. The lane's bounds stay: a range
-    /// that was cut since still has to answer what is in flight, wherever it has moved.
+    /// Returns the leader and members of `known` if they are newer, or nil. The lane keeps its own
+    /// bounds: a range that has been split since must still respond to the batches in flight,
+    /// wherever it has moved.
     func update(in known: RangeDescriptor) -> RangeDescriptor? {
         guard known.boundaryVersion >= descriptor.boundaryVersion else { return nil }
         var update = known
@@ -100,34 +106,37 @@ final class ClientRoute {
         return update.isNewer(than: descriptor) ? update : nil
     }
 
-    /// Takes news of the same range.
+    /// Adopts a newer descriptor of the same range.
     func learn(_ update: RangeDescriptor) {
         descriptor = update
         isLeaderGuessed = false
     }
 
-    /// Nothing was answered in time. A leader that is slow with one answer gives others.
+    /// Called on a timeout. Tries another member unless the range has responded recently, since a
+    /// leader that is slow with one response still sends others.
     func doubtLeader(at now: Instant) {
         guard heardAt + RangeLimits.retryAfter <= now else { return }
         heardAt = now
         askNextMember()
     }
 
-    /// A place that does not lead says who does, if it knows. It may say so once for each batch.
+    /// Follows the leader hint in a `notLeader` response. The same sender may respond once per
+    /// batch, so only a response from the current target counts.
     func follow(hint: WorkerAddress?, from sender: WorkerAddress) {
         guard sender == descriptor.leader else { return }
         guard let hint, hint != sender else { return askNextMember() }
         descriptor.leader = hint
         isLeaderGuessed = true
-        // It is worth trying at once.
+        // Retry the hinted leader without a long backoff.
         refusals = min(refusals, 1)
     }
 
-    /// The routes that take over when the range was cut into `tiles`.
+    /// Returns the routes that replace this one after the range was split into `tiles`.
     ///
-    /// Batches below `next` were applied before the cut: they stay whole with the range that
-    /// answers their repeats. Those from `next` on were not, and never will be under the old
-    /// version: each is cut, and every part keeps the number, empty or not.
+    /// Batches numbered below `next` were applied before the split. They stay intact with the range
+    /// that responds to their retries. Batches from `next` on were not applied, and never will be
+    /// under the old boundary version. Each of them is split, and every part keeps the number, even
+    /// if the part is empty.
     func cut(
         into tiles: [RangeDescriptor], next: UInt64, by splitter: (any CommandSplitter)?
     ) -> [ClientRoute] {
@@ -160,7 +169,7 @@ final class ClientRoute {
         return routes
     }
 
-    /// Forgets everything: its heirs have it.
+    /// Clears the route after its successors have taken over its contents.
     func retire() {
         inFlight = []
         waiting = []

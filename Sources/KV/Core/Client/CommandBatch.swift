@@ -1,33 +1,35 @@
 import Base
 
-/// Commands of one range that travel together, under one number of the lane.
+/// Commands for one range that are sent together under one lane number.
 ///
-/// Collected as an envelope from the first byte, so that sending is one copy. Belongs to one
-/// `ClientRoute` at a time; emptied and used again afterwards.
+/// The batch is encoded as an envelope from the start, so sending it takes one copy. It belongs to
+/// one `ClientRoute` at a time, and is cleared and reused afterwards.
 final class CommandBatch {
-    /// Head (filled in when sent) and commands.
+    /// The header (filled in when the batch is sent) followed by the commands.
     var bytes = ByteWriter(capacity: 1024)
     /// One per command, in order.
     var tokens: [UInt64] = []
-    /// Where it is sent: fixed with the number, since a number names it only there.
+    /// The target range. Fixed together with the number, because the number is only meaningful in
+    /// that range.
     var range = RangeID(store: .system, number: 0)
     var boundaryVersion: UInt64 = 0
-    /// Number in the lane; 0 while it waits.
+    /// The number in the lane, or 0 while the batch is waiting.
     var number: UInt64 = 0
-    /// When its first command came.
+    /// When the first command was added.
     var createdAt = Instant.zero
-    /// Until when it takes further commands while it waits.
+    /// The time until which a waiting batch accepts more commands.
     private(set) var openUntil = Instant.zero
-    /// When it was first sent; meaningless while it waits.
+    /// When the batch was first sent. Undefined while it is waiting.
     var proposedAt = Instant.zero
-    /// The callers have been told that the outcome is unknown; the lane still needs the answer.
+    /// Whether the callers have been told that the outcome is unknown. The lane still needs the
+    /// response.
     var isAbandoned = false
 
     var isFull: Bool {
         tokens.count >= RangeLimits.batchCommandsMax || bytes.count >= RangeLimits.batchBytesMax
     }
 
-    /// Makes an empty batch of this one.
+    /// Resets this batch to an empty one.
     func start(at now: Instant) {
         bytes.removeAll()
         tokens.removeAll(keepingCapacity: true)
@@ -42,7 +44,8 @@ final class CommandBatch {
         ).encode(into: &bytes)
     }
 
-    /// Gives it its number in the lane, and with it the range and version it is valid for.
+    /// Assigns the lane number, and with it the range and boundary version for which the batch is
+    /// valid.
     func seal(number: UInt64, lane: LaneID, descriptor: RangeDescriptor, now: Instant) {
         self.number = number
         range = descriptor.id
@@ -70,7 +73,8 @@ final class CommandBatch {
         tokens.append(share.token)
     }
 
-    /// Deals the commands out to the parts of a range that was cut. Order within a part is kept.
+    /// Distributes the commands over the parts of a range that was split. Order within a part is
+    /// kept.
     func cut(
         into parts: [(bounds: KeyBounds, batch: CommandBatch)], by splitter: (any CommandSplitter)?
     ) {

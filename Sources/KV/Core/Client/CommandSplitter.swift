@@ -1,22 +1,23 @@
 import Base
 
-/// Knows which commands concern several keys: when their range is cut, each part gets its share.
+/// Divides commands that touch several keys when their range is split, so that each part gets its
+/// share.
 ///
-/// Called on the client's loop, while it deals out what it has under way.
+/// Called on the client's loop while the client redistributes its pending batches.
 package protocol CommandSplitter: AnyObject {
-    /// The shares of a command in the order of `parts`; nil if it goes where its key lies. `token`
-    /// is nil if nobody waits for the result any more; the first share keeps it, others get tokens
-    /// of their own.
+    /// Returns the shares of a command in the order of `parts`, or nil if the whole command goes to
+    /// the part that contains its key. `token` is nil if no caller waits for the result any more.
+    /// The first share keeps the token; the others get new ones.
     func cut(_ command: RawSpan, token: UInt64?, into parts: [KeyBounds]) -> [SplitCommand]?
 }
 
-/// What one part of a range gets of a command.
+/// The share of a command that goes to one part of a split range.
 package struct SplitCommand {
     /// Index of the part.
     package var part: Int
     package var key: [UInt8]
     package var command: [UInt8]
-    /// Of no meaning if nobody waits.
+    /// Unused if no caller waits for the result.
     package var token: UInt64
 
     package init(part: Int, key: [UInt8], command: [UInt8], token: UInt64) {

@@ -1,30 +1,33 @@
 import Base
 
-/// How something that was proposed or asked has ended.
+/// The outcome of a command or query.
 package enum CompletionStatus: UInt8, Sendable, CaseIterable {
-    /// Applied, or answered: the bytes are the result.
+    /// The command was applied or the query was served. The bytes are the result.
     case done
-    /// Never proposed, or never answered: without effect.
+    /// The command was never proposed, or the query got no response. It had no effect.
     case unavailable
-    /// Proposed, and whether it was or will be applied cannot be known.
+    /// The command was proposed, and it is unknown whether it was or will be applied.
     case unknown
 }
 
-/// The end of one command, or one answer to a question.
+/// The outcome of one command, or one response to a query.
 package struct Completion: Sendable {
-    /// What the caller gave.
+    /// The token that the caller supplied.
     package var token: UInt64
     package var status: CompletionStatus
-    /// Answers to the same question that are still to come; zero for the last one, and for every
-    /// command. It may rise when a range is cut while it is asked.
+    /// The number of responses to the same query that are still expected. Zero for the last
+    /// response and for every command. It may increase if a range is split while the query is
+    /// pending.
     package var outstanding: UInt32
     /// Position in the list's bytes.
     package var bytes: ByteRange
 }
 
-/// Ends of commands and questions, filled by one call of the client and drained by its caller.
+/// Completions of commands and queries. One call of the client fills the list, and the caller
+/// drains it.
 ///
-/// Owned by the worker; memory is kept. The bytes of a completion are valid until `removeAll`.
+/// Owned by the worker, which reuses its memory. The bytes of a completion are valid until
+/// `removeAll`.
 package final class CompletionList {
     package private(set) var items: [Completion] = []
     private var results = ByteWriter(capacity: 4096)
@@ -39,7 +42,7 @@ package final class CompletionList {
         UnsafeRawBufferPointer(rebasing: results.bytes[completion.bytes.range])
     }
 
-    /// Hands out every completion in order. `body` must not add to the list; it may call the
+    /// Calls `body` for every completion in order. `body` must not add to the list; it may call the
     /// client's `propose` and `query`.
     package func forEach(_ body: (_ completion: Completion, _ result: RawSpan) -> Void) {
         for item in items { body(item, RawSpan(_unsafeBytes: bytes(of: item))) }
@@ -54,7 +57,7 @@ package final class CompletionList {
         }
     }
 
-    /// Takes bytes that several completions refer to; returns where they begin.
+    /// Copies in bytes that several completions refer to, and returns their start offset.
     func take(_ bytes: RawSpan) -> Int {
         let start = results.count
         results.append(bytes)

@@ -1,29 +1,29 @@
 import Base
 
-/// A question that has no answer yet.
+/// A query that has no response yet.
 struct OpenQuery {
     var token: UInt64
     var store: StoreKind
-    /// For a question to all ranges of an interval: the part that this one still covers. For a
-    /// question to one range the start is the routing key and there is no end.
+    /// For a query to all ranges of an interval: the part of the interval that this entry still
+    /// covers. For a query to one range, the start is the routing key and there is no end.
     var bounds: KeyBounds
-    /// Index of the group of questions with this token; nil for a question to one range.
+    /// The index of the group of queries that share this token, or nil for a query to one range.
     var group: Int?
-    /// The question's bytes.
+    /// The encoded query.
     var bytes: [UInt8]
     var askedAt: Instant
     var retryAt: Instant
-    /// Sendings since somebody last answered, and refusals.
+    /// Send attempts since the last response, and the number of rejections.
     var attempts = 0
     var refusals = 0
 }
 
-/// Open questions by request number, and how many answers each group still lacks.
+/// Pending queries by request ID, and the number of responses that each group still expects.
 ///
 /// ```
-///  request: generation u32 | slot u32      a late answer to a slot used again finds no question
+///   request: generation u32 | slot u32      a late response to a reused slot matches no query
 /// ```
-/// At most `RangeLimits.openQueriesMax`.
+/// Holds at most `RangeLimits.openQueriesMax` queries.
 struct QueryTable {
     private var slots: [OpenQuery?] = []
     private var generations: [UInt32] = []
@@ -32,7 +32,7 @@ struct QueryTable {
     private var freeGroups: [Int] = []
     private(set) var count = 0
 
-    /// No question is due before this; looked at again only when it is reached.
+    /// No query is due for a retry before this time. It is recomputed only when reached.
     var retryAt = Instant.distantFuture
 
     var isFull: Bool { count >= RangeLimits.openQueriesMax }
@@ -71,14 +71,14 @@ struct QueryTable {
         retryAt = min(retryAt, slots[slot]!.retryAt)
     }
 
-    /// Gives an open question another number: answers to the old one find no question.
+    /// Gives a pending query a new request ID, so that responses to the old ID are ignored.
     mutating func renumber(_ request: UInt64) -> UInt64? {
         guard let slot = slot(of: request), slots[slot] != nil else { return nil }
         generations[slot] &+= 1
         return self.request(slot)
     }
 
-    /// Closes a question; returns it and how many of its group are still open.
+    /// Removes a query. Returns it, with the number of queries still pending in its group.
     mutating func remove(_ request: UInt64) -> (query: OpenQuery, outstanding: UInt32)? {
         guard let slot = slot(of: request), let query = slots[slot] else { return nil }
         slots[slot] = nil
@@ -91,14 +91,14 @@ struct QueryTable {
         return (query, groups[group])
     }
 
-    /// A group without members; it is freed with its last question.
+    /// Creates an empty group. The group is freed when its last query is removed.
     mutating func newGroup() -> Int {
         if let reused = freeGroups.popLast() { return reused }
         groups.append(0)
         return groups.count - 1
     }
 
-    /// What a range was asked and has not answered, in the order of the slots.
+    /// The IDs of the pending queries to a range, in slot order.
     func requests(to store: StoreKind, in bounds: KeyBounds) -> [UInt64] {
         slots.indices.filter { slot in
             guard let query = slots[slot], query.store == store else { return false }
@@ -106,7 +106,7 @@ struct QueryTable {
         }.map(request)
     }
 
-    /// The requests that are due, and the next moment to look.
+    /// Returns the requests that are due for a retry, and recomputes `retryAt`.
     mutating func takeDue(at now: Instant) -> [UInt64] {
         guard retryAt <= now else { return [] }
         var due: [UInt64] = []

@@ -1,12 +1,13 @@
 import Base
 
-/// Questions: to the range of a key, or to all that share keys with a span; asked again until
-/// they are answered or their time is over.
+/// Queries to the range that holds a key, or to all ranges that overlap an interval. A query is
+/// retried until it gets a response or times out.
 extension RangeClient {
-    /// Whether a question that nobody answered may be put again: half of the room is for new ones.
+    /// Whether a timed-out query may be submitted again. Half of the capacity is reserved for new
+    /// queries.
     package var mayAskAgain: Bool { queries.count < RangeLimits.openQueriesMax / 2 }
 
-    /// Asks the range of `key`. The answer comes with `token` in one completion.
+    /// Queries the range that holds `key`. The response arrives as one completion with `token`.
     package func query(
         _ store: StoreKind, key: RawSpan, token: UInt64, now: Instant,
         _ write: (inout ByteWriter) -> Void
@@ -28,8 +29,8 @@ extension RangeClient {
         key.withRawSpan { query(store, key: $0, token: token, now: now, write) }
     }
 
-    /// Asks every range that shares keys with `bounds`: one completion for each, the last one with
-    /// `outstanding` zero.
+    /// Queries every range that overlaps `bounds`. Each range produces one completion, and the last
+    /// one has `outstanding` zero.
     package func queryOverlapping(
         _ store: StoreKind, _ bounds: KeyBounds, token: UInt64, now: Instant,
         _ write: (inout ByteWriter) -> Void
@@ -88,7 +89,7 @@ extension RangeClient {
         assign(request, doubtingAt: now)
     }
 
-    /// Puts an open question on the route, or the routes, that its keys have now.
+    /// Queues a pending query on the route or routes that currently serve its keys.
     func assign(_ request: UInt64, doubtingAt now: Instant = .zero) {
         guard let query = queries.query(request) else { return }
         guard let group = query.group else {
@@ -116,9 +117,9 @@ extension RangeClient {
         }
     }
 
-    /// Asks once more what the ranges of an interval have not answered yet. An answer that is still
-    /// on its way does not count any more: a new leader has been told what this node knows, and
-    /// would not know of it.
+    /// Resends the pending queries to the ranges of an interval. Responses still in flight are
+    /// ignored: this node has sent its state to a new leader, which would not know about those
+    /// responses.
     package func repeatQueries(to store: StoreKind, in bounds: KeyBounds) {
         for request in queries.requests(to: store, in: bounds) {
             if let next = queries.renumber(request) { assign(next) }
@@ -129,7 +130,8 @@ extension RangeClient {
         queries.update(request) {
             $0.retryAt = min($0.retryAt, now + backoff($0.refusals, refused: true))
             $0.refusals += 1
-            // Whoever refuses is there: a long pause is for those who are silent.
+            // A rejection shows that the target is reachable. The long backoff is only for silent
+            // targets.
             $0.attempts = 0
         }
     }

@@ -1,8 +1,9 @@
 import Base
 
-/// Answers and refusals: what they end, and what they make the client send again.
+/// Handles responses and rejections: completes commands and queries, or schedules their retry.
 extension RangeClient {
-    /// Takes an answer or news. Kinds that are not for a client are not its business.
+    /// Handles a response or a range map update. Ignores message kinds that are not meant for a
+    /// client.
     package func receive(
         _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress, now: Instant,
         completions: CompletionList
@@ -60,7 +61,7 @@ extension RangeClient {
         }
     }
 
-    /// Hands out the results of a batch, copied once for all its commands.
+    /// Adds the results of a batch to `completions`, with one copy for all of its commands.
     private func complete(
         _ batch: CommandBatch, _ body: RawSpan, _ reader: inout ByteReader,
         _ completions: CompletionList
@@ -92,7 +93,7 @@ extension RangeClient {
         if !route.waiting.isEmpty { markDirty(route) }
     }
 
-    /// Stops the lane and tries again soon, from its oldest number.
+    /// Pauses the lane and schedules a retry soon, starting from its oldest number.
     func refused(_ route: ClientRoute, _ now: Instant) {
         route.isStopped = true
         retry(route, by: min(route.retryAt, now + backoff(route.refusals, refused: true)))
@@ -100,7 +101,7 @@ extension RangeClient {
         route.attempts = 0
     }
 
-    /// Ends everything: what was proposed may have been applied, the rest was not.
+    /// Fails all pending commands. Those in flight may have been applied; those waiting were not.
     private func fence(_ completions: CompletionList) {
         isFenced = true
         for store in routes {
@@ -127,13 +128,13 @@ extension RangeClient {
         let request = response.query.request
         guard response.query.epoch == epoch, queries.query(request) != nil else { return }
         let route = routeByRange[response.query.range]
-        // This node's own replica answers whoever leads, and whether or not that one lives.
+        // The local replica responds regardless of which node leads and whether that node is alive.
         let isOwnReplica = sender == homes[response.query.range]
         if !isOwnReplica || sender == route?.descriptor.leader { route?.heardAt = now }
         switch response.status {
         case .answered:
             if let route, !isOwnReplica, route.heardLeader(sender) {
-                // What is in flight may have gone to somebody who never answers.
+                // The batches in flight may have been sent to a node that will never respond.
                 route.mustResend = !route.inFlight.isEmpty
                 markDirty(route)
             }

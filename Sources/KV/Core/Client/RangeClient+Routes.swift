@@ -1,6 +1,6 @@
 import Base
 
-/// Routes: which range has a key, and what becomes of a lane when its range is cut.
+/// Routing: finds the range for a key, and replaces a lane when its range is split.
 extension RangeClient {
     func route(_ store: StoreKind, _ key: [UInt8]) -> ClientRoute? {
         key.withRawSpan { route(store, $0) }
@@ -16,8 +16,8 @@ extension RangeClient {
         return KeyOrder.compare(end, key) > 0 ? route : nil
     }
 
-    /// The range that commands for a key go to. The map may have a hole behind a split, while the
-    /// lane of the whole still serves.
+    /// The range that commands for a key are sent to. After a split the map may have a gap while
+    /// the lane of the unsplit range is still in use.
     package func range(_ store: StoreKind, at key: RawSpan) -> RangeID? {
         map.range(store, at: key) ?? route(store, key)?.descriptor.id
     }
@@ -46,7 +46,7 @@ extension RangeClient {
         routes[Int(store.rawValue)].filter { $0.descriptor.bounds.overlaps(bounds) }
     }
 
-    /// A host of this node tells of its ranges.
+    /// Records which worker of this node hosts each of the given dist ranges.
     func recordHomes(_ descriptors: [RangeDescriptor], on host: WorkerAddress) {
         guard host.node == address.node else { return }
         for descriptor in descriptors where descriptor.id.store == .dist {
@@ -54,13 +54,14 @@ extension RangeClient {
         }
     }
 
-    /// Takes newer descriptors and lets every route follow that may. False if none was newer.
+    /// Adopts newer descriptors and updates every route that can be updated safely. Returns false
+    /// if no descriptor was newer.
     @discardableResult
     package func learn(_ descriptors: [RangeDescriptor]) -> Bool {
         guard map.insert(descriptors) else { return false }
         for store in Set(descriptors.map(\.id.store)) {
             for descriptor in map[store] where overlapping(store, descriptor.bounds).isEmpty {
-                // Nothing was ever proposed to this part: its lane starts at 1.
+                // Nothing has been proposed to this part of the key space, so its lane starts at 1.
                 replace([], with: [ClientRoute(descriptor: descriptor, nextNumber: 1)], in: store)
             }
             for route in routes[Int(store.rawValue)] { follow(route) }
@@ -71,7 +72,8 @@ extension RangeClient {
     func follow(_ route: ClientRoute) {
         let store = route.descriptor.id.store
         if let known = map.descriptor(route.descriptor.id).flatMap(route.update(in:)) {
-            // A leader that was guessed before it led has refused, or dropped, what it was sent.
+            // If the leader was guessed before it was elected, it rejected or dropped what it was
+            // sent.
             let isNew =
                 known.leader != route.descriptor.leader
                 || known.leaderTerm != route.descriptor.leaderTerm
@@ -89,8 +91,8 @@ extension RangeClient {
         replace([route], with: heirs, in: store)
     }
 
-    /// What was put to the old leader may never be answered: it comes before what waits. Where the
-    /// range was cut since, the other parts are asked as well.
+    /// Requeues the queries sent to the old leader, which may never respond, ahead of the queries
+    /// not sent yet. If the range has been split since, the other parts are queried too.
     private func repeatUnanswered(_ route: ClientRoute) {
         let waiting = route.queries
         route.queries = []

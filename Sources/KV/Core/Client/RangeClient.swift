@@ -1,10 +1,10 @@
 import Base
 
-/// Why something was not taken. Nothing has happened, and nothing will.
+/// Why a command or query was rejected. A rejected request has had no effect and never will.
 package enum ProposalRefusal: UInt8, Sendable, CaseIterable {
-    /// As much as may wait for this range is waiting already.
+    /// The queue of requests waiting for this range is full.
     case tooManyWaiting
-    /// The command, or its key, is larger than a command may be.
+    /// The command or its key exceeds the size limit.
     case tooLarge
     /// No range is known that holds the key.
     case noRange
@@ -12,48 +12,52 @@ package enum ProposalRefusal: UInt8, Sendable, CaseIterable {
     case fenced
 }
 
-/// A worker's way to the ranges: proposes commands in lanes and asks questions, until each has
-/// ended or its time is over.
+/// A worker's client for the ranges. It proposes commands in lanes and sends queries, and retries
+/// each until it completes or times out.
 ///
-/// Decides what travels in which batch under which number, when it is sent again and how it is cut
-/// when a range is. Owned by one worker for its whole life; pure: time comes as an argument, frames
-/// leave by the outbox, ends are handed out in a `CompletionList`. In a turn: `receive` and `tick`
-/// in any order, `propose` and `query`, then `flush` once, last.
+/// The client decides how commands are batched and numbered, when a batch is resent, and how it is
+/// divided when its range is split. It is owned by one worker for that worker's lifetime. It does
+/// no I/O: time is an argument, frames go to the send buffer, and results go to a `CompletionList`.
+/// In each turn, call `receive` and `tick` in any order, then `propose` and `query`, and finally
+/// `flush` once.
 ///
-/// Bounded by `waitingCommandsMax` and `waitingBytesMax` per range, the lane's window, and
-/// `openQueriesMax`. Commands to one range are applied in the order of `propose`, exactly once
-/// if they end as `done`, not at all if as `unavailable`, and at most once if as `unknown`.
-/// Questions leave in the order of asking, behind what was proposed before; repeated ones may be
-/// answered later than younger ones.
+/// Bounded by `waitingCommandsMax` and `waitingBytesMax` per range, by the lane's window, and by
+/// `openQueriesMax`. Commands to one range are applied in the order of `propose`: exactly once if
+/// they complete as `done`, never if as `unavailable`, and at most once if as `unknown`. Queries
+/// are sent in submission order, after the commands proposed before them. A retried query may
+/// complete later than a newer one.
 package final class RangeClient {
     package let address: WorkerAddress
-    /// The life of this node that the lanes belong to.
+    /// The node epoch that the lanes belong to.
     package let epoch: LivenessEpoch
-    /// What is known of the ranges. Routes may lag behind it; see `ClientRoute`.
+    /// The known range descriptors. Routes may lag behind the map; see `ClientRoute`.
     package internal(set) var map = RangeMap()
     /// The node's epoch was fenced: nothing is proposed any more.
     package internal(set) var isFenced = false
-    /// By raw value of the store, in key order.
+    /// Indexed by the store's raw value. Each list is in key order.
     var routes: [[ClientRoute]]
     var routeByRange: [RangeID: ClientRoute] = [:]
-    /// Where this node has its own replicas of `dist`, which answer questions whoever leads.
+    /// The home workers of this node's `dist` replicas, which serve queries whether or not they
+    /// lead.
     var homes: [RangeID: WorkerAddress] = [:]
-    /// This node lacks some of them: those questions go to the leaders like any other.
+    /// Set if this node lacks a replica of some dist range. Route queries then go to the leaders
+    /// like any other query.
     package var asksLeadersForRoutes = false
     private var dirty: [ClientRoute] = []
-    /// No route has a deadline before this; corrected when it is reached.
+    /// No route has a deadline before this time. It is recomputed when reached.
     private var wakeAt = Instant.distantFuture
     var queries = QueryTable()
-    /// Messages sent so far that must keep their order.
+    /// The number of ordered messages sent so far.
     private var ordered: UInt64 = 0
-    /// Batches to use again.
+    /// Empty batches kept for reuse.
     private var pool: [CommandBatch] = []
     private var random: SeededRandom
-    /// Frames that could not be understood.
+    /// The number of frames that could not be parsed.
     package internal(set) var damagedFrames: UInt64 = 0
 
-    /// Of the `inbox` store's commands alone. It owns this client and lives longer: with a weak
-    /// reference to it, each count of its references would cost three times as much.
+    /// Used only for commands of the `inbox` store. The object owns this client and outlives it.
+    /// The reference is not weak because that would make each of its retains and releases three
+    /// times as expensive.
     package unowned(unsafe) var splitter: (any CommandSplitter)?
 
     package init(address: WorkerAddress, epoch: LivenessEpoch, map: RangeMap, seed: UInt64) {
@@ -72,10 +76,10 @@ package final class RangeClient {
 
     // MARK: Commands
 
-    /// Takes a command for the range of `key`; its end comes with `token`.
+    /// Queues a command for the range that holds `key`. Its completion carries `token`.
     ///
-    /// `write` must only append. Returns nil if the command was taken. A caller that sets
-    /// `mayExceedLimits` bounds its commands itself, by `hasRoom`.
+    /// `write` must only append. Returns nil if the command was accepted. A caller that sets
+    /// `mayExceedLimits` must bound its commands itself, using `hasRoom`.
     package func propose(
         _ store: StoreKind, key: RawSpan, token: UInt64, now: Instant,
         mayExceedLimits: Bool = false,
@@ -109,8 +113,8 @@ package final class RangeClient {
         return nil
     }
 
-    /// Whether many commands more would be taken for the range of `key`: half of what may wait for
-    /// it is free.
+    /// Whether the range that holds `key` can accept many more commands: at least half of its
+    /// waiting queue is free.
     package func hasRoom(_ store: StoreKind, key: [UInt8]) -> Bool {
         key.withRawSpan { hasRoom(store, key: $0) }
     }
@@ -138,18 +142,19 @@ package final class RangeClient {
     }
 
     func recycle(_ batch: CommandBatch) {
-        // A batch that has grown large gives its memory back.
+        // A batch that has grown large is not pooled, so that its memory is freed.
         if pool.count < 64, batch.bytes.count <= RangeLimits.batchBytesMax { pool.append(batch) }
     }
 
-    /// Where a message to the range of `key` would go; nil if no leader is known.
+    /// The destination of a message to the range that holds `key`, or nil if no leader is known.
     package func leader(_ store: StoreKind, key: RawSpan) -> WorkerAddress? {
         route(store, key)?.descriptor.leader
     }
 
-    /// Sends a message to the machine that leads the range of `key`, at once and unconfirmed: it
-    /// may be lost. False if no leader is known. `known` is the home of a leader that has just
-    /// spoken: of a range that has long been quiet nothing may be known here.
+    /// Sends a message to the leader's machine of the range that holds `key`. The message is sent
+    /// immediately and is not acknowledged, so it may be lost. Returns false if no leader is known.
+    /// Pass `known` if the leader's home worker has just sent something: this client may know
+    /// nothing about a range that has been idle for long.
     package func send(
         _ kind: MessageKind, _ store: StoreKind, key: RawSpan, to known: WorkerAddress? = nil,
         sendBuffer: SendBuffer,
@@ -174,7 +179,7 @@ package final class RangeClient {
 
     // MARK: Turn
 
-    /// Sends what this turn has collected and what must be sent again.
+    /// Sends the requests collected in this turn and those due for a resend.
     package func flush(_ sendBuffer: SendBuffer, now: Instant) {
         guard !dirty.isEmpty else { return }
         let work = dirty
@@ -228,8 +233,8 @@ package final class RangeClient {
         if isFirst { awaitResponse(of: route, attempts: 0, now) }
     }
 
-    /// What is in flight is sent again if nothing is heard of it. Much takes its time: repeats of a
-    /// large command would only hold it up.
+    /// Schedules a resend of the batches in flight in case no response arrives. The timeout grows
+    /// with their size, because resending a large command would only delay it.
     func awaitResponse(of route: ClientRoute, attempts: Int, _ now: Instant) {
         let byteCount = route.inFlight.reduce(0) { $0 + $1.bytes.count }
         let travel = Duration.milliseconds(Int64(byteCount / RangeLimits.bytesPerMillisecond))
@@ -247,15 +252,15 @@ package final class RangeClient {
         dirty.append(route)
     }
 
-    /// Ranges that have not answered everything that they were sent.
+    /// The ranges that have commands waiting or in flight.
     package var debtors: [RangeID] {
         routes.joined().filter { !$0.inFlight.isEmpty || !$0.waiting.isEmpty }.map(\.descriptor.id)
     }
 
-    /// When `tick` is wanted; may be too early, never too late.
+    /// When `tick` should next be called. May be too early, but is never too late.
     package var nextDeadline: Instant { min(queries.retryAt, wakeAt) }
 
-    /// Repeats what was not answered and ends what has taken too long.
+    /// Retries requests without a response and fails those that have timed out.
     package func tick(now: Instant, completions: CompletionList) {
         if wakeAt <= now {
             wakeAt = .distantFuture
@@ -296,7 +301,8 @@ package final class RangeClient {
         wakeAt = min(wakeAt, moment)
     }
 
-    /// Doubles with every refusal, or with every round of silence; a quarter of jitter either way.
+    /// Exponential backoff with 25 % jitter in either direction. It doubles with every rejection,
+    /// or with every round of attempts without a response.
     func backoff(_ attempts: Int, refused: Bool) -> Duration {
         let first = refused ? RangeLimits.refusedRetryAfter : RangeLimits.retryAfter
         let longest = refused ? RangeLimits.refusedRetryAfterMax : RangeLimits.retryAfterMax

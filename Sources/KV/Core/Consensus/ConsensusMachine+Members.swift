@@ -1,17 +1,18 @@
 import Base
 import Raft
 
-/// Who belongs to a group: changes that its leader's home wishes for, and replicas that are no
-/// more.
+/// Group membership: configuration changes requested by the leader's home worker, and removed
+/// replicas.
 extension ConsensusMachine {
     func receive(_ reconfiguration: ReconfigureRequest) {
         guard let group = groups[reconfiguration.range], group.node.role == .leader else { return }
         group.reconfiguration = reconfiguration
-        // Its clock must run until it is done.
+        // Keep the group ticking until the change is complete.
         group.node.wake()
     }
 
-    /// Makes the next change towards what is wished, if the last one is in force.
+    /// Proposes the next step towards the requested membership, once the previous change has been
+    /// applied.
     func changeMembers(of group: RangeGroup) {
         guard group.node.role == .leader else {
             group.reconfiguration = nil
@@ -31,15 +32,16 @@ extension ConsensusMachine {
             if case .appended = group.node.propose(change) { metrics.changesProposed += 1 }
         case .handOver(let transferee): group.node.transferLeader(to: transferee)
         case .favour(let transferee):
-            // If it does not take over, this leader goes on, and nothing waits for it again.
+            // Try only once. If the transfer fails, this replica stays leader and does not block on
+            // it again.
             group.reconfiguration = nil
             group.node.transferLeader(to: transferee)
         }
         markDirty(group)
     }
 
-    /// Whether the log reaches a replica that keeps up with it. What the leader sent it last does
-    /// not say so alone: that stays as it is when its node dies.
+    /// Whether a replica is reachable and keeping up with the log. The leader's progress state
+    /// alone is not enough, because it does not change when the replica's node dies.
     private func isReached(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
         guard replica.state == .replicate, !replica.isPaused,
             let node = group.members.node(of: replica.id)
@@ -47,43 +49,50 @@ extension ConsensusMachine {
         return peers.mayLead(node, electionTicks: options.electionTicks)
     }
 
-    // MARK: Nodes that should not lead
+    // MARK: Shedding leadership
 
-    /// A disk that is slow is heard again and again; one that is silent for so long hangs.
+    /// A slow disk still completes writes regularly. A disk that completes none for this many ticks
+    /// is considered hung.
     private var diskSilenceMax: Int { 2 * options.electionTicks }
 
-    /// A new leader here waits for the word of a living node, which does not come: others may reach
-    /// that one. Where nobody does, each has tried before the first one tries again.
+    /// Records that a new leader on this node timed out waiting for a live node to respond. This
+    /// node then sheds leadership for `absenceMax`, because other nodes may be able to reach that
+    /// node. If none can, each of them gets a turn before this one leads again.
     func recordPeerUnreachable() { if !isApart(for: 0) { unreachableSince = peers.ticks } }
 
-    /// Whether that was found so many ticks ago, and not too long ago to count.
+    /// Whether a peer was found unreachable at least `ticks` ticks ago, but less than `absenceMax`
+    /// ago.
     private func isApart(for ticks: Int) -> Bool {
         guard let unreachableSince else { return false }
         let end = Int(RangeLimits.absenceMax.nanoseconds / options.tick.nanoseconds)
         return (ticks..<end).contains(peers.ticks - unreachableSince)
     }
 
-    /// Others should lead: the node ends, does not reach another one, or its disk hangs. What is
-    /// led here is applied only once it is on that disk, though others may long have it on theirs.
+    /// Whether other nodes should lead instead: this node is shutting down, cannot reach a peer, or
+    /// has a hung disk. A leader applies an entry only once it is on its own disk, even if the
+    /// followers stored it long ago.
     var shouldShedLeadership: Bool { isEnding || diskSilence >= diskSilenceMax || isApart(for: 0) }
 
-    /// Nodes that became unfit at the same time have said so by then: none of them hands over to
+    /// Whether to transfer leadership now. Except on shutdown this waits two heartbeats, so that
+    /// nodes that became ineligible at the same time learn of each other and do not transfer to one
     /// another.
     var mustHandOver: Bool {
         let pause = 2 * options.heartbeatTicks
         return isEnding || diskSilence >= diskSilenceMax + pause || isApart(for: pause)
     }
 
-    /// The node ends in good order: others lead from now on what it leads. Their ranges would stand
-    /// still for an election timeout and more if they had to notice that it is gone.
+    /// Starts a graceful shutdown by transferring all leadership to other nodes. Otherwise the
+    /// ranges would stall for more than an election timeout until the others noticed that this node
+    /// is gone.
     package func beginShutdown() {
         isEnding = true
-        // First: nobody hands anything back.
+        // Announce the shutdown first, so that no node transfers leadership back.
         sendNodeHeartbeat()
         handOver()
     }
 
-    /// Gives away what is still led here; with each tick again, since an heir may not take over.
+    /// Transfers leadership of every range that this node still leads. Repeated on each tick,
+    /// because a transfer may fail.
     func handOver() {
         for group in groups.values.sorted(by: { $0.range < $1.range })
         where group.node.role == .leader {
@@ -91,11 +100,12 @@ extension ConsensusMachine {
                 $0.id != group.node.id && !$0.isLearner && isReached($0, group)
             }
             guard !reached.isEmpty else { continue }
-            // Nothing is taken before the heir has the whole log.
+            // Prefer a follower that is up to date: no proposals are accepted until the target has
+            // the whole log.
             let committed = group.node.committedIndex
             let current = reached.filter { $0.match >= committed }
             let heirs = current.isEmpty ? reached : current
-            // Ranges go to different nodes, and after an election timeout to the next one.
+            // Spread the ranges over the nodes, and try the next node after each election timeout.
             let turn = group.range.number &+ UInt64(peers.ticks / options.electionTicks)
             group.reconfiguration = nil
             group.node.transferLeader(to: heirs[Int(turn % UInt64(heirs.count))].id)
@@ -103,14 +113,15 @@ extension ConsensusMachine {
         }
     }
 
-    // MARK: Replicas that are no more
+    // MARK: Removed replicas
 
-    /// Election timeouts without a word from others until a replica asks whether it still counts;
-    /// and while its group stands still, when silence is the rule.
+    /// Election timeouts without contact after which a replica checks whether it is still a member.
+    /// The second value applies while the group is quiescent, when silence is normal.
     private static let queryTimeouts = 4
     private static let quietQueryTimeouts = 64
 
-    /// A replica hears of no leader: it may have been removed while nobody could tell it.
+    /// Checks the membership of a replica that has not heard from a leader. It may have been
+    /// removed while it was unreachable.
     func askWhetherMember(_ group: RangeGroup) {
         let timeouts =
             group.node.isQuiescent ? Self.quietQueryTimeouts : Self.queryTimeouts
@@ -120,8 +131,8 @@ extension ConsensusMachine {
         ask(group)
     }
 
-    /// Asks every node that is known here, since the range may have left all members that this
-    /// replica knows of; and one that may know more.
+    /// Sends the membership query to every known node, since the range may have moved off all the
+    /// members that this replica knows. `other` is an additional node that may know more.
     func ask(_ group: RangeGroup, besides other: NodeID? = nil) {
         let others = Set(
             group.members.nodes.map(\.node) + peers.nodes + [other].compactMap { $0 })
@@ -133,8 +144,9 @@ extension ConsensusMachine {
         }
     }
 
-    /// Only members answer. Those who were removed together must not send each other away: one that
-    /// stays may not have heard that the change is committed, and need their votes until it has.
+    /// Responds to a membership query, but only if the local replica is itself a member. Replicas
+    /// that were removed together must not dismiss each other: a remaining member may not know yet
+    /// that the change is committed, and needs their votes until it does.
     func respond(_ query: ReplicaName, to sender: WorkerAddress) {
         guard let group = groups[query.range],
             group.members.node(of: group.node.id) != nil,
@@ -147,7 +159,7 @@ extension ConsensusMachine {
     func sendReplicaRemoved(_ range: RangeID, _ replica: ReplicaID, to sender: WorkerAddress) {
         let known = groups[range].map(FormerReplica.init) ?? former[range]
         var (last, history) = (known?.lastIndex ?? 0, known?.history ?? TermHistory())
-        // An earlier life may have known more than what is left of it.
+        // An earlier epoch of this node may have applied more than the remaining state shows.
         if let end = ends[range], end.index > last {
             (last, history) = (end.index, TermHistory(from: end))
         }
@@ -159,16 +171,17 @@ extension ConsensusMachine {
         }
     }
 
-    /// Somebody who does not know yet that this replica has been removed wants its vote. It must
-    /// not depend on that: the log here may be longer, by entries that nobody will ever commit.
-    /// What it needs to know is that the change is in force.
+    /// Handles a vote request from a replica that does not know yet that the local replica has been
+    /// removed. The candidate must not depend on this vote, because the local log may be longer,
+    /// with entries that will never be committed. It is told instead that the removal is committed.
     func sayFarewell(of group: RangeGroup, to sender: WorkerAddress) {
         let own = group.node.id
         guard own <= group.members.lastReplica, group.members.node(of: own) == nil else { return }
         sendReplicaRemoved(group.range, own, to: sender)
     }
 
-    /// A replica is no more: the one here, or one that this replica counts on.
+    /// Handles the notice that a replica is gone: either the local replica or another member of its
+    /// group.
     func receiveGone(_ gone: ReplicaName) {
         guard let group = groups[gone.range] else { return }
         if group.node.id == gone.replica, gone.lastIndex < group.forcedIndex { return }
@@ -178,7 +191,7 @@ extension ConsensusMachine {
             return
         }
         group.lost.insert(gone.replica)
-        // Its node is to have a new one.
+        // Start a reconfiguration, so that the lost replica's node gets a new one.
         if group.reconfiguration == nil {
             group.reconfiguration = ReconfigureRequest(
                 range: gone.range, voters: group.members.voters, learners: group.members.learners)
@@ -186,14 +199,14 @@ extension ConsensusMachine {
         group.node.wake()
     }
 
-    /// Ends the replica that is here, for good.
+    /// Permanently removes the local replica.
     ///
     /// ```
-    ///  replicaRemoved --> home: applies nothing more; what was cut off it is on disk
-    ///  the log forgets the range, not its id <-- replicaStopped
-    ///  replicaForgotten --> home: removes the state
+    ///   replicaRemoved --> home: stops applying; ranges split off the replica are on disk
+    ///   the log drops the range but keeps the replica ID <-- replicaStopped
+    ///   replicaForgotten --> home: deletes the state
     /// ```
-    /// A start in between finds a state whose replica has ended, and goes through it once more.
+    /// A restart in between finds the state of a removed replica and repeats the sequence.
     func retire(_ group: RangeGroup) {
         close(group)
         if let position = traffic.receivingIndex(group.range),
@@ -215,7 +228,8 @@ extension ConsensusMachine {
         }
     }
 
-    /// The home has stopped a replica: nothing else depends on its log.
+    /// Drops a range from the log after its home worker has stopped the replica. Nothing else
+    /// depends on that log any more.
     func forget(_ range: RangeID) {
         let batch = batch(for: range)
         batch.remove(
@@ -223,7 +237,8 @@ extension ConsensusMachine {
         forgetting.append((batch.token, range))
     }
 
-    /// A batch is on disk: the homes may remove the state of what it forgets.
+    /// Called when a batch is on disk. Tells the home workers to delete the state of the ranges
+    /// that the batch removed.
     func completeRetiring(_ token: UInt64) {
         for forgotten in forgetting where forgotten.token == token {
             retiring.remove(forgotten.range)
@@ -234,18 +249,19 @@ extension ConsensusMachine {
     }
 }
 
-/// What this node still says of a range whose replica here has ended in this life.
+/// What this node remembers about a range whose local replica was removed in the current epoch.
 ///
-/// Members that stay may have missed that the change is committed, and could not elect a leader
-/// without that word: so the log keeps the end of it for later lives.
+/// The remaining members may not have learned that the removal is committed, and could not elect a
+/// leader without that information. The log therefore keeps the last applied position across
+/// restarts.
 struct FormerReplica {
-    /// There its remains are cleared away.
+    /// The worker that deletes the replica's remaining state.
     let home: WorkerAddress
-    /// Up to here entries were applied, with the terms that the history names.
+    /// The last applied index. `history` gives the terms of the applied entries.
     let lastIndex: UInt64
     let history: TermHistory
 
-    /// Zero if its term is not known.
+    /// The last applied entry, or zero if its term is unknown.
     var lastApplied: LogPosition {
         history.term(at: lastIndex).map { LogPosition(index: lastIndex, term: $0) } ?? .zero
     }

@@ -1,12 +1,12 @@
 import Base
 import Raft
 
-/// What the replicas of a group tell each other, from node to node.
+/// Raft messages between the replicas of a group on different nodes.
 ///
 /// ```
-///  store u8 | range number u64 | message to the end (Docs/FORMATS.md, Raft messages)
+///   store u8 | range number u64 | message to the end (Docs/FORMATS.md, Raft messages)
 /// ```
-/// Every node's cluster loop is reached under `WorkerIndex.consensus`.
+/// Every node's cluster loop has the address `WorkerIndex.consensus`.
 extension ConsensusMachine {
     func send(_ message: RaftMessage, of group: RangeGroup) {
         guard let node = group.node(of: message.to) else { return }
@@ -20,21 +20,23 @@ extension ConsensusMachine {
         }
     }
 
-    /// Bytes from another node: what is wrong with them is refused, counted, and changes nothing.
+    /// Handles a Raft message from another node. An invalid message is counted and has no other
+    /// effect.
     func receiveMessage(
         _ body: RawSpan, _ reader: inout ByteReader, from sender: WorkerAddress
     ) throws(ByteShortage) {
         let range = try reader.readRangeID(body)
         do throws(RaftDecodeError) {
             let message = try RaftMessage(decoding: body.extracting(reader.offset..<reader.end))
-            // Snapshots travel in pieces, and are no message of the group.
+            // Snapshots are transferred in parts, never as a Raft message.
             if message.kind == .snapshot { return recordDamage() }
             guard let group = groups[range] else {
                 return receiveAsUninitialized(message, of: range, from: sender)
             }
             guard isOpen(to: message.to, of: range, for: sender) else { return }
             group.meet(message.from, on: sender.node)
-            // Others that were removed with this one would answer each other for ever.
+            // Count only a leader's messages. Replicas removed together would keep each other
+            // active forever.
             if message.kind == .append || message.kind == .heartbeat {
                 group.heardAt = peers.ticks
             }
@@ -57,16 +59,17 @@ extension ConsensusMachine {
         }
     }
 
-    /// Election timeouts for which a leader goes on counting on lost entries until the replica is
-    /// given up. One that no majority answers has stepped down after two.
+    /// Election timeouts for which a leader may keep relying on lost entries before the replica is
+    /// removed. A leader without a quorum steps down after two.
     private static let lossTimeouts = 3
 
-    /// A leader never says that more is committed than this replica has acknowledged. If its log
-    /// ends before that, the disk has lost entries, as one may that is not synced, and its node is
-    /// to have a new replica.
+    /// Detects lost log entries. A leader never sends a commit index above what this replica has
+    /// acknowledged. If the local log ends before that index, the disk has lost entries, which can
+    /// happen without fsync, and this node needs a new replica.
     ///
-    /// Not at once: where most have lost some, nobody could give them new replicas. Such a leader
-    /// hears from too few and steps down, and the next one asks each what it has.
+    /// The replica is not removed immediately: if a majority has lost entries, no leader could
+    /// create new replicas. In that case the leader loses its quorum and steps down, and the next
+    /// leader probes each log.
     private func recordLoss(_ group: RangeGroup, _ refused: RaftMessage) {
         guard refused.kind == .heartbeat, refused.commit > group.node.lastEntry.index else {
             return
@@ -77,13 +80,15 @@ extension ConsensusMachine {
         if let known = group.loss, known.term == loss.term { loss.since = known.since }
         group.loss = loss
         guard loss.heardAt - loss.since >= Self.lossTimeouts * options.electionTicks else { return }
-        // What is known to be committed goes to the home first: it may cut the range.
+        // First send the entries known to be committed to the home worker: one of them may split
+        // the range.
         settle(group)
         retire(group)
     }
 
-    /// A leader replaces what was applied here: those who elected it had lost that, as disks may
-    /// that are not synced. It would never be replaced here, so the node is to have a new replica.
+    /// Whether a leader is overwriting an entry that was already applied here. This happens when
+    /// the voters that elected it had lost the entry, which is possible without fsync. Applied
+    /// state cannot be rolled back, so this node needs a new replica.
     private func isOverruled(by message: RaftMessage, _ group: RangeGroup) -> Bool {
         let applied = group.node.appliedIndex
         guard message.kind == .append, message.index < applied, message.term >= group.node.term
@@ -96,8 +101,10 @@ extension ConsensusMachine {
         }
     }
 
-    /// Appends of a leader that counts on lost entries: a refusal would be a sign of life. And
-    /// candidates that lack those entries, too, as long as somebody who has them may stand.
+    /// Whether to ignore a message after losing entries. Appends from the leader that relies on
+    /// those entries are ignored, because a rejection would count towards its quorum check.
+    /// Candidates that also lack the entries are ignored for as long as a replica that has them
+    /// might campaign.
     private func staysUnanswered(_ message: RaftMessage, _ group: RangeGroup) -> Bool {
         guard let loss = group.loss else { return false }
         if message.kind == .append { return message.term == loss.term }
@@ -107,13 +114,13 @@ extension ConsensusMachine {
     }
 }
 
-/// Entries that a leader counts on, and that the disk here has lost.
+/// Entries that a leader relies on, but that the local disk has lost.
 struct LostEntries {
-    /// Of the leader.
+    /// The leader's term.
     let term: UInt64
-    /// Index of the last of them.
+    /// The index of the last lost entry.
     let last: UInt64
-    /// Ticks of the leader's first word of them and of its last.
+    /// The ticks at which the leader first and last referred to the lost entries.
     var since: Int
     let heardAt: Int
 }

@@ -1,9 +1,10 @@
 import Base
 import Raft
 
-/// How a replica's log begins in this life: behind the state that its home has.
+/// Opens a replica's log in the current epoch, continuing from the state that its home worker has.
 extension ConsensusMachine {
-    /// The home has the range's state up to an entry: the log goes on from there.
+    /// Opens the Raft group of a range whose state the home worker has up to a given entry. The log
+    /// continues from that entry.
     func open(_ opened: OpenedReplica, home: WorkerAddress) {
         let covered = opened.covered
         let range = covered.range
@@ -17,9 +18,10 @@ extension ConsensusMachine {
         var promised = HardState()
         if let group = groups[range] {
             if group.node.id == own, group.contains(covered) {
-                // The log had caught up with the snapshot: nothing is to be forgotten.
+                // The log had already caught up with the snapshot, so keep it.
                 cover(covered)
-                // The home's replica is a new one, and knows of no leader.
+                // The home worker has a new replica object that knows no leader, so report
+                // leadership again.
                 group.told = nil
                 settle(group)
                 return endReceiving(covered)
@@ -38,7 +40,7 @@ extension ConsensusMachine {
         groups[range] = group
         logByteCount += log.byteCount
         peers.add(opened.members, besides: address.node)
-        // Nobody has to be waited for: alone, or first among those who begin together.
+        // Campaign immediately if this is the only member, or the first voter of a new group.
         let isFirst = opened.members.configuration.voters.incoming.ids.first == own
         let isNew = covered.index <= AppliedState.firstIndex && log.lastIndex == covered.index
         if group.isAlone || (isFirst && isNew && traffic.receivingIndex(range) == nil) {
@@ -48,22 +50,24 @@ extension ConsensusMachine {
         endReceiving(covered)
     }
 
-    /// Whether the replica here may have forgotten a vote or an entry that others count on: it must
-    /// not take part any more under its name. Behind a damaged log that goes for whatever the log
-    /// does not name, too, until the next start: nobody knows what it has lost.
+    /// Whether the local replica may have lost a vote or an entry that other members rely on. If
+    /// so, it must not participate under its ID again. If the log is corrupt, this also applies
+    /// until the next restart to every range that the log does not mention, because it is unknown
+    /// what was lost.
     private func isForgetful(_ range: RangeID) -> Bool {
         if groups[range] != nil || tombstoned.contains(range) { return false }
         return recovered[range]?.isDamaged ?? isLogDamaged
     }
 
-    /// A home has opened a replica that is no more: removed from its group before its remains were
-    /// cleared away, or while a snapshot came for it; or no longer to be trusted.
+    /// Removes a replica that a home worker has opened but that must not run. Either it was removed
+    /// from its group, before its state was deleted or while a snapshot for it was in transit, or
+    /// its state cannot be trusted.
     private func discard(_ opened: OpenedReplica, _ replica: ReplicaID?, _ home: WorkerAddress) {
         let range = opened.covered.range
         let found = recovered.removeValue(forKey: range)
         let known = FormerReplica(
             home: home, lastIndex: opened.covered.index, history: opened.history)
-        // The one that the snapshot was for has not heard of its removal.
+        // The replica that the snapshot was sent to may still be open, unaware of its removal.
         let group = groups[range]
         if let group { close(group) }
         let old = group?.node.id.rawValue ?? found?.vote.replica ?? 0
@@ -71,9 +75,9 @@ extension ConsensusMachine {
         endReceiving(range, .refused)
     }
 
-    /// A range that is new here may have been cut off another: its log must not outlive the
-    /// knowledge that the cut was committed. Only a replay of it brings the range back before its
-    /// first checkpoint.
+    /// Persists the commit indexes of the groups on a home worker. A new range may have been split
+    /// off one of them, and its log must not survive a crash without the record that the split was
+    /// committed. Until its first checkpoint, only replaying the split can recreate the range.
     private func recordCommits(of home: WorkerAddress) {
         for group in groups.values.sorted(by: { $0.range < $1.range })
         where group.home == home && group.node.appliedIndex > group.stored.commit {
@@ -106,21 +110,22 @@ extension ConsensusMachine {
         return node
     }
 
-    /// What is still under way for the group has no effect any more.
+    /// Closes a group. Its pending writes have no further effect.
     func close(_ group: RangeGroup) {
         group.isClosed = true
         groups[group.range] = nil
         logByteCount -= group.log.byteCount
     }
 
-    /// `promised`: by this replica in this life, before a snapshot took the place of its state.
+    /// `promised` is the term and vote of this replica in the current epoch, from before a snapshot
+    /// replaced its state.
     private func openLog(
         _ covered: CoveredEntries, _ configuration: GroupConfiguration, of own: ReplicaID,
         _ promised: HardState
     ) -> MemoryLog {
         var found = recovered.removeValue(forKey: covered.range)
         if let old = found, old.vote.replica != own.rawValue {
-            // Of a replica that was here before.
+            // The record belongs to an earlier replica of this range.
             batch(for: covered.range).remove(covered.range, replica: old.vote.replica)
             found = nil
         }
@@ -128,7 +133,8 @@ extension ConsensusMachine {
             found?.compacted.index ?? 0 <= covered.index,
             "\(covered.range): the log starts after \(found?.compacted.index ?? 0), but the state "
                 + "ends at \(covered.index)")
-        // A snapshot may have taken the state where the log had not been, or had other entries.
+        // A snapshot may have moved the state past the end of the log, or to a position where the
+        // log has different entries.
         guard let found, found.reaches(covered) else {
             let vote = found?.vote
             return beginLog(
@@ -144,7 +150,8 @@ extension ConsensusMachine {
                 commit: min(max(found.vote.commit, covered.index), last)),
             configuration: configuration,
             base: EntryID(term: found.compacted.term, index: found.compacted.index))
-        // From the beginning: another member may not have what the state contains here.
+        // Load all retained entries: another member may lack entries that the local state already
+        // covers.
         log.append(
             found.entries.enumerated().map { position, entry in
                 RaftEntry(
@@ -154,8 +161,8 @@ extension ConsensusMachine {
         return log
     }
 
-    /// A log that goes on behind the state: nothing has been written yet, the state came as a
-    /// snapshot, or a power cut took the end of a log that is not synced.
+    /// Starts an empty log after the state. Used when nothing has been written yet, when the state
+    /// came from a snapshot, or when a power failure lost the end of a log that was not fsynced.
     private func beginLog(
         _ covered: CoveredEntries, _ configuration: GroupConfiguration, of own: ReplicaID,
         _ state: HardState

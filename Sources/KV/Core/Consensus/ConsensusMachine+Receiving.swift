@@ -1,7 +1,7 @@
 import Base
 import Raft
 
-/// The follower's side of a snapshot: see `SnapshotTraffic`.
+/// The follower's side of a snapshot transfer: see `SnapshotTraffic`.
 extension ConsensusMachine {
     func receivePart(_ message: SnapshotPartMessage, from sender: WorkerAddress) {
         let part = message.part
@@ -13,7 +13,8 @@ extension ConsensusMachine {
                 if known.step == .asks, part.offset == known.offset { write(part, address) }
                 return
             }
-            // Another leader's; the one under way goes on as long as it does.
+            // This part is from another leader's transfer. Keep the current transfer while it makes
+            // progress.
             guard known.step == .asks, known.silentTicks >= retryTicks else { return }
             traffic.receiving.remove(at: address)
         }
@@ -27,13 +28,14 @@ extension ConsensusMachine {
         write(part, traffic.receiving.count - 1)
     }
 
-    /// Whether the replica that a snapshot is for is here or may be, and lacks it.
+    /// Whether the snapshot's target replica exists or may be created here, and is behind the
+    /// snapshot.
     private func isWanted(_ message: SnapshotPartMessage, from sender: WorkerAddress) -> Bool {
         guard snapshotPort != nil, isOpen(to: message.replica, of: message.range, for: sender)
         else {
             return false
         }
-        // What was here before must have been opened, or given up.
+        // An earlier local replica must first be opened or tombstoned.
         guard let group = groups[message.range] else {
             return isUntouched(message.replica, of: message.range)
         }
@@ -48,7 +50,7 @@ extension ConsensusMachine {
         snapshotPort?.take(part, of: receiving.range, number: receiving.number)
     }
 
-    /// A piece has been written, or refused. `end`: where the next one begins.
+    /// Called when a part has been written or rejected. `end` is the offset of the next part.
     package func completeTake(
         _ range: RangeID, number: UInt64, end: UInt64, _ verdict: SnapshotIntake.Verdict
     ) {
@@ -76,28 +78,31 @@ extension ConsensusMachine {
             metrics.snapshotsRefused += 1
             endReceiving(range, .refused)
         case .postponed:
-            // The sender is not told, or it would begin anew at once: it gives up after a while.
+            // Do not notify the sender, which would restart immediately. It times out after a
+            // while.
             metrics.snapshotsRefused += 1
             traffic.receiving.remove(at: slot)
         }
     }
 
-    /// Of a replica that is not here yet: spread over the workers, as those of a start are.
+    /// The home worker of a range. New replicas are spread over the workers in the same way as at
+    /// startup.
     private func home(of range: RangeID) -> WorkerAddress {
         if let home = groups[range]?.home ?? former[range]?.home { return home }
         let worker = range.number % UInt64(max(options.workers, 1))
         return WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
     }
 
-    /// The range is here up to an entry: as a snapshot, or because it was cut off another
-    /// meanwhile.
+    /// Ends the transfer because the range is now open up to an entry, either from the snapshot or
+    /// because it was split off another range in the meantime.
     func endReceiving(_ covered: CoveredEntries) {
         guard let position = traffic.receivingIndex(covered.range) else { return }
         let isInstalled = covered.index >= traffic.receiving[position].position.index
         endReceiving(covered.range, isInstalled ? .installed : .refused)
     }
 
-    /// A snapshot is in its place, or of no use.
+    /// Ends the transfer of a snapshot that was installed or cannot be used, and notifies the
+    /// sender.
     func endReceiving(_ range: RangeID, _ kind: SnapshotStatus.Kind) {
         guard let position = traffic.receivingIndex(range) else { return }
         let receiving = traffic.receiving.remove(at: position)

@@ -1,9 +1,9 @@
 import Base
 import Raft
 
-/// The leader's side of a snapshot: see `SnapshotTraffic`.
+/// The leader's side of a snapshot transfer: see `SnapshotTraffic`.
 extension ConsensusMachine {
-    /// A follower needs entries that this log has forgotten.
+    /// Starts a snapshot for a follower that needs entries that were already compacted.
     func beginSnapshot(to replica: ReplicaID, of group: RangeGroup) {
         guard snapshotPort != nil, let node = group.members.node(of: replica),
             !traffic.sends(to: replica, of: group.range),
@@ -24,7 +24,7 @@ extension ConsensusMachine {
         sendBuffer.send(.checkpointRequest, to: group.home) { $0.append(rangeID: group.range) }
     }
 
-    /// The state store has everything up to an entry: snapshots that waited for it begin.
+    /// Starts the snapshots that were waiting for the state store to cover an entry.
     func goOnSending(_ covered: CoveredEntries, _ group: RangeGroup) {
         for position in traffic.sending.indices
         where traffic.sending[position].range == group.range
@@ -45,7 +45,7 @@ extension ConsensusMachine {
         snapshotPort?.read(sending.range, number: sending.number, at: sending.offset)
     }
 
-    /// A piece has been read; nil if the store has nothing to give.
+    /// Called when a part has been read. `part` is nil if the store has no such part.
     package func completeRead(_ number: UInt64, _ part: SnapshotPart?) {
         guard let address = traffic.sendingIndex(number) else { return }
         guard let part else { return endSending(address, isDelivered: false) }
@@ -88,13 +88,13 @@ extension ConsensusMachine {
         guard let group = groups[sending.range] else { return }
         if isDelivered, let index = sending.index {
             metrics.snapshotsSent += 1
-            // As good as the follower's own word: its state store contains the entry.
+            // Treat this as the follower's acknowledgement: its state store contains the entry.
             group.node.receive(
                 RaftMessage(
                     .appendResponse, to: group.node.id, from: sending.replica,
                     term: group.node.term, index: index))
         }
-        // Nothing, if the log goes on from there.
+        // This has no effect if replication has already resumed from the log.
         group.node.reportSnapshot(to: sending.replica, isDelivered: isDelivered)
         markDirty(group)
     }

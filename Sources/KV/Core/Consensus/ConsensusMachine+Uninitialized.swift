@@ -1,28 +1,29 @@
 import Base
 import Raft
 
-/// A range that others count this node in for, and that is not here.
+/// A range whose Raft group addresses a replica on this node that has no local state yet.
 struct UninitializedReplica {
-    /// Tick in which that was first heard.
+    /// The tick of the first message for the replica.
     let since: Int
-    /// Tick in which a leader was last heard.
+    /// The tick of the last message from a leader.
     var ledAt: Int?
 }
 
-/// What a node says for replicas that have no state yet: the range was cut off one that came here
-/// as a snapshot, or the node has just been made a member.
+/// Handles messages for uninitialized replicas. A replica has no state yet if its range was split
+/// off one that arrived here as a snapshot, or if this node has just been added to the group.
 ///
-/// Such a replica is one whose log is empty. It answers a leader, who then sends a snapshot, and it
-/// votes: a range may need that vote, because whoever led it before has died.
+/// Such a replica behaves like one with an empty log. It responds to a leader, which then sends a
+/// snapshot. It also votes, because the range may need that vote after its leader has died.
 /// ```
-///  append, heartbeat --> the answer of an empty log --> snapshot
-///  preVote, vote     --> vote, once it is on disk; `open` goes on from it
+///   append, heartbeat --> the response of an empty log --> snapshot
+///   preVote, vote     --> vote, once it is on disk; `open` resumes from that vote
 /// ```
 extension ConsensusMachine {
-    /// Whether a message to a replica is for one that is here, or may come to be.
+    /// Whether a message is addressed to a replica that exists on this node or may be created here.
     func isOpen(to replica: ReplicaID, of range: RangeID, for sender: WorkerAddress) -> Bool {
         if let group = groups[range] {
-            // The node has been given a new replica: the old one is told that it is no member.
+            // This node has been assigned a newer replica. Ask for confirmation that the old one
+            // was removed.
             if replica > group.node.id { ask(group, besides: sender.node) }
             return replica == group.node.id
         }
@@ -32,8 +33,8 @@ extension ConsensusMachine {
         return false
     }
 
-    /// A message to a replica that has nothing yet. Not answered at once: the range may be about to
-    /// be cut off one that is here.
+    /// Handles a message for an uninitialized replica. The first messages get no response, because
+    /// the range may be about to be split off a local one.
     func receiveAsUninitialized(
         _ message: RaftMessage, of range: RangeID, from sender: WorkerAddress
     ) {
@@ -42,8 +43,8 @@ extension ConsensusMachine {
             traffic.receivingIndex(range) == nil,
             isOpen(to: message.to, of: range, for: sender)
         else { return }
-        // Whoever voted for a later leader must not confirm that this one still leads: it could
-        // read what is no longer true. It hears of the term, and steps down.
+        // After voting in a later term, the replica must not confirm an older leader, which could
+        // then serve stale reads. Reply with the newer term so that the leader steps down.
         let voted = pendingVote(of: message.to, in: range).term
         if isLeaders, message.term < voted {
             let response = RaftMessage(
@@ -76,8 +77,8 @@ extension ConsensusMachine {
         }
     }
 
-    /// Whether the log has what a replica needs whose home may still be applying the entries before
-    /// the cut that brings the range back.
+    /// Whether the log holds an intact record of the replica and its state may still appear: the
+    /// home worker may still be replaying the entries before the split that recreates the range.
     private func mayReturn(
         _ replica: ReplicaID, of range: RangeID, unseenSince since: Int
     ) -> Bool {
@@ -87,8 +88,9 @@ extension ConsensusMachine {
         return peers.ticks - since < options.orphanTimeouts * options.electionTicks
     }
 
-    /// The log knows of a replica that held entries, and whose state is nowhere: it must not begin
-    /// anew under its name. Nor must the first one of which a damaged log says nothing.
+    /// Tombstones a replica that held entries according to the log, but whose state is missing. It
+    /// must not start again under the same ID. The same applies to the first replica that a corrupt
+    /// log has no record of.
     private func giveUp(_ replica: ReplicaID, of range: RangeID) {
         recovered[range] = nil
         removed[range] = max(removed[range] ?? 0, replica.rawValue)
@@ -97,7 +99,7 @@ extension ConsensusMachine {
         replicasRetired += 1
     }
 
-    /// Whether a replica that is not here has never held an entry.
+    /// Whether a replica without local state has never held an entry.
     func isUntouched(_ replica: ReplicaID, of range: RangeID) -> Bool {
         guard let found = recovered[range], found.vote.replica == replica.rawValue else {
             return !hasForgotten || tombstoned.contains(range)
@@ -105,13 +107,13 @@ extension ConsensusMachine {
         return found.hasVotedOnly
     }
 
-    /// What a replica that is not here has promised so far.
+    /// The term and vote recorded so far for a replica without local state.
     private func pendingVote(of replica: ReplicaID, in range: RangeID) -> StoredVote {
         if let known = recovered[range]?.vote, known.replica == replica.rawValue { return known }
         return StoredVote(replica: replica.rawValue, term: 0, vote: 0, commit: 0)
     }
 
-    /// Votes as a replica with an empty log does: whoever asks is up to date.
+    /// Votes like a replica with an empty log, for which every candidate is up to date.
     private func vote(_ query: RaftMessage, _ range: RangeID, _ sender: WorkerAddress) {
         guard isUntouched(query.to, of: range) else { return }
         var pendingVote = pendingVote(of: query.to, in: range)
@@ -131,13 +133,13 @@ extension ConsensusMachine {
         recovered[range] = LogRecovery.Range(votedOnly: pendingVote, in: range)
         let batch = batch(for: range)
         batch.setVote(pendingVote, of: range)
-        // One for each range: the last question is the one that somebody still waits for.
+        // Keep one pending vote per range: only the latest request still has a candidate waiting.
         pendingVotes.removeAll { $0.range == range }
         pendingVotes.append(
             PendingVote(token: batch.token, response: response, range: range, to: sender))
     }
 
-    /// A batch is on disk: the votes in it may be told.
+    /// Called when a batch is on disk. Sends the responses for the votes that it contains.
     func completeVotes(_ token: UInt64) {
         for pendingVote in pendingVotes where pendingVote.token == token {
             send(pendingVote.response, of: pendingVote.range, to: pendingVote.to.node)
@@ -146,7 +148,7 @@ extension ConsensusMachine {
     }
 }
 
-/// A vote that waits for its batch.
+/// A vote response that is held until its log batch is on disk.
 struct PendingVote {
     let token: UInt64
     let response: RaftMessage

@@ -1,76 +1,80 @@
 import Base
 import Raft
 
-/// A consensus machine's way to the disk that keeps the logs. Two conformers: the log's writer
-/// thread, and the simulator's disk.
+/// The interface through which a consensus machine writes the Raft log. The log writer thread and
+/// the simulator's disk implement it.
 package protocol LogPort: AnyObject {
-    /// Writes a finished batch; `ConsensusMachine.complete` follows once it is safe, in the order
-    /// of writing for batches of equal durability.
+    /// Writes a finished batch. `ConsensusMachine.complete` is called once the batch has reached
+    /// its required durability. Batches of equal durability complete in the order of writing.
     func write(_ batch: LogBatch)
 }
 
-/// How the groups of a node behave.
+/// Settings for all Raft groups of a node.
 package struct ConsensusOptions: Sendable {
     /// Time between two calls of `tick`.
     package var tick: Duration = .milliseconds(50)
     package var heartbeatTicks = 2
     package var electionTicks = 20
-    /// Bytes that a range has proposed and not yet committed when its home hears `refused`: the
-    /// last entry before may be of any size.
+    /// The limit on a range's uncommitted bytes, above which proposals are `refused`. The last
+    /// entry accepted may be of any size.
     package var uncommittedBytesMax: UInt64 = 32 << 20
-    /// Bytes of entries in one message to another node, and of messages under way.
+    /// The limits on entry bytes in one message to another node, and in all messages in flight.
     package var messageBytesMax: UInt64 = 1 << 20
     package var inflightBytesMax: UInt64 = 16 << 20
-    /// Memory of entries that are applied here and that others may still lack, over all ranges.
-    /// Whom that does not reach is sent a snapshot.
+    /// The memory limit, over all ranges, for entries that are applied here but that other replicas
+    /// may still need. A replica that falls further behind is sent a snapshot.
     package var logMemoryMax = 256 << 20
-    /// Election timeouts until a replica is given up whose log is here and whose state is not: its
-    /// home may still be applying what goes before the cut that brings the range back.
+    /// Election timeouts to wait before tombstoning a replica that has a local log but no state.
+    /// Its home worker may still be replaying the entries before the split that recreates the
+    /// range.
     package var orphanTimeouts = 60
     /// Workers of this node, each of which may be the home of a range.
     package var workers = 1
-    /// Stores whose entries need not survive a power cut to count: the operator's choice.
+    /// The stores whose entries count as written without an fsync. The operator chooses them.
     package var relaxedStores: Set<StoreKind> = []
-    /// The node's life: rises with each start.
+    /// The node epoch, which increases with each start.
     package var epoch = LivenessEpoch(0)
     package var seed: UInt64 = 1
 
     package init() {}
 }
 
-/// Orders the entries of all ranges that a node replicates: one Raft group each.
+/// Runs one Raft group for each range that this node replicates.
 ///
-/// Owned by the node's cluster loop. Entries come from the homes of the replicas and go back to
-/// them once a majority has them on disk; it looks at none of them. The order that safety needs
-/// stands here, and the simulator runs it as it is: entries and votes go to the disk first
-/// (`LogPort`), what they promise leaves in `complete`, and only what is committed and on this
-/// node's own disk is applied.
+/// Owned by the node's cluster loop. Entries come from the replicas' home workers and are returned
+/// to them once a majority has them on disk. The machine treats them as opaque. It implements the
+/// ordering that safety requires, and the simulator runs the same code: entries and votes are
+/// written to disk first (`LogPort`), the responses that depend on them are sent in `complete`, and
+/// an entry is applied only when it is committed and on this node's own disk.
 /// ```
-///  home -- entryProposal -> receive -> [group] -> endTurn -> LogDoor -> complete -> [group]
-///  home <- entryCommitted ------------------------ endTurn <--------------------------+
+///   home -- entryProposal -> receive -> [group] -> endTurn -> LogPort -> complete -> [group]
+///   home <- entryCommitted ------------------------ endTurn <--------------------------+
 /// ```
-/// Bounded by the ranges of the node and, for each, by `ConsensusOptions`.
+/// Bounded by the number of ranges on the node and, per range, by `ConsensusOptions`.
 package final class ConsensusMachine {
     package let address: WorkerAddress
     let sendBuffer: SendBuffer
     package let options: ConsensusOptions
-    /// Nil where no other node is ever sent anything.
+    /// Nil if this node never transfers snapshots.
     let snapshotPort: (any SnapshotPort)?
-    /// What the disk has of each range, until its home opens it.
+    /// The log contents recovered from disk for each range, until its home worker opens it.
     var recovered: [RangeID: LogRecovery.Range]
-    /// Ranges whose state is on disk, until their homes have opened them: before that nobody knows
-    /// which replicas are here, nor which will be cut off them.
+    /// Ranges whose state is on disk but that their home workers have not opened yet. Until this
+    /// set is empty, it is unknown which replicas are on this node and which will be split off
+    /// them.
     var awaited: Set<RangeID>
-    /// The log may have lost votes and entries, also of ranges that it does not name any more.
+    /// True if the log was found corrupt at this start. It may have lost votes and entries,
+    /// including those of ranges that it no longer mentions.
     let isLogDamaged: Bool
-    /// That, now or in an earlier life: replicas of which nothing is known may have been here.
+    /// True if the log was found corrupt at this or any earlier start. The node may have hosted
+    /// replicas that it has no record of, so it cannot assume that an unknown replica is new.
     let hasForgotten: Bool
-    /// What says so in the log: a removed replica of a range that there never is.
+    /// Persists `hasForgotten` in the log, as a removed replica of a range that never exists.
     private static let forgottenMark = RangeID(store: .system, number: .max)
     var groups: [RangeID: RangeGroup] = [:]
-    /// Memory of the entries of all groups.
+    /// The bytes of in-memory entries over all groups.
     var logByteCount = 0
-    /// Groups that may have something to say, in the order in which that came about.
+    /// Groups that may have pending Raft output, in the order in which they were marked.
     private var dirty: [RangeGroup] = []
     /// The log writes of this turn, and those in flight.
     private var logBatcher: LogBatcher
@@ -79,31 +83,32 @@ package final class ConsensusMachine {
     var peers = NodeTable()
     /// See `beginShutdown`.
     var isEnding = false
-    /// Tick in which a living node was found not to answer this one: see `recordPeerUnreachable`.
+    /// The tick at which a live peer was found unresponsive: see `recordPeerUnreachable`.
     var unreachableSince: Int?
     var traffic = SnapshotTraffic()
     var recovery = RecoveryState()
-    /// The highest replica id of each range that this node had and has no more.
+    /// For each range, the highest replica ID that has been removed from this node.
     var removed: [RangeID: UInt64]
-    /// Ranges whose replica here was given up in this life: the next one is certainly new.
+    /// Ranges whose local replica was removed in the current epoch. Their next replica is certainly
+    /// new.
     var tombstoned: Set<RangeID> = []
-    /// Ranges whose replica here has ended, until the log has forgotten them; and the batches that
-    /// have that.
+    /// Ranges whose local replica has been removed but whose removal is not in the log yet, and the
+    /// batches that contain those removals.
     var retiring: Set<RangeID> = []
     var forgetting: [(token: UInt64, range: RangeID)] = []
-    /// Of ranges that this node had. One for each range at most.
+    /// What is remembered about removed local replicas. At most one per range.
     var former: [RangeID: FormerReplica] = [:]
-    /// The last entry that was applied of a range whose replica ended in an earlier life.
+    /// The last applied entry of each range whose local replica was removed in an earlier epoch.
     let ends: [RangeID: LogPosition]
     /// At most `SnapshotLimits.uninitializedReplicasMax`.
     var uninitializedReplicas: [RangeID: UninitializedReplica] = [:]
     var pendingVotes: [PendingVote] = []
-    /// Replicas that this node had to let go of: its neighbours hear the number.
+    /// The number of local replicas removed in this epoch. It is sent to peers in heartbeats.
     package internal(set) var replicasRetired: UInt64 = 0
     package internal(set) var metrics = ConsensusMetrics()
 
-    /// `address` is the one to which homes and other nodes send; `awaited` are the ranges that
-    /// homes are about to open.
+    /// `address` is the address to which home workers and other nodes send. `awaited` are the
+    /// ranges that the home workers are about to open.
     package init(
         address: WorkerAddress, sendBuffer: SendBuffer, logPort: any LogPort,
         snapshots: (any SnapshotPort)? = nil,
@@ -121,7 +126,8 @@ package final class ConsensusMachine {
         hasForgotten = isLogDamaged || recovery.removed[Self.forgottenMark] != nil
         self.options = options
         recovered = Dictionary(uniqueKeysWithValues: recovery.ranges.map { ($0.id, $0) })
-        // Nodes that draw the same election timeouts would stand against each other for ever.
+        // Mix in the node ID: nodes that drew the same election timeouts would split the vote
+        // forever.
         var source = SeededRandom(seed: options.seed ^ address.node.rawValue << 32)
         random = SeededRandom(seed: source.next())
         if hasForgotten, removed[Self.forgottenMark] == nil {
@@ -132,7 +138,7 @@ package final class ConsensusMachine {
 
     // MARK: Events
 
-    /// A frame from a home on this node, or from another node's machine.
+    /// Handles a frame from a home worker on this node, or from another node's consensus machine.
     package func receive(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
@@ -202,7 +208,8 @@ package final class ConsensusMachine {
 
     func recordDamage() { metrics.damagedFrames += 1 }
 
-    /// `ConsensusOptions.tick` has passed. `wallTime` is only compared with that of other nodes.
+    /// Call once every `ConsensusOptions.tick`. `wallTime` is only compared with the clocks of
+    /// other nodes.
     package func tick(wallTime: WallTime) {
         tickPeers(wallTime: wallTime)
         tickSending()
@@ -215,14 +222,14 @@ package final class ConsensusMachine {
             seekLeader(of: group)
             changeMembers(of: group)
             group.node.tick()
-            // Others may have caught up, though nothing more is written.
+            // Followers may have caught up even though nothing new was written.
             trim(group)
             markDirty(group)
         }
         if mustHandOver { handOver() }
     }
 
-    /// A batch is as safe as it was to be.
+    /// Called when a batch has reached its required durability.
     package func complete(_ batch: LogBatch) {
         for write in logBatcher.complete(batch, tick: peers.ticks) {
             keepPromises(of: write.message, write.group)
@@ -232,10 +239,11 @@ package final class ConsensusMachine {
         logBatcher.recycle(batch)
     }
 
-    /// Ticks since the disk was last heard, while there is something to write.
+    /// Ticks since the disk last completed a write, or 0 if no write is in flight.
     var diskSilence: Int { logBatcher.stallTicks(at: peers.ticks) }
 
-    /// What a message had to wait for is on disk: now it may be said.
+    /// Called when the writes of `message` are on disk. Updates the in-memory log and delivers the
+    /// responses that were waiting for them.
     private func keepPromises(of message: RaftMessage, _ group: RangeGroup) {
         guard let work = message.work, !group.isClosed else { return }
         if let state = work.hardState { group.log.save(state) }
@@ -252,7 +260,8 @@ package final class ConsensusMachine {
         markDirty(group)
     }
 
-    /// Carries out what the turn has brought about; the outbox is complete afterwards.
+    /// Processes the pending output of all groups and submits this turn's log batches. Afterwards
+    /// the send buffer holds all messages of the turn.
     package func endTurn() {
         while !dirty.isEmpty {
             let work = dirty
@@ -278,7 +287,7 @@ package final class ConsensusMachine {
     ) throws(ByteShortage) {
         let range = try reader.readRangeID(body)
         let entry = body.extracting(reader.offset..<reader.end)
-        // Without a group: the replica has been given up.
+        // If there is no group, the replica has been removed.
         var result = ProposalResult.dropped
         if let group = groups[range] {
             result = group.node.propose(entry.array)
@@ -294,12 +303,13 @@ package final class ConsensusMachine {
         }
     }
 
-    /// The state store has everything up to an entry: the log may forget it, on disk and in memory.
+    /// Compacts the log, on disk and in memory, after the state store has covered it up to an
+    /// entry.
     func cover(_ covered: CoveredEntries) {
         guard let group = groups[covered.range] else { return }
         if covered.index > group.covered.index {
             group.covered = covered
-            // Who still lacks something of it gets it from memory, or a snapshot.
+            // A follower that still needs these entries gets them from memory, or gets a snapshot.
             batch(for: covered.range).compact(
                 covered.range, through: LogPosition(index: covered.index, term: covered.term))
             trim(group)
@@ -307,8 +317,9 @@ package final class ConsensusMachine {
         goOnSending(covered, group)
     }
 
-    /// A group has what the others leave free, and its share in any case: whoever takes a snapshot
-    /// needs all that is written until it has caught up.
+    /// Trims a group's in-memory log. A group may use the memory that the others leave free, and
+    /// always at least its equal share, because a follower that receives a snapshot needs every
+    /// entry written until it has caught up.
     private func trim(_ group: RangeGroup) {
         let others = logByteCount - group.log.byteCount
         let share = options.logMemoryMax / max(groups.count, 1)
@@ -318,8 +329,9 @@ package final class ConsensusMachine {
         logByteCount = others + group.log.byteCount
     }
 
-    /// Up to here nobody will ask this replica for entries, as far as it knows. Whom the log does
-    /// not reach any more is sent a snapshot, and needs what comes behind that.
+    /// The index up to which no follower will need entries, as far as this replica knows. A
+    /// follower that is behind the start of the log is sent a snapshot and needs the entries after
+    /// it.
     private func neededIndex(of group: RangeGroup) -> UInt64 {
         if group.isAlone { return .max }
         guard group.node.role == .leader else { return group.covered.index }
@@ -337,10 +349,10 @@ package final class ConsensusMachine {
         return needed
     }
 
-    // MARK: What a group wants
+    // MARK: Raft output
 
-    /// Hands the home what is committed of this replica's own log, before something else takes its
-    /// place: see `TermHistory`.
+    /// Sends the home worker the entries of the local log that `history` shows to be committed,
+    /// before the replica is replaced or removed: see `TermHistory`.
     func applyKnown(_ history: TermHistory, upTo end: UInt64, _ group: RangeGroup) {
         let index = group.agreement(with: history, upTo: end)
         guard index > group.node.appliedIndex else { return }
@@ -370,9 +382,10 @@ package final class ConsensusMachine {
 
     func batch(for range: RangeID) -> LogBatch { logBatcher.batch(for: range) }
 
-    /// The log on disk cannot be cut because of what these ranges have in its oldest part. Where no
-    /// checkpoint helps, since the entries wait for a majority, they are written once more, at the
-    /// log's end. Only while they are the smaller part of it: else it would never come to rest.
+    /// Rewrites the uncovered entries of `ranges` at the end of the log. These ranges pin the
+    /// oldest segment, and a checkpoint does not help because their entries are waiting for a
+    /// quorum. This is done only while such entries make up less than half of the log; otherwise
+    /// the rewriting would never stop.
     package func moveTails(of ranges: [RangeID], logBytes: Int) {
         guard logBytes > 2 * groups.values.reduce(0, { $0 + $1.tailBytes }) else { return }
         for range in ranges {
@@ -386,8 +399,8 @@ package final class ConsensusMachine {
         }
     }
 
-    /// Hands committed entries to the home. Its mail is as good as its word: nothing is lost on the
-    /// way, so they count as applied.
+    /// Sends committed entries to the home worker. Local mail is never lost, so they count as
+    /// applied immediately.
     private func apply(_ message: RaftMessage, of group: RangeGroup) {
         for entry in message.entries {
             metrics.entries += 1
@@ -408,7 +421,7 @@ package final class ConsensusMachine {
         trim(group)
     }
 
-    /// Puts a change of the configuration into force; returns the members that follow from it.
+    /// Applies a configuration change and returns the encoded members that result from it.
     private func change(_ entry: RaftEntry, of group: RangeGroup) -> [UInt8] {
         let change = ConfigurationChange(payload: entry.payload)
         if let forced = change.flatMap(ForcedConfigurationChange.init) {
@@ -427,7 +440,8 @@ package final class ConsensusMachine {
         return writer.array
     }
 
-    /// The home leads once it has every entry of earlier terms: those went before.
+    /// Reports leadership changes to the home worker. It becomes leader only after it has been sent
+    /// every entry of earlier terms.
     private func tellRole(of group: RangeGroup) {
         let leads = group.node.role == .leader && group.appliedTerm == group.node.term
         let isSettled = leads || group.node.role != .leader
@@ -441,19 +455,19 @@ package final class ConsensusMachine {
     }
 }
 
-/// What a consensus machine has done since its start.
+/// Counters of a consensus machine since its start.
 package struct ConsensusMetrics: Equatable, Sendable {
     package var proposals: UInt64 = 0
     package var refusals: UInt64 = 0
-    /// Entries handed to their homes.
+    /// Committed entries sent to their home workers.
     package var entries: UInt64 = 0
     package var refusedChanges: UInt64 = 0
     package var damagedFrames: UInt64 = 0
-    /// Snapshots begun for others, and received by them.
+    /// Snapshots started for other nodes, and those that were delivered.
     package var snapshotsBegun: UInt64 = 0
     package var snapshotsSent: UInt64 = 0
     package var snapshotBytes: UInt64 = 0
-    /// Snapshots that took the place of a replica here, and those that could not be used.
+    /// Snapshots installed on this node, and those that could not be used.
     package var snapshotsInstalled: UInt64 = 0
     package var snapshotsRefused: UInt64 = 0
     package var changesProposed: UInt64 = 0

@@ -1,19 +1,19 @@
 import Base
 import Raft
 
-/// Who replicates a range: the replicas that consensus counts, and the nodes that hold them.
+/// The members of a range's Raft group: its replicas and the nodes that host them.
 ///
-/// A node that lost its copy comes back under a new replica id, so an id names a node for ever and
-/// a node may have had several. Part of a range's replicated state: changed by committed changes of
-/// the configuration alone.
+/// A node that lost its copy rejoins under a new replica ID. An ID therefore always refers to the
+/// same node, while a node may have had several IDs. Part of a range's replicated state: only
+/// committed configuration changes modify it.
 package struct GroupMembers: Equatable, Sendable {
     /// The node of each replica, in the order of their ids.
     package private(set) var nodes: [(replica: ReplicaID, node: NodeID)] = []
     package var configuration: GroupConfiguration
-    /// The highest id that a replica of the group ever had: the next one gets a higher one.
+    /// The highest replica ID ever assigned in this group. The next replica gets a higher one.
     package private(set) var lastReplica: ReplicaID
 
-    /// A group at its beginning: replicas are numbered from 1, in the order of the nodes.
+    /// Creates the initial membership. Replicas are numbered from 1, in the order of the nodes.
     package init(voters: [NodeID], learners: [NodeID] = []) {
         let ids = (0..<voters.count + learners.count).map { ReplicaID(UInt64($0) + 1) }
         nodes = Array(zip(ids, voters + learners)).map { ($0, $1) }
@@ -22,7 +22,7 @@ package struct GroupMembers: Equatable, Sendable {
             voters: Array(ids[..<voters.count]), learners: Array(ids[voters.count...]))
     }
 
-    /// Whether there is nobody else, who could lead or ask for an entry.
+    /// Whether the group has a single replica, so that no other could lead or request an entry.
     package var isAlone: Bool { nodes.count == 1 }
 
     /// Whether a replica was ever removed.
@@ -32,7 +32,7 @@ package struct GroupMembers: Equatable, Sendable {
         nodes.first { $0.replica == replica }?.node
     }
 
-    /// The replica that a node has now: its newest one, if it is a member.
+    /// The current replica of a node: its newest one that is a member.
     package func replica(on node: NodeID) -> ReplicaID? {
         nodes.last { $0.node == node && configuration.members.contains($0.replica) }?.replica
     }
@@ -40,12 +40,12 @@ package struct GroupMembers: Equatable, Sendable {
     package var voters: [NodeID] { configuration.voters.incoming.ids.compactMap(node(of:)) }
     package var learners: [NodeID] { configuration.learners.ids.compactMap(node(of:)) }
 
-    /// Whether the word of a node counts, be it only until a change that has begun is over.
+    /// Whether a node is a voter, including one that votes only until a joint configuration ends.
     package func needsVote(of node: NodeID) -> Bool {
         nodes.contains { $0.node == node && configuration.voters.contains($0.replica) }
     }
 
-    /// Takes a committed change over: the configuration as it is now, and where new replicas are.
+    /// Applies a committed change: the resulting configuration and the nodes of new replicas.
     package mutating func follow(
         _ changed: GroupConfiguration, newcomers: [(replica: ReplicaID, node: NodeID)]
     ) {
@@ -59,7 +59,7 @@ package struct GroupMembers: Equatable, Sendable {
         nodes.sort { $0.replica < $1.replica }
     }
 
-    /// Where the replicas of a change are, as its proposer wrote it into the context.
+    /// The nodes of the replicas that a change adds, as its proposer recorded them in the context.
     package static func newcomers(
         of change: ConfigurationChange
     ) -> [(replica: ReplicaID, node: NodeID)] {
@@ -125,7 +125,7 @@ extension GroupMembers {
         configuration = GroupConfiguration(
             voters: JointQuorum(incoming: incoming, outgoing: outgoing), learners: learners,
             learnersNext: learnersNext, leavesAutomatically: flags & 1 != 0)
-        // Until there was version 2 no replica was ever removed.
+        // Format version 1 did not support removing replicas.
         let highest = nodes.map(\.replica).max() ?? .none
         lastReplica = version == 1 ? highest : ReplicaID(try reader.readUInt64(bytes))
         guard configuration.isConsistent, lastReplica >= highest else { throw ByteShortage() }

@@ -15,7 +15,7 @@ import Raft
 /// - A group's writes finish in the order in which they were added. A write that needs no record
 ///   waits for the group's last batch, so that it cannot overtake an earlier vote or entry.
 struct LogBatcher: ~Copyable {
-    /// Work of a group that a batch contains.
+    /// A group's storage work that waits for a batch to complete.
     struct PendingWrite {
         var group: RangeGroup
         var message: RaftMessage
@@ -32,15 +32,15 @@ struct LogBatcher: ~Copyable {
     private let logPort: any LogPort
     /// See `ConsensusOptions.relaxedStores`.
     private let relaxedStores: Set<StoreKind>
-    /// Records of this turn: those that must survive a power cut, and those that need not.
+    /// This turn's batches: one for records that need an fsync, and one for records that do not.
     private var durable: LogBatch?
     private var relaxed: LogBatch?
     private var spare: [LogBatch] = []
-    /// What waits for a batch, by its token.
+    /// The writes that wait for each batch to complete, by batch token.
     private var waiting: [UInt64: [PendingWrite]] = [:]
     private var lastToken: UInt64 = 0
-    /// Batches that the disk has not finished, and the tick when it last finished one, or got the
-    /// first of them.
+    /// The number of batches that the disk has not completed, and the tick at which it last
+    /// completed one or was given one while idle.
     private var batchesInFlight = 0
     private var diskHeardAt = 0
 
@@ -64,9 +64,10 @@ struct LogBatcher: ~Copyable {
     /// Whether the last batch with a write of `group` has yet to complete.
     func isWriting(_ group: RangeGroup) -> Bool { waiting[group.lastToken] != nil }
 
-    /// Puts entries and votes into this turn's batch. A commit index alone is not worth a write,
-    /// but it must go with the next entries. Those may end a change of members that the index says
-    /// is in force: who forgot that could commit them by the members of before.
+    /// Adds entries and votes to this turn's batch. A new commit index alone does not justify a
+    /// write, but it must be written with the next entries. Those entries may finish a membership
+    /// change that the commit index shows to be applied, and a replica that lost the index could
+    /// commit them under the old configuration.
     mutating func add(_ message: RaftMessage, of group: RangeGroup) -> WriteState {
         if let state = message.work?.hardState { group.wanted = state }
         let state = group.wanted
@@ -96,7 +97,8 @@ struct LogBatcher: ~Copyable {
         batch.compact(
             group.range, through: LogPosition(index: group.covered.index, term: group.covered.term))
         Self.put(tail, of: group.range, into: batch)
-        // Until the batch is on disk, they are not written yet again.
+        // Mark the batch as pending, so that the entries are not rewritten again before it is on
+        // disk.
         group.lastToken = batch.token
         waiting[batch.token] = waiting[batch.token] ?? []
     }

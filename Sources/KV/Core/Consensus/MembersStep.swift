@@ -1,27 +1,27 @@
 import Base
 import Raft
 
-/// What a leader does next so that certain nodes replicate its range.
+/// The next step that a leader takes to move its range to the requested nodes.
 ///
 /// ```
-///  a node without a replica -> learner -> has the log -> voter, while those who are to go leave
-///  the leader itself is to go: first it hands over to one who stays
-///  all are as wished, and another is to lead: it is asked to, once
+///   node without a replica -> learner -> caught up -> voter, while departing replicas leave
+///   the leader itself must leave: it first transfers leadership to a voter that stays
+///   membership matches, but another leader is preferred: one transfer attempt
 /// ```
-/// One change at a time, each from what the group is now: so it does not matter who led when the
-/// earlier ones were made, nor whether they were.
+/// Changes are made one at a time, each computed from the current membership. It therefore does not
+/// matter which leader made the earlier changes, or whether they were made at all.
 package enum MembersStep: Equatable {
-    /// The group is as wished.
+    /// The membership matches the request.
     case done
-    /// For a change under way, or for somebody whom the log does not reach.
+    /// Wait for a change in progress, or for a replica that has not caught up.
     case wait
     case change(ConfigurationChange)
     case handOver(ReplicaID)
-    /// Nothing else is left to do.
+    /// Transfer leadership to the preferred leader. This is the last step.
     case favour(ReplicaID)
 
-    /// `lost`: replicas that their nodes no longer have. `hasLog`: whom the log reaches
-    /// now; a node that is down is not among them.
+    /// `lost` are the replicas that their nodes no longer have. `hasLog` says whether a replica is
+    /// currently receiving the log; it is false for a node that is down.
     package static func next(
         of members: GroupMembers, towards reconfiguration: ReconfigureRequest, lost: Set<ReplicaID>,
         leader: ReplicaID, hasLog: (ReplicaID) -> Bool
@@ -46,8 +46,8 @@ package enum MembersStep: Equatable {
             !voters.contains($0) && !learners.contains($0)
         }
         let fallen = learners.filter { configuration.voters.incoming.contains($0) }
-        // Of those who stay a majority must be able to lead: a node that waits for its snapshot
-        // cannot even vote.
+        // A majority of the remaining voters must be able to lead. A node that is waiting for its
+        // snapshot cannot even vote.
         let isAble = voters.count(where: hasLog) * 2 > voters.count
         if !isAble, (leaving + fallen).contains(where: configuration.voters.incoming.contains) {
             return changes.isEmpty ? .wait : .change(ConfigurationChange(changes))
@@ -69,7 +69,7 @@ package enum MembersStep: Equatable {
         return .favour(favourite)
     }
 
-    /// New replicas for nodes without one, in place of those that were lost there.
+    /// Adds a new replica for each node without one, and removes any lost replica of that node.
     private static func join(
         _ nodes: [NodeID], _ members: GroupMembers, _ lost: Set<ReplicaID>
     ) -> MembersStep {

@@ -1,33 +1,35 @@
 import Base
 import Raft
 
-/// The nodes that share groups with this one, and when each was last heard.
+/// The peers that share Raft groups with this node, and when each was last heard from.
 ///
-/// A group in which nothing happens sends nothing, so its followers would not notice that their
-/// leader's node has died: one small message between two nodes serves all of their groups.
+/// A quiescent group sends nothing, so its followers would not notice that the leader's node has
+/// died. One small heartbeat between two nodes covers all the groups that they share.
 struct NodeTable {
-    /// Ticks of the machine so far.
+    /// The number of ticks of the consensus machine so far.
     private(set) var ticks = 0
-    /// In the order of their ids.
+    /// Sorted by ID.
     private(set) var nodes: [NodeID] = []
     private var heardAt: [NodeID: Int] = [:]
-    /// What each node said last of its replicas.
+    /// The replica status that each peer last reported.
     private var standings: [NodeID: Standing] = [:]
-    /// Nodes that said last that they should not lead: see `ConsensusMachine.shouldShedLeadership`.
+    /// Peers whose last heartbeat said that they should not lead: see
+    /// `ConsensusMachine.shouldShedLeadership`.
     private var unfit: Set<NodeID> = []
     /// This node's clock at the last tick.
     private(set) var wallTime = WallTime.zero
-    /// Milliseconds by which it was ahead of each node's when that last said that it lives.
+    /// The milliseconds by which this node's clock was ahead of each peer's at its last heartbeat.
     private var clocksBehind: [NodeID: UInt64] = [:]
 
-    /// Milliseconds that may as well have passed on the way.
+    /// Differences up to this many milliseconds are attributed to network delay.
     private static let clockTolerance: UInt64 = 2_000
 
-    /// Changes when replicas of a node have ended, or stopped leading, without a word of their own.
+    /// Changes when replicas on a node have been removed or have lost leadership without sending a
+    /// message themselves.
     struct Standing: Equatable {
         /// Rises with each start of the node.
         var epoch: LivenessEpoch
-        /// Replicas that it gave up in this life.
+        /// The number of replicas that the node has removed in this epoch.
         var retired: UInt64
     }
 
@@ -39,7 +41,7 @@ struct NodeTable {
         }
     }
 
-    /// Nodes that belong to the cluster no longer.
+    /// Forgets nodes that have left the cluster.
     mutating func remove(_ gone: [NodeID]) {
         for node in gone {
             heardAt[node] = nil
@@ -52,7 +54,7 @@ struct NodeTable {
 
     mutating func hear(_ node: NodeID) { if heardAt[node] != nil { heardAt[node] = ticks } }
 
-    /// False if that is known, or the first that is heard.
+    /// Records a peer's status. Returns false if it is unchanged or is the first one received.
     mutating func note(_ standing: Standing, of node: NodeID) -> Bool {
         guard heardAt[node] != nil, standings[node] != standing else { return false }
         return standings.updateValue(standing, forKey: node) != nil
@@ -72,14 +74,15 @@ struct NodeTable {
         clocksBehind[node] = behind > Self.clockTolerance ? behind : 0
     }
 
-    /// Milliseconds by which this node's clock is ahead of the time that a majority of `voters`,
-    /// of which it is one, has reached; of the slowest clock if fewer have been heard.
+    /// The milliseconds by which this node's clock is ahead of the time that a majority of `voters`
+    /// has reached. This node is one of the voters. If too few have been heard from, the slowest
+    /// known clock is used.
     func clockLead(over voters: [NodeID]) -> UInt64 {
         let behind = [0] + voters.compactMap { clocksBehind[$0] }.sorted()
         return behind[min(voters.count / 2, behind.count - 1)]
     }
 
-    /// Whether a node is there, and fit to lead.
+    /// Whether a node is reachable and eligible to lead.
     func mayLead(_ node: NodeID, electionTicks: Int) -> Bool {
         !unfit.contains(node) && silence(of: node) < electionTicks
     }
@@ -113,8 +116,9 @@ extension ConsensusMachine {
         }
     }
 
-    /// Groups that stand still behind a leader on a node whose replicas are others now: the leader
-    /// may be gone, while its node goes on saying that it lives.
+    /// Handles a peer's heartbeat. If the peer has restarted or removed replicas, wakes the
+    /// quiescent groups that it leads: their leader may be gone although the node keeps sending
+    /// heartbeats.
     func receiveAlive(
         _ body: RawSpan, _ reader: inout ByteReader, from node: NodeID
     ) throws(ByteShortage) {
@@ -130,8 +134,9 @@ extension ConsensusMachine {
         }
     }
 
-    /// Who leads `system` writes down whose life is over: see `RangeHost+Liveness`. A new leader
-    /// has listened to everybody all along, so that nobody gets a second time of grace.
+    /// Reports silent nodes to the home worker of the `system` leader, which fences them: see
+    /// `RangeHost+Liveness`. Every node tracks heartbeats all the time, so a change of leader does
+    /// not restart a node's grace period.
     private func reportSilence() {
         guard let group = groups[.system], group.node.role == .leader else { return }
         let limit = Int(RangeLimits.silenceMax.nanoseconds / options.tick.nanoseconds)
@@ -140,7 +145,8 @@ extension ConsensusMachine {
         }
     }
 
-    /// Ticks since the node of a group's leader was last heard; 0 where that does not matter.
+    /// Ticks since the node of a group's leader was last heard from, or 0 if the leader is local or
+    /// unknown.
     private func silence(ofLeaderOf group: RangeGroup) -> Int {
         guard let leader = group.node(of: group.node.leader), leader != address.node else {
             return 0
@@ -148,17 +154,19 @@ extension ConsensusMachine {
         return peers.silence(of: leader)
     }
 
-    /// A group that stands still behind a leader whose node is silent must look for another. The
-    /// others find that out within two heartbeats: whom they ask for votes before, refuses.
+    /// Wakes a quiescent group whose leader's node is silent, so that it can elect a new leader. It
+    /// waits two extra heartbeats, because the other members may take that long to notice and would
+    /// reject a vote request until then.
     func wakeOrphan(_ group: RangeGroup) {
         let silence = silence(ofLeaderOf: group)
         guard silence >= options.electionTicks + 2 * options.heartbeatTicks else { return }
         group.node.wake(afterSilence: silence)
     }
 
-    /// A group that stands still says nothing to a replica that begins anew. A voter hears of the
-    /// leader by asking for votes; a learner may not, so it says that it is there, at once and then
-    /// with each election timeout. Any message starts the group's clock, and its leader speaks.
+    /// Helps a restarted learner find its leader, since a quiescent group sends it nothing. A voter
+    /// finds the leader by requesting votes, which a learner may not do. The learner therefore
+    /// sends a heartbeat response, immediately and then once per election timeout. Any message
+    /// wakes the group, and the leader then sends heartbeats.
     func seekLeader(of group: RangeGroup) {
         let own = group.node.id
         guard group.node.leader == .none,
@@ -172,7 +180,8 @@ extension ConsensusMachine {
         }
     }
 
-    /// A message comes for a group that stands still: its clock goes on as if it had never stopped.
+    /// Wakes a quiescent group that received a message. Its election timer continues as if it had
+    /// never stopped.
     func wake(_ group: RangeGroup) {
         group.node.wake(afterSilence: silence(ofLeaderOf: group))
     }
@@ -181,8 +190,9 @@ extension ConsensusMachine {
 // MARK: - Reads
 
 extension ConsensusMachine {
-    /// Questions wait in the home until a majority has said that nobody else leads. A home whose
-    /// replica does not lead any more hears so, and refuses them.
+    /// Starts a read-index request. Queries wait in the home worker until a quorum has confirmed
+    /// that this replica is still the leader. If it is not, the home worker learns that from the
+    /// leadership change and rejects them.
     func read(_ request: ReadPermit) {
         guard let group = groups[request.range], group.node.role == .leader else { return }
         group.node.read(request.number)

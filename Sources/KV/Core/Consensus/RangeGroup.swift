@@ -1,48 +1,51 @@
 import Base
 import Raft
 
-/// One range's replica as consensus sees it: its node of the group, the end of its log, its home.
+/// The Raft state of one local replica: its Raft node, the tail of its log and its home worker.
 ///
 /// Owned by a `ConsensusMachine`, from the moment the home has opened the replica.
 final class RangeGroup {
     let range: RangeID
-    /// The worker that applies.
+    /// The worker that applies the committed entries.
     let home: WorkerAddress
-    /// Entries that are on this node's disk and may still be asked for.
+    /// The entries that are on this node's disk and that may still be requested.
     let log: MemoryLog
     var node: RaftNode
     var members: GroupMembers
-    /// In the machine's list of groups with something to do.
+    /// Whether the group is in the machine's list of groups with pending work.
     var isDirty = false
-    /// Term of the last entry that the home was given.
+    /// The term of the last entry sent to the home worker.
     var appliedTerm: UInt64
-    /// What the home was told last.
+    /// The leadership state that was last sent to the home worker.
     var told: Leadership?
-    /// Term and vote that the last batch has, and the commit index that was known then.
+    /// The term and vote in the last batch written, and the commit index known at that time.
     var stored: HardState
-    /// What the next batch with something of this group has.
+    /// The hard state to write with the next batch that contains a record of this group.
     var wanted: HardState
-    /// The last batch with something of this group.
+    /// The token of the last batch that contains a record of this group.
     var lastToken: UInt64 = 0
-    /// Everything up to here lies in the state store.
+    /// The state store contains all entries up to this position.
     var covered: CoveredEntries
-    /// The machine has let go of it: what still refers to it has no effect.
+    /// Set when the machine has closed the group. Pending work that still refers to it has no
+    /// effect.
     var isClosed = false
     var history: TermHistory
-    /// Tick in which a leader was last heard.
+    /// The tick of the last message from a leader.
     var heardAt = 0
-    /// What this replica was last found to have forgotten.
+    /// The most recently detected loss of log entries on this replica.
     var loss: LostEntries?
-    /// Who is to replicate the range; nil if that is so. The leader's.
+    /// The replica set that the leader is moving towards, or nil if the members already match it.
+    /// Set on the leader only.
     var reconfiguration: ReconfigureRequest?
-    /// Where those are that wrote to this replica, and became members after what it has applied: a
-    /// new leader hears nothing of a replica that cannot answer it. At most `metMax`.
+    /// The nodes of replicas that sent a message to this one but joined after its last applied
+    /// entry. Without their addresses this replica could not respond to a new leader among them. At
+    /// most `metMax`.
     private var met: [ReplicaID: NodeID] = [:]
     private static let metMax = 16
-    /// Members that their nodes no longer have. The leader's.
+    /// Members whose nodes no longer have the replica. Set on the leader only.
     var lost: Set<ReplicaID> = []
-    /// The entry by which this replica recovered its range in this life; 0 for none. Whoever says
-    /// that it is no member, and does not know that entry, is wrong.
+    /// The index of the entry with which this replica recovered its range in the current epoch, or
+    /// 0. A removal notice from a node that does not know that entry is ignored.
     var forcedIndex: UInt64 = 0
 
     init(
@@ -69,19 +72,20 @@ final class RangeGroup {
         met[replica] = node
     }
 
-    /// Whether nobody else will ever ask for an old entry. A replica that has seen its own removal
-    /// may know of one member, too: that is not this one.
+    /// Whether this replica is the only member, so that no other will request an old entry. A
+    /// replica that has applied its own removal may also see a single member, but that member is
+    /// another replica.
     var isAlone: Bool { members.isAlone && members.node(of: node.id) != nil }
 
-    /// Frees the memory of entries that nobody needs: those that `needed` does not reach, as far as
-    /// they are applied. What others still lack stays while there is room for it.
+    /// Frees the memory of applied entries up to `needed`. Entries that other replicas still lack
+    /// are kept while they fit in `byteCountMax`.
     func trim(through needed: UInt64, byteCountMax: Int) {
         let applied = min(node.appliedIndex, log.lastIndex)
         var end = min(needed, applied)
         if log.byteCount > byteCountMax {
             end = max(end, min(log.index(keeping: byteCountMax / 2), applied))
         }
-        // In large steps: what is left moves each time.
+        // Trim in large steps, because each trim moves the remaining entries.
         guard end > log.base.index, isAlone || end - log.base.index >= log.lastIndex - end else {
             return
         }
@@ -92,7 +96,8 @@ final class RangeGroup {
         }
     }
 
-    /// Memory of the entries that the state store does not have, roughly: the disk must keep them.
+    /// The approximate size of the entries that the state store does not cover. The log on disk
+    /// must keep them.
     var tailBytes: Int {
         let count = log.lastIndex - log.base.index
         guard count > 0, log.lastIndex > covered.index else { return 0 }
@@ -100,7 +105,8 @@ final class RangeGroup {
         return log.byteCount * Int(tail) / Int(count)
     }
 
-    /// The last entry on this node's disk that is committed by what others know of terms.
+    /// The index of the last entry on this node's disk that another replica's term history shows to
+    /// be committed.
     func agreement(with history: TermHistory, upTo end: UInt64) -> UInt64 {
         var index = min(end, log.lastIndex)
         while index > node.appliedIndex {
@@ -110,7 +116,7 @@ final class RangeGroup {
         return index
     }
 
-    /// Whether an entry is on this node's disk, or lies before what is.
+    /// Whether an entry is in this node's log or precedes its start.
     func contains(_ entry: CoveredEntries) -> Bool {
         if entry.index < log.base.index { return true }
         do throws(LogReadError) {

@@ -1,32 +1,33 @@
 import Base
 import Raft
 
-/// A consensus machine's way to the node's `SnapshotStage`. Calls return at once; `completeRead`
-/// and `completeTake` answer later. Two conformers: the store's thread, and the simulator's.
+/// The interface from a consensus machine to the node's `SnapshotStage`. Calls return immediately,
+/// and results arrive later through `completeRead` and `completeTake`. The store's snapshot thread
+/// and the simulator implement it.
 package protocol SnapshotPort: AnyObject {
-    /// Reads the piece at an offset; `completeRead` follows.
+    /// Reads the part at an offset; `completeRead` follows.
     func read(_ range: RangeID, number: UInt64, at offset: UInt64)
     func close(_ number: UInt64)
-    /// Writes a piece; `completeTake` follows.
+    /// Writes a part; `completeTake` follows.
     func take(_ part: SnapshotPart, of range: RangeID, number: UInt64)
     func drop(_ range: RangeID)
 }
 
-/// Where a node is with a snapshot that it sends or takes: for figures and tests.
+/// The phase of a snapshot that a node is sending or receiving. Used for metrics and tests.
 package enum SnapshotMoment: String, CaseIterable, Sendable {
     case waitingForCheckpoint, reading, sent, delivered
     case asking, writing, waitingToInstall, installing, loading
 }
 
-/// A snapshot on its way from this node to a replica that the log does not reach.
+/// A snapshot being sent to a replica that is behind the start of the log.
 struct SnapshotSending {
     enum Step {
-        /// For the state store to contain what is needed.
+        /// Waiting for a checkpoint that contains the `needed` entry.
         case waits
         case reads
-        /// For news of the piece at `offset`.
+        /// Waiting for the receiver's reply to the part at `offset`.
         case sent
-        /// The other side has all of it and puts it in its place.
+        /// The receiver has all parts and is installing the snapshot.
         case delivered
     }
 
@@ -34,28 +35,28 @@ struct SnapshotSending {
     let replica: ReplicaID
     let node: NodeID
     let number: UInt64
-    /// An entry that must be contained: by then the replica was a member.
+    /// The index that the snapshot must contain. The receiving replica was a member at that index.
     let needed: UInt64
     var step = Step.waits
     var offset: UInt64 = 0
-    /// The piece at `offset` is wanted, as soon as the rate allows it.
+    /// Whether the part at `offset` has been requested but is delayed by the rate limit.
     var isHeldBack = false
-    /// What the snapshot contains, once that is known: from there on the log is needed.
+    /// The last index in the snapshot, once known. The log must be kept from there on.
     var index: UInt64?
-    /// Ticks for which the other side was waited for since it was last heard.
+    /// The ticks spent waiting for the receiver since its last message.
     var silentTicks = 0
 
-    /// Whether the other side is to do something, not this node's disk.
+    /// Whether the transfer is waiting for the receiver rather than for the local disk.
     var isWithOther: Bool { step == .sent || step == .delivered }
 }
 
-/// A snapshot on its way to this node.
+/// A snapshot that this node is receiving.
 struct SnapshotReceiving {
     enum Step {
-        /// The piece at `offset` has been asked for.
+        /// The part at `offset` has been requested.
         case asks
         case writes
-        /// The range's home puts it in its place.
+        /// The range's home worker is installing the snapshot.
         case installs
     }
 
@@ -63,28 +64,28 @@ struct SnapshotReceiving {
     let replica: ReplicaID
     let sender: WorkerAddress
     let number: UInt64
-    /// The last entry that it contains.
+    /// The last entry that the snapshot contains.
     let position: LogPosition
     var step = Step.writes
     var offset: UInt64 = 0
     var silentTicks = 0
 }
 
-/// Snapshots between this node and others.
+/// The snapshot transfers between this node and others.
 ///
 /// ```
-///  leader's node                                              follower's node
-///  log does not reach -> checkpoint -> read -- part 0 ------> write
-///                                      read <- wanted n ----- write      one piece at a time
-///                                           -- part n ------> write
-///                                           <- complete ----- home: install, load, open
-///  log goes on behind it <------------------- installed -----
+///   leader's node                                              follower's node
+///   follower is behind -> checkpoint -> read -- part 0 ------> write
+///                                       read <- wanted n ----- write      one part at a time
+///                                            -- part n ------> write
+///                                            <- complete ----- home: install, load, open
+///   replication resumes <--------------------- installed -----
 /// ```
-/// Either side repeats what it said last; what nobody answers is given up and begun anew.
+/// Each side resends its last message. A transfer without a response is abandoned and restarted.
 struct SnapshotTraffic {
     var sending: [SnapshotSending] = []
     var receiving: [SnapshotReceiving] = []
-    /// Bytes that may still be sent in this tick; below zero after a large piece.
+    /// The bytes that may still be sent in this tick. Negative after a large part.
     var budget = 0
 
     func sends(to replica: ReplicaID, of range: RangeID) -> Bool {

@@ -1,25 +1,26 @@
 import Base
 
-/// Where a host keeps the stored pairs of one store's ranges: ordered keys and their values.
+/// The ordered key-value storage in which a host keeps the ranges of one store.
 ///
-/// Owned by one worker, shared by that worker's replicas of the store, whose keys never overlap;
-/// a split therefore moves nothing. Calls return at once: none of them reaches a disk.
+/// Owned by one worker and shared by that worker's replicas of the store. Their keys never overlap,
+/// so a split moves no data. No call blocks or touches the disk.
 package protocol Engine: AnyObject {
-    /// Carries out the operations in order. The entry that caused them has been committed.
+    /// Applies the operations in order. The entry that caused them has been committed.
     func apply(_ batch: borrowing WriteBatch)
 
-    /// What is known of a key without asking a disk; a value is valid until the engine changes.
+    /// Looks up a key without reading the disk. A returned value is valid until the engine changes.
     func find(_ key: RawSpan) -> MemoryEngine.Found
 
-    /// Hands out pairs in key order until `body` says no. The engine must not be changed meanwhile.
+    /// Calls `body` for each pair in key order until it returns false. The engine must not be
+    /// changed during the scan.
     func scan(_ bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> Bool)
 
-    /// Pairs kept.
+    /// The number of stored pairs.
     var count: Int { get }
 }
 
 extension Engine {
-    /// What is known of a key, with a copy of its value.
+    /// Like `find`, but returns a copy of the value.
     package func look(_ key: RawSpan) -> MemoryEngine.Lookup {
         switch find(key) {
         case .value(let value): .value([UInt8](value))
@@ -29,11 +30,11 @@ extension Engine {
     }
 }
 
-/// The engine that keeps nothing: for machines that hold all of their state in memory and never
-/// read it back, on a node that forgets everything when it ends.
+/// An engine that stores nothing. It is for machines that keep all their state in memory and never
+/// read it back, on a node without persistent storage.
 ///
-/// Used for dist, whose trie is then its only copy: a second one of every route would double its
-/// memory and serve nobody.
+/// Used for dist, whose trie is then the only copy. A second copy of every route would double the
+/// memory for no benefit.
 package final class VolatileEngine: Engine {
     package init() {}
     package func apply(_ batch: borrowing WriteBatch) {}

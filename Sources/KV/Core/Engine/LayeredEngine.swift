@@ -1,17 +1,17 @@
 import Base
 
-/// What has changed since the node's state store was last written, over that store.
+/// An in-memory overlay on the node's state store that holds the changes since the last checkpoint.
 ///
 /// ```
-///  reads:   top -> frozen -> the store below, asked by the host through its `StateStorePort`
-///  writes:  top          freeze: top becomes frozen, and is written below      thaw: it is there
+///   reads:   top -> frozen -> the state store, which the host reads through its `StateStorePort`
+///   writes:  top      freeze: top becomes frozen and is written out      thaw: write is done
 /// ```
 /// Owned by one worker. A message that is consumed before the next checkpoint never reaches the
-/// store: its insertion and its deletion meet in `top`. Bounded by `RangeLimits.layerBytesMax`,
-/// above which the host asks for a checkpoint.
+/// store, because its insertion and deletion cancel out in `top`. Bounded by
+/// `RangeLimits.layerBytesMax`, above which the host starts a checkpoint.
 package final class LayeredEngine: Engine {
     private var top = MemoryEngine(isLayer: true)
-    /// Read only, and by the thread that writes it below, too.
+    /// Read-only. The thread that writes it to the store reads it too.
     private var frozen: MemoryEngine?
 
     package init() {}
@@ -24,17 +24,17 @@ package final class LayeredEngine: Engine {
         return frozen.find(key)
     }
 
-    /// Pairs that are not below, in key order: for tests.
+    /// Scans only the pairs changed since the last freeze, in key order. For tests.
     package func scan(_ bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> Bool) {
         top.scan(bounds, body)
     }
 
     package var count: Int { top.count }
 
-    /// Memory of what changed since the last freeze.
+    /// The memory used by the changes since the last freeze.
     package var byteCount: Int { top.byteCount }
 
-    /// Hands out what has changed, to be written below; later changes go into a new layer.
+    /// Returns the changes to be written to the store. Later changes go into a new layer.
     func freeze() -> MemoryEngine {
         invariant(frozen == nil, "cannot freeze a layer while the previous one is being written")
         let layer = top
@@ -43,13 +43,13 @@ package final class LayeredEngine: Engine {
         return layer
     }
 
-    /// What lies below in the bounds has been replaced: nothing here is newer. Not while a layer is
-    /// frozen.
+    /// Discards the changes within `bounds`, after the store's rows there have been replaced by
+    /// newer ones. Must not be called while a layer is frozen.
     func forget(_ bounds: KeyBounds) {
         invariant(frozen == nil, "cannot replace rows while a frozen layer is being written")
         top.forget(bounds)
     }
 
-    /// The frozen layer has been written.
+    /// Drops the frozen layer after it has been written.
     func thaw() { frozen = nil }
 }

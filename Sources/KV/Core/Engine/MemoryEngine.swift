@@ -3,37 +3,40 @@ import Base
 /// An engine in memory: pairs in sorted chunks.
 ///
 /// ```
-///  chunks, in key order:   [first key, and its first 8 bytes | shared | entries] [ ... ] [ ... ]
-///  chunk:                  1 to 64 entries in key order, whose keys share `shared` bytes
-///  entry:                  tail u64 (8 bytes of the key behind the shared ones) | block
-///  block (one allocation): key length u32 | flags, value length u32 | key | value
+///   chunks, in key order:   [first key, and its first 8 bytes | shared | entries] [ ... ]
+///   chunk:                  1 to 64 entries in key order, whose keys share `shared` bytes
+///   entry:                  tail u64 (8 bytes of the key after the shared prefix) | block
+///   block (one allocation): key length u32 | flags, value length u32 | key | value
 /// ```
-/// As a layer over a store (`isLayer`) it holds what has changed since the store was last written:
-/// a key that is deleted here, and may be there, leaves a mark behind.
+/// As a layer over a store (`isLayer`), the engine holds the changes since the store was last
+/// written. Deleting a key that may exist in the store leaves a tombstone.
 ///
-/// A point operation is two binary searches that mostly compare words and seldom follow a pointer:
-/// the keys of one session or queue differ only behind a long common beginning. A full chunk is
-/// halved, an empty one freed; chunks are not merged otherwise, since queues empty from one side.
-/// Memory of a pair is freed with it. Bounded by its users: each store has limits of its own.
+/// A point operation is two binary searches that mostly compare words and seldom follow a pointer,
+/// even though the keys of one session or queue share a long prefix. A full chunk is split and an
+/// empty one is freed. Chunks are not merged otherwise, since queues drain from one end. A pair's
+/// memory is freed when the pair is removed. The engine has no size limit; each store enforces its
+/// own.
 package final class MemoryEngine: Engine {
     struct Entry {
-        /// Orders the entry within its chunk; equal tails need the whole keys.
+        /// Orders the entry within its chunk. If two tails are equal, the whole keys must be
+        /// compared.
         var tail: UInt64
         var block: UnsafeMutableRawPointer
     }
 
-    /// A run of entries; never empty between calls.
+    /// A sorted sequence of entries. Never empty between calls.
     struct Chunk {
-        /// First bytes of the first key: orders the chunk among the others.
+        /// The first eight bytes of the first key, used to order the chunks.
         var head: UInt64 = 0
         /// Block of the first entry, which a search looks at most often.
         private var firstBlock: UnsafeMutableRawPointer
         var entries: UnsafeMutablePointer<Entry>
         var count: Int32 = 0
-        /// Bytes that all keys here begin with. May be less than they have in common.
+        /// The length of a prefix common to all keys in the chunk. The longest common prefix may be
+        /// longer.
         var shared: Int32 = 0
 
-        /// Takes `count` entries, at least one.
+        /// Takes ownership of `count` entries. `count` is at least one.
         init(entries: UnsafeMutablePointer<Entry>, count: Int, shared: Int32) {
             self.entries = entries
             self.count = Int32(truncatingIfNeeded: count)
@@ -45,23 +48,23 @@ package final class MemoryEngine: Engine {
         var size: Int { Int(count) }
         var first: UnsafeRawBufferPointer { MemoryEngine.key(firstBlock) }
 
-        /// The first entry is another one.
+        /// Updates the cached first key after the first entry has changed.
         mutating func recordFirst() {
             firstBlock = entries[0].block
             head = KeyOrder.prefix(first)
         }
     }
 
-    /// What is known of a key.
+    /// The result of a lookup.
     package enum Lookup: Equatable {
         case value([UInt8])
-        /// It has no value, whatever lies below.
+        /// The key has no value, regardless of the underlying store.
         case deleted
-        /// Never heard of: in a layer, ask the store below.
+        /// The layer has no record of the key. Read it from the underlying store.
         case unknown
     }
 
-    /// The same with the value in place.
+    /// Like `Lookup`, but the value is not copied.
     package enum Found {
         case value(UnsafeRawBufferPointer)
         case deleted
@@ -70,19 +73,20 @@ package final class MemoryEngine: Engine {
 
     /// Entries in a chunk: insertion moves half a kilobyte at most.
     static let chunkEntries = 64
-    /// Flags above a value's length: the key is deleted; the key is not in the store below.
+    /// Flags stored above a value's length: the key is deleted; the key is not in the underlying
+    /// store.
     private static let deletedFlag: UInt32 = 1 << 31
     private static let newFlag: UInt32 = 1 << 30
     private static let lengthMask: UInt32 = newFlag - 1
-    /// What an allocation costs beside its bytes.
+    /// The memory overhead of one entry in addition to its key and value.
     private static let blockOverhead = 8 + 16 + MemoryLayout<Entry>.stride
 
     private var chunks: [Chunk] = []
-    /// The chunk of the last key that was looked for: one session's keys come in runs.
+    /// The chunk of the last lookup. The keys of one session tend to be accessed consecutively.
     private var recent = 0
-    /// Pairs and marks.
+    /// The number of pairs and tombstones.
     package private(set) var count = 0
-    /// Memory of all pairs and marks.
+    /// The memory used by all pairs and tombstones.
     package private(set) var byteCount = 0
     private let isLayer: Bool
 
@@ -110,7 +114,7 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    /// `isNew`: the key has no value yet, here or below.
+    /// Set `isNew` if the key has no value yet, either here or in the underlying store.
     package func put(_ key: RawSpan, _ value: RawSpan, isNew: Bool = false) {
         key.withUnsafeBytes { key in
             value.withUnsafeBytes { put(key, $0, flags: isNew && isLayer ? Self.newFlag : 0) }
@@ -132,7 +136,7 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    /// Forgets pairs and marks in the bounds: a layer then says nothing about those keys.
+    /// Removes the pairs and tombstones within `bounds`. A layer then has no record of those keys.
     package func forget(_ bounds: KeyBounds) {
         var keys: [[UInt8]] = []
         scanChanges(bounds) { key, _ in
@@ -190,7 +194,7 @@ package final class MemoryEngine: Engine {
 
     // MARK: Search
 
-    /// Where a key is, or where it belongs.
+    /// The position of a key, or the position at which it would be inserted.
     private struct Position {
         var chunk: Int
         var index: Int
@@ -213,7 +217,7 @@ package final class MemoryEngine: Engine {
         return find(key, in: chunks[chunk], number: chunk)
     }
 
-    /// The last chunk whose first key is not behind `key`, or the first chunk.
+    /// The last chunk whose first key is not greater than `key`, or else the first chunk.
     private static func chunk(
         of key: UnsafeRawBufferPointer, in chunks: UnsafeBufferPointer<Chunk>, near recent: Int
     ) -> Int {
@@ -246,7 +250,7 @@ package final class MemoryEngine: Engine {
         let tail = KeyOrder.prefix(key, from: shared)
         var low = 0
         var high = chunk.size
-        // A queue grows at its end.
+        // Fast path: queues are appended to at the end.
         if chunk.entries[high &- 1].tail < tail {
             return Position(chunk: number, index: high, isFound: false)
         }
@@ -263,7 +267,7 @@ package final class MemoryEngine: Engine {
         return Position(chunk: number, index: low, isFound: false)
     }
 
-    /// Whether the key comes before everything that begins as this chunk does, or behind it.
+    /// Compares `key` with the chunk's shared prefix. Returns 0 if the key starts with that prefix.
     @inline(__always)
     private static func compareShared(_ key: UnsafeRawBufferPointer, _ chunk: Chunk) -> Int {
         let shared = Int(chunk.shared)
@@ -272,7 +276,7 @@ package final class MemoryEngine: Engine {
         return KeyOrder.compare(own, UnsafeRawBufferPointer(rebasing: chunk.first[..<shared]))
     }
 
-    // MARK: Change
+    // MARK: Mutation
 
     private func put(
         _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, flags: UInt32
@@ -318,8 +322,9 @@ package final class MemoryEngine: Engine {
         count += 1
     }
 
-    /// Same size: overwritten in place. What was new stays so: no value of the key lies below. What
-    /// was deleted may still lie there.
+    /// Replaces a value, in place if the size is unchanged. A key flagged as new stays new, because
+    /// the underlying store has no value for it. A deleted key does not become new, because the
+    /// store may still have a value.
     private func replace(
         _ chunk: Int, _ index: Int, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer,
         _ flags: UInt32
@@ -341,8 +346,8 @@ package final class MemoryEngine: Engine {
         old.deallocate()
     }
 
-    /// Makes two chunks of a full one. What is appended at the end leaves the old one full, so
-    /// that rising keys fill their chunks.
+    /// Splits a full chunk in two. When appending at the end, the old chunk stays almost full, so
+    /// that ascending keys fill their chunks.
     private func halve(_ chunk: Int, insertingAt index: Int) {
         let kept = index == Self.chunkEntries ? Self.chunkEntries - 1 : Self.chunkEntries / 2
         let moved = Self.chunkEntries - kept
@@ -358,7 +363,7 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    /// Sets how many bytes the keys of a chunk are taken to share.
+    /// Sets the length of a chunk's shared prefix and recomputes the tails.
     private func share(_ shared: Int, in chunk: Int) {
         guard shared != Int(chunks[chunk].shared) else { return }
         chunks[chunk].shared = Int32(truncatingIfNeeded: shared)
@@ -368,7 +373,7 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    /// How many bytes two keys begin with in common.
+    /// The length of the common prefix of two keys.
     private static func commonCount(
         _ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer
     ) -> Int {
@@ -394,7 +399,7 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    // MARK: Runs of keys
+    // MARK: Scans
 
     package func scan(_ bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> Bool) {
         scanChanges(bounds) { key, value in
@@ -403,8 +408,8 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    /// Hands out pairs and marks (nil) in key order until `body` says no. Also for another thread,
-    /// while nothing changes here.
+    /// Calls `body` for each pair and tombstone (nil value) in key order until it returns false.
+    /// Another thread may call this while the engine is not being changed.
     package func scanChanges(
         _ bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: UnsafeRawBufferPointer?) -> Bool
     ) {

@@ -1,34 +1,34 @@
 import Base
 
-/// A read that the state store has been asked for, until all of its values are there.
+/// A machine's read that is waiting for values from the state store.
 struct OpenRead {
     let range: RangeID
     let token: UInt64
     let keys: [[UInt8]]
-    /// Checkpoints written when the store was asked.
+    /// The number of completed checkpoints when the read was sent to the store.
     let checkpoints: UInt64
     var values: [[UInt8]?]
-    /// Places of the values that the store is to give, in the order of asking.
+    /// The indexes in `values` that the store is to fill, in request order.
     let missing: [Int]
 }
 
-/// A range's state here is to give way to a snapshot, or to nothing.
+/// A pending replacement of a range's local state by a snapshot, or its removal.
 private struct Replacement {
     enum Step {
-        /// For everything that this worker has to be on disk: a range that was cut off may still
-        /// lie in the rows that go.
+        /// Waiting until all of this worker's replicas are on disk. A range that was split off may
+        /// still be stored in the rows to be replaced.
         case waits
-        /// For the log to forget a replica that goes.
+        /// Waiting for the log to drop a removed replica.
         case stopped
         case writes
         case loads
     }
 
     let range: RangeID
-    /// What the snapshot contains; nil if the replica was removed from its group.
+    /// The last entry in the snapshot, or nil if the replica was removed from its group.
     let covered: CoveredEntries?
     var step = Step.waits
-    /// The snapshot's, once it is in the store.
+    /// The snapshot's state, once it is in the store.
     var state: AppliedState?
     var machine: (any RangeMachine)?
 }
@@ -62,16 +62,16 @@ struct Checkpointer: ~Copyable {
 
     /// A checkpoint is due when the layers use more memory than this.
     var layerBytesMax = RangeLimits.layerBytesMax
-    /// The way to the state store; nil where state lives in memory alone.
+    /// The interface to the state store, or nil if state is kept only in memory.
     private let storePort: (any StateStorePort)?
-    /// The engines that lie over the state store, by raw value of the store less one.
+    /// The engines layered over the state store, indexed by the store's raw value minus one.
     private let layers: [LayeredEngine]
     /// The checkpoint that is being written.
     private var checkpoint: Checkpoint?
     private var isCheckpointWanted = false
-    /// Ranges of which a checkpoint is wanted, to be sent to other nodes.
+    /// Ranges that need a checkpoint so that a snapshot can be sent to another node.
     private var checkpointRequests: [RangeID] = []
-    /// Replicas that a snapshot replaces, or that go: the first is at it.
+    /// Pending replacements and removals of replicas. Only the first one is in progress.
     private var replacements: [Replacement] = []
     /// Reads that wait for the state store, by ticket.
     private var openReads: [UInt64: OpenRead] = [:]
@@ -114,7 +114,7 @@ struct Checkpointer: ~Copyable {
     /// Whether a checkpoint is being written.
     var isWriting: Bool { checkpoint != nil }
 
-    /// The disk is slower than what is applied: a checkpoint is still being written, and much has
+    /// Whether the disk cannot keep up: a checkpoint is still being written, and too much has
     /// changed since it began.
     var isBehindDisk: Bool {
         isWriting && layerBytes > layerBytesMax * RangeLimits.layersWaitingMax
@@ -134,9 +134,10 @@ struct Checkpointer: ~Copyable {
     /// Starts a checkpoint of the replicas that have changed, unless it has to wait. Call it only
     /// if `isCheckpointDue`.
     mutating func beginCheckpoint(of replicas: [RangeReplica]) {
-        // Rows that are being replaced must not be written once more.
+        // Rows that are being replaced must not be overwritten.
         if isReplacing { return }
-        // What a replica does by itself after a cut is not in its log: it must be whole.
+        // The copying that a replica does after a split is not in its log, so it must have
+        // finished.
         guard replicas.allSatisfy({ $0.machine.isWhole }) else { return }
         isCheckpointWanted = false
         let changed = replicas.filter { $0.isChanged && !$0.isFrozen }
@@ -201,14 +202,15 @@ struct Checkpointer: ~Copyable {
     /// Whether the first replacement in the queue is for `range`.
     func isNextReplacement(_ range: RangeID) -> Bool { replacements.first?.range == range }
 
-    /// The log has forgotten the replica, and its rows go, as its queue will: what comes now is for
-    /// the next one.
+    /// Whether the log has dropped the replica and its rows are being deleted. Its queue will be
+    /// discarded too, so a message that arrives now is for the next replica.
     func isBeingRemoved(_ range: RangeID) -> Bool {
         guard let next = replacements.first, next.range == range else { return false }
         return next.covered == nil && next.step == .writes
     }
 
-    /// Rows on disk are about to give way: the layers must not be written over them.
+    /// Whether rows on disk are about to be replaced. No checkpoint may overwrite them with the
+    /// layers.
     private var isReplacing: Bool {
         switch replacements.first?.step {
         case nil, .waits, .loads: false
@@ -247,7 +249,7 @@ struct Checkpointer: ~Copyable {
             old?.isFrozen = true
             return .stopped(next.range)
         }
-        // The log was faster.
+        // The snapshot is not needed if the log has already caught up with it.
         let isNew = old.map { $0.logIndex < covered.index } ?? true
         guard isNew, canInstall else {
             replacements.removeFirst()
@@ -266,7 +268,7 @@ struct Checkpointer: ~Copyable {
         replacements.removeFirst()
     }
 
-    /// What the layers have of a range was overtaken.
+    /// Discards the layers' changes within `bounds`, which are now outdated.
     func forget(_ bounds: KeyBounds, of store: StoreKind) {
         layers[Int(store.rawValue) - 1].forget(bounds)
     }

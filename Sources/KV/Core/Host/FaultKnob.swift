@@ -1,27 +1,27 @@
 import Base
 
-/// Makes a host behave like a bad day of a cluster, from a seed: for tests and the simulator.
+/// Seeded fault injection for a range host, for tests and the simulator.
 ///
-/// Everything above the host must stay exactly right under it: it only does what a network and a
-/// change of leaders may do as well. Messages between machines are left alone: they are
-/// unconfirmed, and their own tests lose them.
+/// It injects only faults that a network or a leader change can also cause, so the layers above the
+/// host must stay fully correct. Messages between machines are not affected: they are
+/// unacknowledged, and their own tests cover losing them.
 package struct FaultKnob: Sendable {
-    /// What may befall a proposal or a question before it is taken.
+    /// What can happen to an incoming proposal or query.
     enum Arrival {
         case taken, lost, busy, notLeader, staleBoundary
     }
 
-    /// What may befall an answer.
+    /// What can happen to a response.
     enum Departure: Equatable {
         case sent, lost
-        /// Goes out that many turns later.
+        /// The response is sent this many turns later.
         case delayed(turns: UInt64)
     }
 
-    /// How often, in per cent: of arrivals, and of departures.
+    /// The probability of a fault, in percent, for each request and each response.
     package var percent: Int
-    /// Cuts a range in mid-traffic, in one of a thousand turns times `percent`, until this many
-    /// were cut.
+    /// The number of splits left to inject under load. Each turn injects one with a probability of
+    /// `percent` in 1,000.
     package var splitsMax: Int
     private var random: SeededRandom
 
@@ -43,18 +43,18 @@ package struct FaultKnob: Sendable {
             ? .lost : .delayed(turns: UInt64(1 + random.below(20)))
     }
 
-    /// Index of the replica to cut in this turn.
+    /// The index of the replica to split in this turn, if any.
     mutating func split(of count: Int) -> Int? {
         guard splitsMax > 0, count > 0, random.below(1000) < percent else { return nil }
         return random.below(count)
     }
 }
 
-/// Answers that a knob holds back, each until its turn.
+/// Responses delayed by fault injection, each until a given turn.
 struct DelayedFrames {
     private var frames:
         [(turn: UInt64, kind: MessageKind, address: WorkerAddress, bytes: [UInt8])] = []
-    /// Beyond this many the next ones are lost.
+    /// Further responses are dropped once this many are delayed.
     static let framesMax = 4_096
 
     var isEmpty: Bool { frames.isEmpty }
@@ -66,7 +66,7 @@ struct DelayedFrames {
     }
 
     mutating func send(through turn: UInt64, _ sendBuffer: SendBuffer) {
-        // Removing nothing from nothing would allocate, in every turn.
+        // `removeAll` on an empty array would allocate in every turn.
         guard !frames.isEmpty else { return }
         for frame in frames where frame.turn <= turn {
             sendBuffer.send(frame.kind, to: frame.address) { $0.append(frame.bytes) }

@@ -1,17 +1,17 @@
 import Base
 
-/// What a range's log holds, by kind; also what a replica's queue holds, with some kinds more.
+/// The kinds of item in a range's log. A replica's queue holds these and some additional kinds.
 package enum EntryKind: UInt8, Sendable, CaseIterable {
     /// A `CommandEnvelope` with its commands.
     case commands = 1
-    /// What is due by range time; no payload.
+    /// Runs the work that is due by range time. No payload.
     case due = 2
-    /// Cut the range: child's number u64, key length u32, key.
+    /// Splits the range: new range's number u64, key length u32, key.
     case split = 3
-    /// A node's lives up to an epoch are over: node u64, epoch u64.
+    /// Fences a node's epochs up to the given one: node u64, epoch u64.
     case fence = 4
-    /// A life of a node begins: node u64, epoch u64. Decided in the `system` range; in others it
-    /// tells the node's replica the time (`RangeClock`).
+    /// Starts a node epoch: node u64, epoch u64. The `system` range decides this. In other ranges
+    /// the item tells that node's replica the current range time (`RangeClock`).
     case begin = 5
     /// Not in the log: a `Query`.
     case query = 64
@@ -19,15 +19,15 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
     case message = 65
     /// Not in the log: an `EntryUpdate`, whose entry is committed.
     case committed = 66
-    /// Not in the log: an `EntryUpdate`, whose entry was not taken.
+    /// Not in the log: an `EntryUpdate`, whose entry was rejected.
     case refused = 67
     /// Not in the log: a `Leadership`.
     case leadership = 68
     /// Not in the log: a `ReadPermit`.
     case permit = 69
-    /// Not in the log: everything applied so far is to be on disk.
+    /// Not in the log: a request to checkpoint everything applied so far.
     case checkpointRequest = 70
-    /// Not in the log: kind of message u8, then what is to take the replica's place.
+    /// Not in the log: kind of message u8, then the message that replaces or removes the replica.
     case replacement = 71
     /// Not in the log: an `OwnerResyncDone`.
     case ownerResync = 72
@@ -41,7 +41,7 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
 struct HostItem {
     var kind: EntryKind
     var from: WorkerAddress
-    /// In the bytes that the item was read from.
+    /// The payload's range within the bytes that the item was read from.
     var payload: ByteRange
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -69,14 +69,14 @@ struct HostItem {
     }
 }
 
-/// One entry of a range's log: what its leader's host has put together in one turn.
+/// One entry of a range's log: the items that the leader's host collected in one turn.
 ///
 /// ```
 ///  version u8 = 1 | leader's time u64 | item item ...
 /// ```
 enum LogEntry {
     static let formatVersion: UInt8 = 1
-    /// Of an entry without items.
+    /// The size of an entry without items.
     static let headSize = 9
 
     static func begin(_ writer: inout ByteWriter, time: WallTime) {
@@ -91,7 +91,7 @@ enum LogEntry {
         return WallTime(milliseconds: try reader.readUInt64(bytes))
     }
 
-    /// Whether a `CommittedEntry` cuts its range: it has no other item then.
+    /// Whether a `CommittedEntry` splits its range. Such an entry contains no other item.
     static func isCut(_ bytes: RawSpan) -> Bool {
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {

@@ -1,18 +1,18 @@
 import Base
 
-/// What has arrived for one replica, in order, until a turn takes it.
+/// The items that have arrived for one replica, in order, until a turn processes them.
 ///
 /// ```
-///  arriving: item item ...    --beginTurn-->   current: item item ...
+///   arriving: item item ...    --beginTurn-->   current: item item ...
 /// ```
-/// Two blocks change places, so that a turn sees only what came before it. Bounded by
-/// `RangeLimits.hostQueueBytesMax` for what others ask, and for QoS 0; what the log says is always
-/// taken, as are credit and owners.
+/// The two buffers are swapped, so that a turn sees only the items that arrived before it began.
+/// Proposals, queries and QoS 0 messages are bounded by `RangeLimits.hostQueueBytesMax`. Messages
+/// from consensus, credit and owner messages are always accepted.
 struct HostQueue: ~Copyable {
     private var arriving = ByteWriter(capacity: 1024)
     private var current = ByteWriter(capacity: 1024)
     private var offset = 0
-    /// Where the item begins that was taken last.
+    /// The offset of the item that `next` returned last.
     private var lastOffset = 0
 
     var isEmpty: Bool { arriving.isEmpty && offset == current.count }
@@ -52,7 +52,7 @@ struct HostQueue: ~Copyable {
         }
     }
 
-    /// The item that was taken last is not dealt with yet: it is the next one again.
+    /// Makes the item that `next` returned last the next item again.
     mutating func putBack() { offset = lastOffset }
 
     /// The bytes that items refer to.

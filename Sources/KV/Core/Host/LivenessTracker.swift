@@ -22,12 +22,13 @@ struct LivenessTracker: ~Copyable {
         let epoch: LivenessEpoch
     }
 
-    /// Of the leader of `system`: since when it leads, when it last heard a node, and wrote of it.
+    /// Liveness state of the `system` leader: when it became leader, when it last heard from each
+    /// node, and when it last proposed an epoch change for each.
     private var leadingSince = Instant.zero
     private var heardAt: [NodeID: Instant] = [:]
     private var proposedAt: [NodeID: Instant] = [:]
 
-    /// This host leads `system` from now on.
+    /// Starts liveness tracking when this host becomes the leader of `system`.
     mutating func beginLeading(at now: Instant) {
         leadingSince = now
         heardAt = [:]
@@ -69,7 +70,7 @@ struct LivenessTracker: ~Copyable {
     /// without delay.
     mutating func recordRegistryUpdate() { proposedAt = [:] }
 
-    /// Once for a change, or again after a time if nothing has come of it.
+    /// Returns an epoch change once, and again after a delay if it has not taken effect.
     private mutating func change(
         _ kind: EntryKind, _ node: NodeID, _ epoch: LivenessEpoch, at now: Instant
     ) -> EpochChange? {

@@ -1,6 +1,6 @@
 import Base
 
-/// Which workers have told a new leader of their connections.
+/// The progress of an owner resync: which workers have announced their connections to a new leader.
 ///
 /// Owned by the `RangeReplica` of a new inbox leader, from its election until `isDone`. A resync
 /// belongs to one term and ignores responses for any other. A node is complete once as many of its
@@ -8,10 +8,10 @@ import Base
 struct OwnerResync {
     let term: UInt64
     private let startedAt: Instant
-    /// When a worker told last, or the roll call began.
+    /// When a worker last responded, or else when the resync began.
     private var toldAt: Instant
-    /// When those who have not told are asked, and the pause behind it: it doubles, so that long
-    /// answers do not pile up.
+    /// When to send the next request to the nodes that have not responded, and the delay after
+    /// that. The delay doubles, so that long responses do not pile up.
     private var nextRequestAt = Instant.zero
     private var pause = RangeLimits.ownerResyncRepeat
     /// For each node, the workers that have responded and the number of workers that it has.
@@ -51,7 +51,8 @@ struct OwnerResync {
     /// Whether no worker has responded for `RangeLimits.ownerResyncMax`.
     func isStalled(at now: Instant) -> Bool { toldAt + RangeLimits.ownerResyncMax <= now }
 
-    /// What is known of the living must be younger than this leadership.
+    /// Whether all live nodes have responded. The list of live nodes must be newer than the start
+    /// of this leadership.
     func isDone(in nodeRegistry: NodeRegistry, knownAt: Instant) -> Bool {
         knownAt >= startedAt && nodeRegistry.alive.allSatisfy { isComplete($0) }
     }

@@ -15,13 +15,13 @@ import Base
 ///   `RangeLimits.leadersSettle`, and one `plan` moves the leader of at most one range whose
 ///   members already match.
 struct PlacementScheduler: ~Copyable {
-    /// Since when nodes do not live, as far as this host has seen; and when that is next looked at.
+    /// Since when each node has been fenced, as observed by this host.
     private var overSince: [NodeID: Instant] = [:]
-    /// When lives or members last changed.
+    /// When the node registry last changed.
     private var nodeRegistryChangedAt = Instant.zero
     /// When `plan` is next due.
     private var placementDue = Instant.distantFuture
-    /// When other nodes next hear of the ranges that are led here.
+    /// When to send the next reports about the ranges that this host leads.
     private var reportsDue = Instant.distantFuture
 
     /// The earliest time at which `plan` or `takeReports` is due.
@@ -33,7 +33,7 @@ struct PlacementScheduler: ~Copyable {
     mutating func placeSoon() { placementDue = .zero }
     mutating func reportSoon() { reportsDue = .zero }
 
-    /// Notes since when nodes have no life that goes on.
+    /// Records since when each node has been fenced.
     ///
     /// Call it for every update of the registry, which also makes `plan` due. `hasChanged` is false
     /// if the update equals the previous one.
@@ -69,9 +69,11 @@ struct PlacementScheduler: ~Copyable {
                 Set(voters) == Set(replica.members.voters)
                 && Set(learners) == Set(replica.members.learners)
             let leader = Placement.leader(among: voters, nodeRegistry) ?? ownNode
-            // One at a time: whoever subscribes there waits until the new leader may answer.
+            // Move one leader at a time, because subscribers wait until the new leader can serve
+            // them.
             let isToMove = (isDrained || isSettled && !isMoving) && leader != ownNode
-            // An older wish that nobody could meet yet would be met one day.
+            // Replace an older request that could not be fulfilled yet, or it would take effect
+            // later.
             let isOverruled =
                 replica.lastRequest.map { $0.voters != voters || $0.learners != learners } ?? false
             if isPlaced, !isToMove, !isOverruled { continue }
@@ -97,7 +99,7 @@ struct PlacementScheduler: ~Copyable {
         return reported
     }
 
-    /// When the next node will have been away for long.
+    /// The next time at which a fenced node will have been absent for `absenceMax`.
     private func nextAbsence(after now: Instant) -> Instant {
         overSince.values.map { $0 + RangeLimits.absenceMax }.filter { $0 > now }.min()
             ?? .distantFuture

@@ -1,61 +1,65 @@
 import Base
 
-/// How far a range's time is ahead of this host's clock, or behind it.
+/// Tracks the offset between a range's time and this host's clock.
 ///
-/// Each entry carries the time of the leader that wrote it, and what ends by that time ends on all
-/// replicas. Were a new leader to write its own clock's, one that is ten minutes fast would take
-/// ten minutes from every session. So each replica notes how far off the range is, and goes on from
-/// there when it leads, leaning towards its own clock by a hundredth of the time that passes.
+/// Each entry carries the time of the leader that wrote it, and whatever expires by that time
+/// expires on all replicas. If a new leader wrote its own clock's time, a clock that is ten minutes
+/// fast would shorten every session by ten minutes. Each replica therefore tracks the range's
+/// offset and continues from it when it becomes leader. The leader slews towards its own clock by 1
+/// % of the elapsed time.
 ///
 /// ```
-///  entries heard: stored time - own clock = lead        leading: own clock + lead, lead -> 0
+///   following: entry time - own clock = lead        leading: own clock + lead, lead -> 0
 /// ```
-/// What a replica hears after a start may be as old as the time for which its node was off. Until
-/// an entry tells of this life of the node, and so is no older, the range is not taken to be
-/// behind: a node that was off for days goes on by its own clock, as far as most of the voters'
-/// clocks have come too. Owned by a `RangeReplica`.
+/// The entries that a replica receives after a restart may be as old as the node's downtime. The
+/// range is therefore not assumed to be behind until an entry mentions this node's current epoch,
+/// which proves that the entry is recent. A node that was down for days continues from its own
+/// clock, limited to the time that a majority of the voters' clocks has reached. Owned by a
+/// `RangeReplica`.
 package struct RangeClock {
     /// Milliseconds.
     private static var leanInterval: UInt64 { 1_000 }
     private static var leanPart: UInt64 { 100 }
 
-    /// Milliseconds from the host's time to the range's.
+    /// The range time minus the host time, in milliseconds.
     private var lead: Int64 = 0
     private var leanedAt = Instant.zero
-    /// No entry that comes is older than this life of the node.
+    /// True once all further entries are known to be newer than the start of this node's epoch.
     private var isInformed = false
-    /// The range's time has been this replica's: other clocks have nothing to add.
+    /// True once this replica has been leader and set the range time. Other clocks then add no
+    /// information.
     private var hasLed = false
 
     package init() {}
 
-    /// The range's time for a replica that leads.
+    /// The current range time, for a replica that is the leader.
     package mutating func time(at now: Instant, _ hostTime: WallTime) -> WallTime {
         lean(to: 0, now)
         return Self.shift(hostTime, by: lead)
     }
 
-    /// What the host's clock shows when the range's time is `time`.
+    /// Converts a range time to the host's clock.
     package func hostTime(at time: WallTime) -> WallTime {
         lead == 0 || time == .distantFuture ? time : Self.shift(time, by: -lead)
     }
 
-    /// Another replica has written an entry at `time`. Of entries that were long on their way, the
-    /// one that was fastest counts.
+    /// Observes an entry that another replica wrote at `time`. Among delayed entries, the one with
+    /// the least delay determines the offset.
     package mutating func hear(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
         goOn(from: time, at: now, hostTime)
         if isInformed { lean(to: Self.lead(of: time, hostTime), now) }
     }
 
-    /// The entry at `time` was written in this life of the node, and so was every later one.
+    /// Records that the entry at `time`, and so every later one, was written during this node's
+    /// current epoch.
     package mutating func hearOwnLife(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
         if isInformed { return }
         isInformed = true
         (lead, leanedAt) = (Self.lead(of: time, hostTime), now)
     }
 
-    /// The replica leads from now on, behind an entry of `time`. The host's clock is `ownLead`
-    /// milliseconds ahead of most of the voters'.
+    /// Called when the replica becomes leader after an entry written at `time`. The host's clock is
+    /// `ownLead` milliseconds ahead of a majority of the voters' clocks.
     package mutating func takeOver(
         from time: WallTime, ownLead: UInt64, at now: Instant, _ hostTime: WallTime
     ) {
@@ -65,7 +69,7 @@ package struct RangeClock {
         goOn(from: time, at: now, hostTime)
     }
 
-    /// The range's time has come to `time` at least.
+    /// Raises the offset, if needed, so that the range time is at least `time`.
     private mutating func goOn(from time: WallTime, at now: Instant, _ hostTime: WallTime) {
         let least = Self.lead(of: time, hostTime)
         if least > lead { (lead, leanedAt) = (least, now) }

@@ -1,9 +1,9 @@
 import Base
 
-/// What arrives at a host: each frame goes into its range's queue, or is refused at once. Nothing
+/// The input of a host. Each frame is added to its range's queue or rejected immediately. Nothing
 /// is applied here.
 extension RangeHost {
-    /// Takes a frame. Nothing is applied or answered yet, refusals apart.
+    /// Accepts a frame. Nothing is applied yet, and the only immediate responses are rejections.
     package func receive(
         _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress, now: Instant
     ) {
@@ -19,7 +19,7 @@ extension RangeHost {
                 try receiveLeaseRequest(body, from: sender)
             } else if kind == .ownerResyncDone {
                 guard let replica = replicaByID[try OwnerResyncDone(body).range] else { return }
-                // Behind the announcements that it ends.
+                // Queue it, so that it is processed after the announcements that it concludes.
                 enqueue(.ownerResync, from: sender, replica) { $0.append(body) }
             } else if kind == .leaseGrant {
                 try receiveGrant(body)
@@ -58,7 +58,7 @@ extension RangeHost {
         activate(replica)
     }
 
-    /// What the log says, by its kind in the queue.
+    /// Maps a message from consensus to its item kind in the queue.
     private static func update(_ kind: MessageKind) -> EntryKind? {
         if kind == .entryCommitted { return .committed }
         if kind == .entryRefused { return .refused }
@@ -132,13 +132,13 @@ extension RangeHost {
         }
     }
 
-    /// A full queue refuses only what may be lost. Credit and owners are small, and nobody would
-    /// tell of them again.
+    /// A full queue rejects only messages that may be lost. Credit and owner messages are small and
+    /// would never be resent.
     private func hasRoom(for kind: MessageKind, _ replica: RangeReplica) -> Bool {
         !kind.isOrderedOnce || !replica.queue.isFull
     }
 
-    /// Sends a message after the range that has its key now, or after that range's leader.
+    /// Forwards a message to the range that now holds its key, or to that range's leader.
     func passOn(
         _ kind: MessageKind, _ message: MachineMessage, _ body: RawSpan, by author: WorkerAddress
     ) {

@@ -1,12 +1,12 @@
 import Base
 
-/// A range whose machine the worker may call itself, instead of asking it.
+/// A local range whose machine the worker may call directly instead of sending a query.
 package struct HomeRange {
     package let bounds: KeyBounds
     package let machine: any RangeMachine
-    /// Where the machine's values lie, for reading.
+    /// The engine that holds the machine's values, for reading.
     package let engine: any Engine
-    /// Tells the replica from all others that were ever on this worker.
+    /// Distinguishes the replica from every other one that this worker has ever hosted.
     package let number: UInt32
 
     package init(
@@ -19,10 +19,10 @@ package struct HomeRange {
     }
 }
 
-/// Looking into machines without a question. What a machine shows is what is committed and applied.
+/// Direct read access to local machines. A machine exposes only committed and applied state.
 extension RangeHost {
-    /// The range that holds a key, if it is homed here and none can have another leader that this
-    /// one does not know of; nil otherwise. Valid while `homeChanges` stays as it is.
+    /// The range that holds a key, if it is homed here and cannot have another leader unknown to
+    /// this replica. Otherwise nil. The result is valid until `homeChanges` changes.
     package func home(of store: StoreKind, at key: [UInt8]) -> HomeRange? {
         let replica = replicas.first {
             $0.descriptor.id.store == store && $0.descriptor.bounds.contains(key)
@@ -30,13 +30,15 @@ extension RangeHost {
         return replica.flatMap { home($0) }
     }
 
-    /// Whether the replica of a key's range is homed here and leads, as far as it knows.
+    /// Whether the range that holds a key is homed here and the local replica believes that it is
+    /// the leader.
     package func isLeading(_ store: StoreKind, at key: [UInt8]) -> Bool {
         guard let range = map.descriptor(store, at: key) else { return false }
         return replicaByID[range.id]?.isLeading ?? false
     }
 
-    /// Every range of a store in key order, if that can be said of each; nil otherwise.
+    /// All ranges of a store in key order, if every one of them can be read directly. Otherwise
+    /// nil.
     package func homes(of store: StoreKind) -> [HomeRange]? {
         var homes: [HomeRange] = []
         for replica in replicas where replica.descriptor.id.store == store {
@@ -53,9 +55,9 @@ extension RangeHost {
     }
 
     private func home(_ replica: RangeReplica) -> HomeRange? {
-        // Tests that lose answers are there for questions.
+        // Fault injection is meant to exercise queries, so it disables direct access.
         guard fault == nil, hasFencedEarlierEpochs(replica) else { return nil }
-        // Of a range that every replica answers for, the caller looks at the lease itself.
+        // For a range that uses read leases, the caller checks the lease itself.
         let isAlone = consensus == nil || !isShared(replica)
         guard sharesQueries(replica) || isAlone && replica.isLeading else { return nil }
         return HomeRange(

@@ -1,16 +1,17 @@
 import Base
 
-/// Ranges whose questions every replica answers, so that matching a topic needs no other node.
+/// Read leases. They let every replica of a range serve queries, so that matching a topic needs no
+/// other node.
 ///
 /// ```
-///  replica --LeaseRequest--> leader: hears from a majority that it still leads
-///  replica <--LeaseGrant---- leader: from now on answers of commands wait for this replica too
-///  replica --LeaseRequest (number 0)--> leader: what is in force here; sent as it changes
+///   replica --LeaseRequest--> leader: confirms its leadership with a quorum
+///   replica <--LeaseGrant---- leader: command responses now wait for this replica too
+///   replica --LeaseRequest (number 0)--> leader: the visible index, sent when it changes
 /// ```
-/// The leader's own replica asks for its lease like any other. Nothing of this happens on a node
-/// that belongs to no cluster.
+/// The leader's own replica requests a lease like any other. A node that belongs to no cluster does
+/// not use leases.
 extension RangeHost {
-    /// Whether the replica shares its range's questions with others.
+    /// Whether every replica of the range serves queries under a read lease.
     func sharesQueries(_ replica: RangeReplica) -> Bool {
         let store = replica.descriptor.id.store
         return (store == .dist || store == .system) && consensus != nil && isShared(replica)
@@ -21,12 +22,13 @@ extension RangeHost {
 
     func holdsLease(_ replica: RangeReplica) -> Bool { replica.lease.until > now }
 
-    /// Every entry up to here is applied, and every worker of this node has heard of it.
+    /// The highest index up to which every entry is applied here and known to every worker of this
+    /// node.
     private func inForce(_ replica: RangeReplica) -> UInt64 {
         replica.unheard.first.map { $0.index - 1 } ?? replica.logIndex
     }
 
-    /// Whether an answer may leave that tells of what an entry did.
+    /// Whether an entry's effect is visible everywhere, so that its response may be sent.
     func isInForce(_ hold: UInt64, _ index: UInt64, _ replica: RangeReplica) -> Bool {
         hold <= replica.releasedThrough
             && (replica.granted.isEmpty || replica.granted.isInForce(index, at: now))
@@ -34,7 +36,8 @@ extension RangeHost {
 
     // MARK: The holder's side
 
-    /// Renews what is due; once in a turn, and cheap where there is nothing to do.
+    /// Runs the periodic work that is due: owner resync, liveness, lease renewal, placement and
+    /// reports. Called once per turn; cheap when nothing is due.
     func tendLeases() {
         guard leasesDue <= now else { return }
         leasesDue = .distantFuture
@@ -55,7 +58,8 @@ extension RangeHost {
 
     private func requestLease(_ replica: RangeReplica) {
         replica.lease.renewAt = now + RangeLimits.leaseRenewAfter
-        // Nobody is known to lead: a request would only take the place of one that may be granted.
+        // With no known leader, a new request would only displace an earlier one that may still be
+        // granted.
         guard replica.isLeading || replica.leaderNode != nil else { return }
         replica.lease.recordRequest(at: now)
         sendLeaseRequest(replica, number: replica.lease.number)
@@ -73,7 +77,8 @@ extension RangeHost {
         }
     }
 
-    /// What was applied here has been heard of by every worker: the leader may answer.
+    /// Reports to the leader how far the applied entries are known to every local worker, so that
+    /// it can release its responses.
     func tellInForce(_ replica: RangeReplica) {
         guard sharesQueries(replica) else { return }
         if !replica.unheard.isEmpty {
@@ -95,20 +100,22 @@ extension RangeHost {
         tellLease(replica)
     }
 
-    /// Tells the workers of this node how long the range's patches hold, as soon as they do.
+    /// Tells this node's workers until when the range's patches are valid, as soon as a lease takes
+    /// effect.
     func tellLease(_ replica: RangeReplica) {
         replica.lease.recordApplied(replica.logIndex)
         guard replica.lease.told < replica.lease.until else { return }
         replica.lease.told = replica.lease.until
-        // The lease says how fresh the roster is: one that was only loaded must be there before it.
+        // The lease certifies how fresh the node registry is, so a registry that was only loaded
+        // from disk must be sent first.
         (replica.machine as? NodeRegistryMachine)?.tell(output)
         tellWorkers(
             LeaseUpdate(
                 range: replica.descriptor.id, until: replica.lease.until, time: replica.lease.time))
     }
 
-    /// The replica was replaced by one that has not told what it knows: the workers are to forget
-    /// what they heard of the old one.
+    /// Invalidates the lease after the replica was replaced. The new replica has not sent its
+    /// state, so the workers must discard what they cached from the old one.
     func voidLease(_ replica: RangeReplica) {
         leasesDue = .zero
         tellWorkers(LeaseUpdate(range: replica.descriptor.id, until: .zero, time: .zero))
@@ -123,12 +130,13 @@ extension RangeHost {
 
     // MARK: The leader's side
 
-    /// `boundaryVersion` is not compared: a range's halves are asked by their own ids.
+    /// Handles a lease request. `boundaryVersion` is not compared, because each half of a split
+    /// range is addressed by its own ID.
     func receiveLeaseRequest(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
         let request = try LeaseRequest(body, reader: &reader)
         guard let replica = replicaByID[request.range] else {
-            // Other nodes know which node leads, and not where the range is homed there.
+            // Other nodes know which node leads, but not which of its workers is the range's home.
             let leader = map.descriptor(request.range)?.leader
             if let leader, leader.node == address.node, leader != address, leader != sender {
                 sendBuffer.send(.leaseRequest, to: leader) { $0.append(body) }
@@ -143,21 +151,22 @@ extension RangeHost {
         guard request.number > 0 else { return }
         if replica.descriptor.id.store == .system {
             recordHeartbeat(request.holder.node, request.epoch, replica)
-            // Whose life is over gets no lease in it: it is to hear so.
+            // A fenced epoch gets no lease, so that the node finds out that it is fenced.
             if let life = nodeRegistry[request.holder.node], life.ended >= request.epoch { return }
         }
         replica.newLeases.append(request)
         activate(replica)
     }
 
-    /// It is certain that this replica led when it was asked. What is applied here by now may have
-    /// been answered without the holder, who applies it first; what follows waits for the holder.
+    /// Grants a lease after a quorum has confirmed that this replica was leader when the request
+    /// arrived. Entries applied so far may have been acknowledged without the holder, so the holder
+    /// must apply them first. Responses to later entries wait for the holder.
     func grant(_ request: LeaseRequest, _ replica: RangeReplica) {
         guard replica.isLeading else { return }
         let node = request.holder.node
         if node != address.node {
             guard replica.descriptor.hasReplica(on: node) else { return }
-            // A replica that does not keep up delays answers by one lease, once.
+            // A lagging replica delays responses only once, by one lease period.
             guard replica.granted.mayHold(node, inForce: request.appliedIndex) else { return }
             let late = replica.held.first { $0.index > request.appliedIndex }
             if let late, late.since + RangeLimits.leaseTime <= now {
@@ -175,14 +184,15 @@ extension RangeHost {
         }
     }
 
-    /// A new leader waits for every lease that an old one may have granted.
+    /// Resets the granted leases. A new leader must wait out every lease that an earlier leader may
+    /// have granted.
     func beginGranting(_ replica: RangeReplica) {
         guard sharesQueries(replica) else {
             replica.granted = GrantedLeases()
             return
         }
-        // The lease of a replica that has just been removed may run, too. While it is not known who
-        // lives, a node that there never is stands for all.
+        // A replica that was just removed may still hold a lease too. While the live nodes are
+        // unknown, a node ID that never exists stands in for all of them.
         let alive = isKnown ? nodeRegistry.alive : [NodeID(0)]
         let former = replica.members.hasLostAny ? alive : []
         let others = (replica.members.nodes.map(\.node) + former).filter { $0 != address.node }

@@ -1,29 +1,30 @@
 import Base
 
-/// Lives of nodes: the leader of the `system` range hears of every node by its requests for a
-/// lease, and writes into the log when one begins, or has ended.
+/// Node liveness. The leader of the `system` range treats each node's lease requests as heartbeats,
+/// and writes an entry to the log when a node epoch starts or is fenced.
 ///
 /// ```
-///  node --LeaseRequest(system, epoch)--> leader: new epoch -> begin
-///  cluster loop --nodeSilent-----------> leader: no lease either -> fence
-///  log of system --> RosterMachine at every node --roster--> every host: fences the ended life
-///                                                              in each range that it leads
+///   node --LeaseRequest(system, epoch)--> leader: new epoch -> begin
+///   cluster loop --nodeSilent-----------> leader: no lease request either -> fence
+///   system log --> node registry on every node --> every host: fences the ended epoch
+///                                                  in each range that it leads
 /// ```
-/// A node whose own life is over hears so as well and must begin another: `isOver`.
+/// A node that has been fenced learns it the same way and must start a new epoch: see `isOver`.
 extension RangeHost {
-    /// This node's life was ended by the others: nothing that it does counts any more.
+    /// Whether the cluster has fenced this node's epoch. Nothing that the node does has any effect
+    /// then.
     package var isOver: Bool {
         guard let life = nodeRegistry[address.node] else { return false }
         return life.ended >= epoch
     }
 
-    /// The leader of `system` has heard of a node.
+    /// Records a node's heartbeat on the leader of `system`, and proposes its epoch if that is new.
     func recordHeartbeat(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
         let change = liveness.recordHeartbeat(from: node, epoch: epoch, in: nodeRegistry, at: now)
         if let change { propose(change, to: replica) }
     }
 
-    /// The cluster loop has heard nothing of a node for `silenceMax`.
+    /// Handles the cluster loop's report that a node has been silent for `silenceMax`.
     func receiveSilence(_ body: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(body)
         let node = NodeID(try reader.readUInt64(body))
@@ -33,7 +34,8 @@ extension RangeHost {
         propose(change, to: replica)
     }
 
-    /// Ends the lives of those whose workers the leader of `system` has not heard for long.
+    /// On the leader of `system`, fences the nodes whose workers have not requested a lease for too
+    /// long.
     func checkLiveness(_ replica: RangeReplica) {
         guard replica.isLeading, replica.descriptor.id.store == .system else { return }
         for node in nodeRegistry.alive where node != address.node {
@@ -50,10 +52,10 @@ extension RangeHost {
         }
     }
 
-    /// The log of `system` has changed who lives.
+    /// Handles an update of the node registry from the `system` log.
     func receiveNodeRegistry(_ body: RawSpan) throws(ByteShortage) {
         let update = try NodeRegistry(body)
-        // Another node, or another loop of this one, may be behind.
+        // The sender, another node or another loop of this node, may have an older version.
         guard update.version >= nodeRegistry.version else { return }
         placement.record(update, hasChanged: update != nodeRegistry, at: now)
         let begun = update.alive.filter { update[$0]?.epoch != nodeRegistry[$0]?.epoch }
@@ -66,7 +68,7 @@ extension RangeHost {
         liveness.recordRegistryUpdate()
     }
 
-    /// Tells a range of every life that is over and that it still takes for one.
+    /// Proposes a fence in a range for every ended epoch that the range has not fenced yet.
     func fenceEnded(in replica: RangeReplica) {
         guard replica.descriptor.id.store != .system else { return }
         for (node, life) in nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
@@ -75,8 +77,8 @@ extension RangeHost {
         }
     }
 
-    /// Nodes that have begun a life, or come to replicate a range, learn its time before they may
-    /// lead it: see `RangeClock`.
+    /// Proposes an entry that tells `nodes` the range time. A node that has started a new epoch or
+    /// joined the range must learn the time before it becomes leader: see `RangeClock`.
     func tellTime(of replica: RangeReplica, to nodes: [NodeID]) {
         guard replica.descriptor.id.store != .system else { return }
         for node in nodes where node != address.node && replica.members.replica(on: node) != nil {
@@ -88,15 +90,16 @@ extension RangeHost {
         }
     }
 
-    /// Whether the range has heard that earlier lives of this node are over. Until then its machine
-    /// knows of receivers and owners on workers that there may be no more.
+    /// Whether the range has fenced this node's earlier epochs. Until then its machine refers to
+    /// receivers and owners on workers that may no longer exist.
     func hasFencedEarlierEpochs(_ replica: RangeReplica) -> Bool {
         guard let endedEpoch, replica.descriptor.id.store != .system else { return true }
         return replica.lanes.floor(of: address.node) >= endedEpoch
     }
 
-    /// A question may be put to the machine: its asker's life has begun and the ones before are
-    /// over here too, as are those of this node, and every owner is known.
+    /// Whether a query can be served. This node's earlier epochs must be fenced in the range. In a
+    /// replicated range, dist and inbox require the same of the sender. Inbox also requires that
+    /// the sender is alive and that the owner resync is complete.
     func mayAsk(_ query: Query, from sender: WorkerAddress, _ replica: RangeReplica) -> Bool {
         guard hasFencedEarlierEpochs(replica) else { return false }
         guard isShared(replica) else { return true }

@@ -1,13 +1,14 @@
 import Base
 
-/// The log of a range: an entry is committed, then applied, and only then answered.
+/// The log of a range. An entry is committed, then applied, and only then acknowledged.
 ///
 /// ```
 ///  without consensus (one replica, in memory):   item -> commit -> apply
 ///  with it:   items of a turn -> one entry -> Raft, disk, majority -> applyEntry -> apply
 /// ```
 extension RangeHost {
-    /// The one replica is its own majority: the item gets the leader's time and is committed.
+    /// Commits and applies an item without consensus. The single replica is its own quorum, so the
+    /// item only needs the leader's timestamp.
     func commit(_ item: HostItem, to replica: RangeReplica) -> Int {
         replica.time = time(of: replica)
         if item.kind == .commands { replica.queue.setTime(replica.time, of: item) }
@@ -15,12 +16,12 @@ extension RangeHost {
         return apply(item.kind, bytes, from: item.from, to: replica)
     }
 
-    /// What a leader writes into an entry now; the same in all of a turn.
+    /// The timestamp that the leader writes into an entry now. It is constant within a turn.
     func time(of replica: RangeReplica) -> WallTime {
         max(replica.time, replica.clock.time(at: now, wallTime))
     }
 
-    /// Valid until the replica's next turn.
+    /// The payload of an item. Valid until the replica's next turn.
     func payload(of item: HostItem, _ replica: RangeReplica) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: replica.queue.bytes[item.payload.range])
     }
@@ -33,7 +34,7 @@ extension RangeHost {
         guard replica.isLeading else {
             return refuse(item, RawSpan(_unsafeBytes: bytes), .notLeader)
         }
-        // A cut is an entry of its own: a replica may have to wait before it.
+        // A split gets its own entry, because a replica may have to pause before applying it.
         if item.kind == .split { propose(replica) }
         let time = time(of: replica)
         if replica.draft.isEmpty { LogEntry.begin(&replica.draft, time: time) }
@@ -46,7 +47,7 @@ extension RangeHost {
         }
     }
 
-    /// Hands the collected entry over to be ordered.
+    /// Sends the collected entry to consensus.
     func propose(_ replica: RangeReplica) {
         guard !replica.draft.isEmpty, let consensus else { return }
         sendBuffer.send(.entryProposal, to: consensus) { writer in
@@ -59,7 +60,7 @@ extension RangeHost {
         }
     }
 
-    /// An entry was not taken: whoever proposed something in it tries again soon.
+    /// Handles an entry that consensus rejected. The proposer of each item in it retries soon.
     func takeBack(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         forEachItem(in: bytes, from: 0, replica) { inner in
@@ -86,14 +87,15 @@ extension RangeHost {
 
     // MARK: Applying
 
-    /// Applies a committed entry; returns what it counts against the turn's budget.
+    /// Applies a committed entry and returns its cost against the turn's budget.
     func applyEntry(_ item: HostItem, to replica: RangeReplica) -> Int {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         var reader = ByteReader(bytes)
         var applied = 1
         do throws(ByteShortage) {
             let entry = try CommittedEntry(bytes, reader: &reader)
-            // Committed before consensus heard of the snapshot.
+            // The entry was committed before consensus learned of the snapshot, which already
+            // contains it.
             if entry.index <= replica.installedIndex { return 1 }
             invariant(
                 entry.index == replica.logIndex + 1,
@@ -133,8 +135,9 @@ extension RangeHost {
         }
     }
 
-    /// What follows is the same on every replica and in this order: apply, keep the writes with the
-    /// index, and only then send. No effect leaves before the item is committed.
+    /// Applies one committed item. The steps are the same on every replica and in this order:
+    /// apply, store the writes with the index, and only then send. No effect is visible before the
+    /// item is committed.
     private func apply(
         _ kind: EntryKind, _ bytes: RawSpan, from sender: WorkerAddress, to replica: RangeReplica
     ) -> Int {
@@ -165,7 +168,8 @@ extension RangeHost {
         }
     }
 
-    /// The entry that is being applied comes from a life of a node, or tells of it.
+    /// Tells the range clock when the entry being applied comes from, or mentions, this node's
+    /// current epoch.
     private func hearLife(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
         guard !replica.isLeading, node == address.node, epoch == self.epoch else { return }
         replica.clock.hearOwnLife(replica.time, at: now, wallTime)
@@ -193,7 +197,7 @@ extension RangeHost {
         return max(envelope.count, 1)
     }
 
-    /// Returns how many pairs were changed.
+    /// Applies all commands of a batch and returns the number of changed pairs.
     private func applyAll(
         _ envelope: CommandEnvelope, _ bytes: RawSpan, _ reader: inout ByteReader,
         from sender: WorkerAddress, _ replica: RangeReplica
@@ -238,7 +242,8 @@ extension RangeHost {
         return changes
     }
 
-    /// Answers a batch that was applied, at the latest by the entry of this index.
+    /// Responds to a batch from the lane's stored result. The batch was applied at or before the
+    /// entry `index`.
     func respondToRepeat(
         _ envelope: CommandEnvelope, at index: UInt64, to sender: WorkerAddress,
         _ replica: RangeReplica
@@ -273,7 +278,7 @@ extension RangeHost {
         carryOut(replica)
     }
 
-    /// A node's lives up to an epoch are over: for its lanes, and for what the machine knows of it.
+    /// Fences a node's epochs up to the given one, both in the lane table and in the machine.
     private func applyFence(
         _ bytes: RawSpan, _ reader: inout ByteReader, _ replica: RangeReplica
     ) throws(ByteShortage) {

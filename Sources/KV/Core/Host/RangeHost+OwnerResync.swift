@@ -8,8 +8,9 @@ import Base
 ///  leader <--ownerAnnounce ... ownerAnnounce, ownerResyncDone-- every worker
 /// ```
 extension RangeHost {
-    /// A new leader does not know who owns the client ids of transient sessions: it answers no
-    /// question before every worker of every living node has told it.
+    /// Starts an owner resync. A new leader does not know which connections own the client IDs of
+    /// transient sessions, so it serves no query until every worker of every live node has
+    /// announced them.
     func beginOwnerResync(_ replica: RangeReplica) {
         guard replica.descriptor.id.store == .inbox, isShared(replica) else { return }
         replica.ownerResync = OwnerResync(term: replica.descriptor.leaderTerm, startedAt: now)
@@ -31,7 +32,7 @@ extension RangeHost {
         for node in nodeRegistry.alive where !resync.isComplete(node) {
             let firstWorker = WorkerAddress(node: node, worker: WorkerIndex(0))
             sendBuffer.send(.ownerResyncRequest, to: firstWorker) { request.encode(into: &$0) }
-            // Others may reach it.
+            // Shed leadership: another node may be able to reach this one.
             if resync.isStalled(at: now), let consensus {
                 sendBuffer.send(.nodeSilent, to: consensus) { $0.append(bigEndian: node.rawValue) }
             }

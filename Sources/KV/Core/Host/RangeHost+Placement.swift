@@ -1,12 +1,12 @@
 import Base
 
-/// Ranges follow the roster: each leader sees to it that the nodes which `Placement` names
-/// replicate its range, and those alone.
+/// Replica placement. Each leader reconfigures its range so that exactly the nodes chosen by
+/// `Placement` from the node registry replicate it.
 ///
 /// ```
-///  roster or leadership changes -> Placement -> differs from the group's members: membersWish
-///                                            -> looked at again until it does not
-///  no change for a while -> the range's first voter leads: membersWish, range by range
+///   registry or leadership changes -> Placement -> differs from the members: reconfigure
+///                                               -> checked again until they match
+///   no change for a while -> leadership moves to the first voter, one range at a time
 /// ```
 extension RangeHost {
     func placeReplicas() {
@@ -17,7 +17,7 @@ extension RangeHost {
         }
     }
 
-    /// Whether no range that is homed here needs this node's vote: it may go.
+    /// Whether no range homed here needs this node's vote, so that the node may leave.
     package var votesNowhere: Bool {
         replicas.allSatisfy { !$0.members.needsVote(of: address.node) }
     }

@@ -1,10 +1,10 @@
 import Base
 
-/// Questions of one turn to a range of several members.
+/// The queries that a range with several members received in one turn, waiting for a read index.
 ///
 /// ```
-///  turn --readRequest n--> consensus, which hears from a majority --readPermit n, index-->
-///  answers, as soon as the index is applied
+///   turn --readRequest n--> consensus, confirmed by a quorum --readPermit n, index-->
+///   responses, as soon as the index is applied
 /// ```
 struct WaitingQueries {
     struct Item {
@@ -12,19 +12,19 @@ struct WaitingQueries {
         var bytes: [UInt8]
     }
 
-    /// Of the request for a permit.
+    /// The number of the read-index request.
     let number: UInt64
     let items: [Item]
-    /// Leases that are asked for; see `RangeHost+Leases`.
+    /// The lease requests that wait for the same confirmation; see `RangeHost+Leases`.
     let leases: [LeaseRequest]
-    /// What must be applied before they are answered; nil while there is no permit.
+    /// The index that must be applied before the queries are served. Nil until the permit arrives.
     var index: UInt64?
 }
 
-/// What is put to a machine without the log: questions and messages.
+/// Machine input that bypasses the log: queries and messages.
 extension RangeHost {
-    /// Puts a question to the machine, or lets it wait until it is certain that nobody else leads:
-    /// a replica that was cut off does not know it.
+    /// Passes a query to the machine, or defers it until a quorum has confirmed this replica's
+    /// leadership. A partitioned leader does not know that it has been replaced.
     func ask(_ item: HostItem, _ replica: RangeReplica) {
         let bytes = payload(of: item, replica)
         guard consensus != nil, replica.isLeading, !replica.members.isAlone,
@@ -58,7 +58,7 @@ extension RangeHost {
         }
     }
 
-    /// Asks once for all questions of a turn.
+    /// Sends one read-index request for all queries of this turn.
     func requestRead(_ replica: RangeReplica) {
         guard !replica.newQueries.isEmpty || !replica.newLeases.isEmpty, let consensus else {
             return
@@ -89,8 +89,8 @@ extension RangeHost {
         continueIfPermitted(replica)
     }
 
-    /// Puts the questions to the machine whose time has come. The index matters where a cut is
-    /// committed and not applied here yet: others may have led the upper half, and changed it.
+    /// Serves the queries whose read index has been applied. The index matters when a split is
+    /// committed but not yet applied here: another leader may already have changed the upper half.
     func continueIfPermitted(_ replica: RangeReplica) {
         while let first = replica.waitingQueries.first, let index = first.index,
             index <= replica.logIndex
@@ -103,10 +103,11 @@ extension RangeHost {
         }
     }
 
-    /// Another replica leads, or this one again: whoever waits asks anew, also if the machine has
-    /// the question. It forgets what it was about to answer; an answer that still comes is dropped.
+    /// Rejects all pending queries after a leadership change, even if this replica is leader again,
+    /// so that the clients retry. This includes queries already passed to the machine. The machine
+    /// forgets them, and any late response is dropped.
     func refuseWaiting(_ replica: RangeReplica) {
-        // Whoever hears that this one does not lead would look for somebody else.
+        // A `notLeader` response would make the client look for another leader.
         let status: QueryStatus = replica.isLeading ? .busy : .notLeader
         let waiting = replica.waitingQueries.flatMap(\.items) + replica.newQueries
         replica.waitingQueries = []
@@ -134,12 +135,13 @@ extension RangeHost {
             let whole = bytes.extracting(reader.offset..<reader.end)
             var inner = ByteReader(whole)
             let message = try MachineMessage(whole, reader: &inner)
-            // An empty key means this very range, whatever its boundaries are now.
+            // An empty key addresses this range itself, whatever its current boundaries are.
             let isForRange =
                 message.key.isEmpty
                 || replica.descriptor.bounds.contains(whole.extracting(message.key.range))
             let wantsLeader = kind.isForLeader && !message.key.isEmpty
-            // Also where it is only passed on: the next leader does not know what this one had.
+            // Check this even if the message is only forwarded: the next leader does not know which
+            // messages this one received.
             if isForRange, kind.isOrderedOnce, replica.isOvertaken(message, by: item.from) {
                 metrics.overtaken += 1
                 return

@@ -1,15 +1,15 @@
 import Base
 
-/// Replicas that are replaced as a whole, one after the other.
+/// Replaces or removes whole replicas, one at a time.
 ///
 /// ```
-///  snapshotReady -> checkpoint, if need be -> install -> load, slice by slice -> replicaOpened
+///   snapshotReady -> checkpoint, if needed -> install -> load in slices -> replicaOpened
 ///                                               +-> the store has another range there:
 ///                                                   snapshotUnused
-///  replicaRemoved -> checkpoint, if need be -> replicaStopped ... replicaForgotten -> remove
+///   replicaRemoved -> checkpoint, if needed -> replicaStopped ... replicaForgotten -> remove
 /// ```
-/// Meanwhile the old replica stands still: what arrives for it waits, and goes to the new one. What
-/// a snapshot contains of that is skipped.
+/// The old replica is frozen in the meantime. Items that arrive for it are queued and passed to the
+/// new replica, which skips the entries that the snapshot contains.
 extension RangeHost {
     func receiveReplacement(
         _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress
@@ -19,7 +19,7 @@ extension RangeHost {
         guard let replica = replicaByID[range], !checkpointer.isBeingRemoved(range) else {
             return try replace(kind, body)
         }
-        // Behind the entries that came before: one of them may cut another range off.
+        // Queue it after the earlier entries, because one of them may split off another range.
         enqueue(.replacement, from: sender, replica) { writer in
             writer.append(kind.rawValue)
             writer.append(body)
@@ -50,7 +50,7 @@ extension RangeHost {
 
     package var snapshotMoments: [SnapshotMoment] { checkpointer.snapshotMoments }
 
-    /// Begins the next replacement as soon as that is possible.
+    /// Starts the next replacement if its preconditions are met.
     func replaceIfPossible() {
         switch checkpointer.beginReplacement(among: replicas, canInstall: makeMachine != nil) {
         case .notStarted, .installing: break
@@ -61,7 +61,7 @@ extension RangeHost {
         }
     }
 
-    /// The log has forgotten a replica that was stopped: now its state may go.
+    /// Deletes the state of a stopped replica after the log has dropped it.
     func removeForgotten(_ body: RawSpan) throws(ByteShortage) {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
@@ -78,8 +78,9 @@ extension RangeHost {
         activate(old)
     }
 
-    /// The snapshot is in the store, as `state`; or not, because another range of the store has not
-    /// been written since it was cut.
+    /// Called when a snapshot has been installed in the store as `state`. `state` is nil if it
+    /// could not be installed because another range of the store has not been checkpointed since it
+    /// was split.
     package func completeInstall(_ range: RangeID, _ state: AppliedState?) {
         guard checkpointer.isNextReplacement(range) else { return }
         guard let state, let machine = makeMachine?(state.descriptor) else {
@@ -88,12 +89,13 @@ extension RangeHost {
         }
         let bounds = [replicaByID[range]?.descriptor.bounds, state.descriptor.bounds]
         for bounds in bounds.compactMap({ $0 }) { checkpointer.forget(bounds, of: range.store) }
-        // Before the new one counts the same rows: no tenant is to seem to hold them twice.
+        // Release the old usage before the new machine counts the same rows, so that no tenant is
+        // charged twice.
         replicaByID[range]?.machine.takeBackUsage()
         checkpointer.beginLoad(of: state, into: machine)
     }
 
-    /// Rows of the range that is being loaded.
+    /// Loads the next slice of rows into the machine of the range being installed.
     package func completeLoad(_ rows: StateRows) {
         guard let (state, machine) = checkpointer.load(rows) else { return }
         let replica = makeReplica(state, machine)
@@ -110,18 +112,20 @@ extension RangeHost {
         metrics.installs += 1
     }
 
-    /// The rows of a range that was removed are gone.
+    /// Called when the rows of a removed range have been deleted.
     package func completeRemoval(_ range: RangeID) {
         guard checkpointer.finishRemoval(of: range), let old = replicaByID[range] else { return }
         checkpointer.forget(old.descriptor.bounds, of: range.store)
         old.machine.takeBackUsage()
         letGo(old)
-        // It may name this place as the leader's, as a start does before it knows better.
+        // The map entry may name this worker as the leader, as it does after startup until the real
+        // leader is known.
         if !isDismissed(old) { map.remove(range) }
         metrics.removals += 1
     }
 
-    /// Whoever waits for an answer asks elsewhere.
+    /// Removes a replica from this host. Its pending queries are rejected, so that clients retry
+    /// elsewhere.
     private func letGo(_ old: RangeReplica) {
         let range = old.descriptor.id
         refuseWaiting(old)
@@ -131,11 +135,11 @@ extension RangeHost {
         homeChanges += 1
     }
 
-    // MARK: Members, and checkpoints that others need
+    // MARK: Membership, and checkpoints for snapshots
 
-    /// Says who is to replicate a range. The leader makes the changes, one after the other; whoever
-    /// wants them looks at `ranges` and says it again if another leader has come between. False if
-    /// the range is not led here.
+    /// Requests a replica set for a range. The leader makes the changes one at a time. The caller
+    /// should watch `ranges` and repeat the request if leadership has changed in between. Returns
+    /// false if this host does not lead the range.
     package func replicate(
         _ range: RangeID, on voters: [NodeID], learners: [NodeID] = [], leader: NodeID? = nil
     ) -> Bool {
@@ -149,7 +153,7 @@ extension RangeHost {
         return true
     }
 
-    /// A snapshot is to contain everything that has been applied up to here.
+    /// Handles a request for a checkpoint of everything applied so far, which a snapshot needs.
     func takeCheckpointRequest(of replica: RangeReplica) {
         checkpointer.addRequest(for: replica.descriptor.id)
         respondToCheckpointRequests()

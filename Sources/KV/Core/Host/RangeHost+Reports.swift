@@ -1,9 +1,9 @@
 import Base
 
-/// Nodes without a replica of a range do not hear its log: its leader tells them what they need, at
-/// each change and once a second. Their side is `RemoteRanges`.
+/// Range reports. Nodes without a replica of a range do not receive its log, so the leader sends
+/// them a report on each change and once a second. `RemoteRanges` is the receiving side.
 extension RangeHost {
-    /// Leaders, members or lives have changed.
+    /// Schedules a report after a change of leaders, members or node epochs.
     func reportSoon() {
         placement.reportSoon()
         leasesDue = .zero
@@ -29,7 +29,7 @@ extension RangeHost {
         }
     }
 
-    /// Whether the range has gone on without the replica here, which may not know it yet.
+    /// Whether the local replica has been removed from its range, possibly without knowing it yet.
     func isDismissed(_ replica: RangeReplica) -> Bool {
         map.descriptor(replica.descriptor.id)?.hasReplica(on: address.node) == false
     }

@@ -1,9 +1,9 @@
 import Base
 
-/// What leaves a host: writes to the engine first, then answers and refusals.
+/// The output of a host: engine writes first, then responses and rejections.
 extension RangeHost {
-    /// Carries out what one call of the machine wanted: stored first, then sent. Messages lie in
-    /// the outbox already, which leaves at the end of the turn.
+    /// Executes the effects of one machine call: writes first, then responses. Messages are already
+    /// in the send buffer, which is flushed at the end of the turn.
     func carryOut(_ replica: RangeReplica) {
         if output.writes.count > 0 { replica.engine.apply(output.writes) }
         for response in output.responses { give(response.ticket, response.bytes, replica) }
@@ -22,7 +22,8 @@ extension RangeHost {
 
     private func give(_ ticket: QueryTicket, _ part: ByteRange, _ replica: RangeReplica) {
         guard let open = tickets.remove(ticket) else { return }
-        // Cut while the machine was at it: the answer may lack what went to the other half.
+        // The range was split while the query was pending. The response may lack data that moved to
+        // the other half.
         guard open.query.boundaryVersion == replica.descriptor.boundaryVersion else {
             refuse(open.query, .staleBoundary, to: open.address, replica)
             return
@@ -33,7 +34,7 @@ extension RangeHost {
         }
     }
 
-    /// Lets the answers go that need no longer wait.
+    /// Sends the held responses that no longer need to wait.
     func release(_ replica: RangeReplica) {
         tellInForce(replica)
         let released = replica.held.filter { isInForce($0.until, $0.index, replica) }
@@ -49,7 +50,8 @@ extension RangeHost {
         _ replica: RangeReplica? = nil
     ) {
         metrics.refusals += 1
-        // Without the replica this is said before the log has been asked: no number is known.
+        // Without `replica` the batch is rejected before it reaches the log, so the next number is
+        // unknown.
         let next = replica?.lanes.next(of: envelope.lane) ?? 0
         respond(.proposalResponse, to: sender) { writer in
             ProposalResponse(status, to: envelope, nextNumber: next).encode(into: &writer)
@@ -70,7 +72,7 @@ extension RangeHost {
         }
     }
 
-    /// As the replica here has it, or what others have told.
+    /// The leader of a range according to the local replica, or else according to the range map.
     func leader(of range: RangeID) -> WorkerAddress? {
         guard let replica = replicaByID[range], !isDismissed(replica) else {
             return map.descriptor(range)?.leader
@@ -78,7 +80,8 @@ extension RangeHost {
         return replica.descriptor.leader
     }
 
-    /// The range as it is now and what follows it: the other parts of what it was.
+    /// Encodes the range's current descriptor and the following ones, which cover the other parts
+    /// of a split.
     private func encodeUpdate(of range: RangeID, into writer: inout ByteWriter) {
         guard let own = map.descriptor(range) else {
             RangeDescriptor.encode([], into: &writer)
@@ -90,7 +93,7 @@ extension RangeHost {
             Array(near.prefix(RangeLimits.descriptorsPerResponse)), into: &writer)
     }
 
-    /// Sends an answer, unless the knob has other plans. The leader alone answers.
+    /// Sends a response, unless fault injection drops or delays it. Only the leader responds.
     func respond(
         _ kind: MessageKind, to receiver: WorkerAddress, _ write: (inout ByteWriter) -> Void
     ) {

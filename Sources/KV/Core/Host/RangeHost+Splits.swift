@@ -1,15 +1,16 @@
 import Base
 
-/// A range becomes two, and a node's life ends: proposed like any command, applied in the log.
+/// Splits and fences. Both are proposed like any command and applied from the log.
 extension RangeHost {
-    /// Proposes to cut a range near a key. False if the range is not here or cannot be cut there.
+    /// Proposes to split a range near a key. Returns false if the range is not hosted here or
+    /// cannot be split there.
     package func split(_ range: RangeID, near key: [UInt8]) -> Bool {
         guard let replica = replicaByID[range], let cut = replica.machine.splitKey(near: key)
         else { return false }
         return propose(cut: cut, of: replica)
     }
 
-    /// Proposes to cut a range in the middle of its machine's load.
+    /// Proposes to split a range in the middle of its machine's load.
     package func splitInMiddle(_ range: RangeID) -> Bool {
         guard let replica = replicaByID[range], let cut = replica.machine.middleKey else {
             return false
@@ -21,7 +22,7 @@ extension RangeHost {
         guard replica.descriptor.bounds.canBeSplit(at: key), !replica.queue.isFull else {
             return false
         }
-        // Ranges of the beginning have small numbers; these have the upper bit and 63 of chance.
+        // Initial ranges have small numbers. A split range has the top bit set and 63 random bits.
         let number = random.next() | 1 << 63
         enqueue(.split, from: address, replica) { writer in
             writer.append(bigEndian: number)
@@ -35,15 +36,16 @@ extension RangeHost {
         if splitInMiddle(replicas[index].descriptor.id) { fault?.splitsMax -= 1 }
     }
 
-    /// Whether an entry cuts a range while a replica of this worker still copies what its last cut
-    /// has left to it: the copies would come to a half that has been cut since, or take from one.
+    /// Whether an entry is a split that must wait because a replica on this worker is still copying
+    /// data after its last split. Otherwise the copy's source or destination could be split in the
+    /// meantime.
     func mustWait(_ item: HostItem, of replica: RangeReplica) -> Bool {
         item.kind == .committed && isStillCopying()
             && LogEntry.isCut(RawSpan(_unsafeBytes: payload(of: item, replica)))
     }
 
-    /// Whether what a replica does not find may be on its way to it, from the one that it was cut
-    /// off from.
+    /// Whether a value that a replica cannot find may still be in the process of being copied from
+    /// the range that it was split off.
     func mayBeCopied(to replica: RangeReplica) -> Bool {
         isCopying && replica.machine.isWhole && isStillCopying()
     }
@@ -59,9 +61,10 @@ extension RangeHost {
         let number = try reader.readUInt64(bytes)
         let key = bytes.array(try reader.takeLengthPrefixed32(bytes))
         let id = RangeID(store: replica.descriptor.id.store, number: number)
-        // An earlier entry may have cut it elsewhere.
+        // An earlier entry may already have split the range elsewhere.
         guard replica.descriptor.bounds.canBeSplit(at: key), replicaByID[id] == nil else { return }
-        // What is at hand of what the whole wanted to read is handed over before there are halves.
+        // Start the pending reads before the split, so that values in memory reach the unsplit
+        // machine.
         while !replica.reads.isEmpty { startReads(of: replica) }
         let machine = replica.machine.splitOff(at: key, output: output)
         var upper = replica.descriptor
@@ -91,8 +94,8 @@ extension RangeHost {
         isCopying = isCopying || !replica.machine.isWhole
     }
 
-    /// The upper half has a log and a leader of its own. Its terms go on from where it was cut off:
-    /// whatever was numbered by terms keeps rising.
+    /// Gives the upper half its own log and leader election. Its terms continue from the term of
+    /// the split, so that values derived from terms keep increasing.
     private func beginFollowing(_ half: RangeReplica, behind replica: RangeReplica) {
         half.isLeading = false
         half.logIndex = AppliedState.firstIndex
@@ -105,7 +108,7 @@ extension RangeHost {
         tellConsensus(of: half)
     }
 
-    /// Tells every worker of the node.
+    /// Sends descriptors to every worker of this node.
     func announce(_ descriptors: [RangeDescriptor]) {
         map.insert(descriptors, saidBy: address)
         for worker in 0..<workers {
@@ -116,7 +119,7 @@ extension RangeHost {
         }
     }
 
-    /// The log has changed who replicates the range.
+    /// Applies a committed membership change.
     func changeMembers(_ bytes: RawSpan, of replica: RangeReplica) {
         var reader = ByteReader(bytes)
         guard let members = try? GroupMembers(bytes, reader: &reader) else {
@@ -125,11 +128,12 @@ extension RangeHost {
         replica.members = members
         homeChanges += 1
         replica.descriptor.voters = members.voters
-        // Who is about to lose a vote has a replica all the same.
+        // An outgoing voter still has a replica, so list it as a learner.
         replica.descriptor.learners = members.nodes.map(\.node).filter {
             !members.voters.contains($0)
         }
-        // It leaps with the term of a recovery: maps may know of changes that were lost.
+        // The version jumps with the term of a recovery, because range maps may have seen changes
+        // that were lost.
         let floor = replica.logTerm - replica.logTerm % RecoveryLimits.termLeap
         replica.descriptor.configurationVersion =
             max(replica.descriptor.configurationVersion, floor) + 1
@@ -139,8 +143,8 @@ extension RangeHost {
         reportSoon()
     }
 
-    /// A replica leads from now on, or no longer. What it was asked and could not answer is asked
-    /// elsewhere.
+    /// Handles a replica gaining or losing leadership. Its pending queries are rejected, so that
+    /// clients retry.
     func changeLeadership(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         var reader = ByteReader(bytes)
@@ -150,7 +154,8 @@ extension RangeHost {
         replica.leaderNode = update.leader
         let isNewTerm = update.term > replica.descriptor.leaderTerm
         replica.descriptor.leaderTerm = max(update.term, replica.descriptor.leaderTerm)
-        // Every worker of the leader's node knows on which of them the range is homed.
+        // Every worker on the leader's node knows the range's home worker, so addressing worker 0
+        // is enough.
         let leader = update.leader.map { WorkerAddress(node: $0, worker: WorkerIndex(0)) }
         replica.descriptor.leader = update.isHere ? address : leader
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
@@ -177,15 +182,15 @@ extension RangeHost {
         if update.isHere, let endedEpoch { fence(address.node, through: endedEpoch, in: replica) }
         if update.isHere {
             fenceEnded(in: replica)
-            // The last leader may not have come to it.
+            // The previous leader may not have done this yet.
             tellTime(of: replica, to: nodeRegistry.alive)
         }
         replica.machine.leadershipChanged(update.isHere ? replica.position : nil, output: output)
         carryOut(replica)
     }
 
-    /// Ends a node's lives up to `epoch` in every range here: their lanes are freed, and whatever
-    /// of theirs is still under way will be refused.
+    /// Fences a node's epochs up to `epoch` in every local range. Their lanes are freed, and their
+    /// proposals still in flight will be rejected.
     package func fence(_ node: NodeID, through epoch: LivenessEpoch) {
         for replica in replicas { fence(node, through: epoch, in: replica) }
     }

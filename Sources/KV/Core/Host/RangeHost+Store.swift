@@ -1,10 +1,12 @@
 import Base
 
-/// What a host reads from and writes to the state store of its node.
+/// A host's reads from, and checkpoints to, its node's state store.
 ///
-/// A value is the last one when the machine gets it, not when it asked.
+/// A value is current at the time the machine receives it, not at the time the machine requested
+/// it.
 extension RangeHost {
-    /// Gives machines what they asked to read: from memory at once, else when the store answers.
+    /// Starts a machine's requested reads. They complete immediately if all values are in memory,
+    /// and otherwise when the store responds.
     func startReads(of replica: RangeReplica) {
         guard !replica.reads.isEmpty else { return }
         let reads = replica.reads
@@ -34,19 +36,20 @@ extension RangeHost {
         }
     }
 
-    /// The store's answer to `StateStorePort.read`.
+    /// Handles the store's response to `StateStorePort.read`.
     package func completeRead(_ ticket: UInt64, _ values: [[UInt8]?]) {
         guard var read = checkpointer.finishRead(ticket), let replica = replicaByID[read.range]
         else { return }
         invariant(values.count == read.missing.count, "wrong value count: \(values.count)")
-        // What the store said may be from before the checkpoint, whose layer is no longer here.
+        // The store's values may predate a checkpoint whose layer has been dropped since, so read
+        // again.
         guard read.checkpoints == metrics.checkpoints else {
             replica.reads.append((read.token, read.keys))
             return activate(replica)
         }
         for (position, value) in zip(read.missing, values) { read.values[position] = value }
         for position in read.keys.indices {
-            // Changed since it was asked for.
+            // Prefer a value that has changed since the read was sent.
             switch read.keys[position].withRawSpan({ replica.engine.look($0) }) {
             case .value(let value): read.values[position] = value
             case .deleted: read.values[position] = nil
@@ -59,16 +62,16 @@ extension RangeHost {
         }
         replica.machine.completeRead(read.token, values: read.values, output: output)
         carryOut(replica)
-        // A cut may have been waiting for what was copied.
+        // A split may have been waiting for this copy.
         if replica.hasWork { activate(replica) }
     }
 
     // MARK: Checkpoints
 
-    /// Memory of what has changed since the last checkpoint.
+    /// The memory used by the changes since the last checkpoint.
     package var layerBytes: Int { checkpointer.layerBytes }
 
-    /// The checkpoint is on disk: the log may forget what it contains.
+    /// Called when the checkpoint is on disk. The log may now drop the entries that it covers.
     package func completeCheckpoint() {
         guard let done = checkpointer.finishCheckpoint() else { return }
         if let consensus {
@@ -82,9 +85,9 @@ extension RangeHost {
         respondToCheckpointRequests()
     }
 
-    /// Asks for a checkpoint with the next turn: before the node ends, or for a quiet range that
-    /// holds on to old parts of the log. Returns how many there will have been when it is on disk
-    /// (`checkpoints` of the metrics).
+    /// Requests a checkpoint in the next turn, for example before shutdown or because an idle range
+    /// pins old log segments. Returns the value that the `checkpoints` metric will have once it is
+    /// on disk.
     @discardableResult
     package func requestCheckpoint() -> UInt64 {
         metrics.checkpoints + checkpointer.requestCheckpoint()

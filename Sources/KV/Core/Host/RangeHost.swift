@@ -1,76 +1,79 @@
 import Base
 
-/// Hosts the replicas that are homed on one worker: takes proposals and questions, applies what is
-/// committed, sends what follows from it.
+/// Hosts the replicas homed on one worker. It accepts proposals and queries, applies committed
+/// entries and sends the resulting messages.
 ///
-/// Decides whether an entry is applied (lane and boundary version), when an answer leaves, and
-/// what a split does. Owned by one worker for its whole life; pure: time comes as an argument,
-/// frames leave by the outbox. Nothing is answered in the call that received it. In a turn:
-/// `receive` for each frame, then `turn` once.
+/// The host decides whether an entry is applied (by lane and boundary version), when a response is
+/// sent, and what a split does. It is owned by one worker for that worker's lifetime. It does no
+/// I/O: time is an argument, and frames go to the send buffer. A request is never served in the
+/// call that receives it. In each turn, call `receive` for each frame, then `turn` once.
 /// ```
-///  Arrivals -> queue of the range -> turn -> Log (commands, splits, fences)  -> Answers
-///                                         -> Questions (and messages)        -> Answers
+///   receive -> the range's queue -> turn -> log (commands, splits, fences) -> responses
+///                                        -> queries and messages           -> responses
 /// ```
 ///
-/// Without `consensus` the log of a range is one replica long and lives in memory: what `turn`
-/// finds in a queue is committed. With it, a turn's items become one entry for each range, which
-/// comes back once it is committed. Without `storePort` nothing outlives the process.
-/// Bounded by `hostQueueBytesMax` for each range, `openQueriesMax`, `appliedPerTurn`.
+/// Without `consensus`, a range has one replica and an in-memory log, and every item that `turn`
+/// finds in a queue counts as committed. With `consensus`, a turn's items become one entry per
+/// range, which comes back once it is committed. Without `logPort`, nothing is persisted. Bounded
+/// by `hostQueueBytesMax` per range, by `openQueriesMax` and by `appliedPerTurn`.
 package final class RangeHost {
     package let address: WorkerAddress
-    /// What this host knows of all ranges, its own included.
+    /// This host's view of all ranges, including its own.
     package internal(set) var map: RangeMap
-    /// Workers of this node: each hears of new boundaries.
+    /// The number of workers on this node. Each is notified of new range boundaries.
     package let workers: Int
     let sendBuffer: SendBuffer
     let output: MachineOutput
-    /// By raw value of the store.
+    /// Indexed by the store's raw value.
     private var engines: [any Engine] = []
-    /// Who orders the entries of all logs; nil where this host is its own majority.
+    /// The address of the consensus machine, or nil if this host commits entries by itself.
     let consensus: WorkerAddress?
     /// The work on the state store: checkpoints, reads, and the replacement of replicas.
     var checkpointer: Checkpointer
-    /// Earlier lives of this node, which ended when its process did: every range that it leads is
-    /// told before anything else.
+    /// The last earlier epoch of this node, which ended with its process. Every range that this
+    /// host leads fences it before doing anything else.
     package var endedEpoch: LivenessEpoch?
-    /// Memory of changes above which a checkpoint begins.
+    /// A checkpoint starts when the unsaved changes use more memory than this.
     package var layerBytesMax: Int {
         get { checkpointer.layerBytesMax }
         set { checkpointer.layerBytesMax = newValue }
     }
-    /// Makes the machine of a range that comes from another node; nil where none ever does.
+    /// Creates the machine for a range received from another node. Nil if this host never receives
+    /// one.
     package var makeMachine: ((RangeDescriptor) -> (any RangeMachine)?)?
     var replicas: [RangeReplica] = []
-    /// Those with something to do, in the order in which it came: a turn visits no others.
+    /// The replicas with pending work, in the order in which they became active. A turn visits only
+    /// these.
     private var active: [RangeReplica] = []
-    /// No machine has anything due before this, by the host's clock; corrected when it is reached.
+    /// No machine has work due before this time, by the host's clock. It is recomputed when
+    /// reached.
     var earliestDue = WallTime.distantFuture
     var replicaByID: [RangeID: RangeReplica] = [:]
-    /// Rises whenever `homes(of:)` may say something else.
+    /// Increases whenever the result of `homes(of:)` may have changed.
     package internal(set) var homeChanges: UInt64 = 0
     private var lastReplica: UInt32 = 0
     var tickets = TicketTable()
     /// Results of the batch that is being applied.
     var results = ByteWriter(capacity: 4096)
     var wallTime = WallTime.zero
-    /// Of the last frame or turn.
+    /// The time of the last frame or turn.
     var now = Instant.zero
-    /// This life of the node.
+    /// This node's current epoch.
     package var epoch = LivenessEpoch(1)
     /// Other nodes may belong to the cluster, now or later.
     package var isClustered = false
-    /// Who belongs to it and lives, as the log of `system` has it, and how fresh that is.
+    /// The node registry from the `system` log, and the time as of which it is known to be current.
     package internal(set) var nodeRegistry = NodeRegistry()
     var nodeRegistryKnownAt = Instant.zero
     /// Failure detection. Used only while this host leads `system`.
     var liveness = LivenessTracker()
     /// Schedules the reconfiguration of, and the reports about, the ranges that this host leads.
     var placement = PlacementScheduler()
-    /// When leases are next looked at; see `RangeHost+Leases`.
+    /// When the periodic work is next due; see `RangeHost+Leases`.
     var leasesDue = Instant.distantFuture
-    /// A replica here may still be copying what its last cut has left to it.
+    /// Whether a local replica may still be copying data after its last split.
     var isCopying = false
-    /// An entry that cuts a range waits for the end of copying.
+    /// Whether a committed split is waiting for the copying to finish.
     private var isSplitPending = false
     var turnNumber: UInt64 = 0
     var random: SeededRandom
@@ -78,13 +81,13 @@ package final class RangeHost {
     package var fault: FaultKnob?
     var delayed = DelayedFrames()
 
-    /// Frames that could not be understood, and messages whose range was not found.
+    /// Counts of frames that could not be parsed, and of messages whose range was not found.
     package internal(set) var damagedFrames: UInt64 = 0
     package internal(set) var droppedMessages: UInt64 = 0
-    /// Entries applied, repeats answered, batches refused, ranges cut.
+    /// Counters for applied entries, duplicates, rejections, splits and so on.
     package internal(set) var metrics = RangeHostMetrics()
 
-    /// `seed` names new ranges. `fault` is nil outside tests.
+    /// `seed` is used to generate the IDs of new ranges. `fault` is nil outside tests.
     package init(
         address: WorkerAddress, workers: Int, sendBuffer: SendBuffer, map: RangeMap, seed: UInt64,
         fault: FaultKnob? = nil, consensus: WorkerAddress? = nil,
@@ -99,7 +102,7 @@ package final class RangeHost {
         self.fault = fault
         output = MachineOutput(sendBuffer: sendBuffer)
         random = SeededRandom(seed: seed)
-        // Number 0 is no store's.
+        // No store has the raw value 0, so index 0 is a placeholder.
         engines = [VolatileEngine()]
         if storePort == nil {
             for store in StoreKind.allCases.map(\.rawValue).sorted() {
@@ -112,13 +115,13 @@ package final class RangeHost {
         }
     }
 
-    /// Entries are ordered by consensus, among several nodes or on one.
+    /// Whether entries are ordered by consensus, on one node or several.
     package var isReplicated: Bool { consensus != nil }
 
     package func engine(of store: StoreKind) -> any Engine { engines[Int(store.rawValue)] }
 
-    /// Whether every range homed here has a leader, the others know that this node lives, and what
-    /// it leads is done with its earlier lives.
+    /// Whether every range homed here has a leader, the cluster has registered this node's epoch,
+    /// and every range led here has fenced this node's earlier epochs.
     package var isReady: Bool {
         isKnown
             && replicas.allSatisfy {
@@ -126,19 +129,20 @@ package final class RangeHost {
             }
     }
 
-    /// A range is homed here, and no leader of it is known.
+    /// Whether a range is homed here and has no known leader.
     package func isWithoutLeader(_ range: RangeID) -> Bool {
         guard let replica = replicaByID[range] else { return false }
         return !replica.isLeading && replica.leaderNode == nil && !isDismissed(replica)
     }
 
-    /// Whether this life of the node has begun for the others, if there are any.
+    /// Whether the cluster has registered this node's current epoch. Always true for a standalone
+    /// node.
     package var isKnown: Bool {
         nodeRegistry.isAlive(address.node, epoch)
             || !isClustered && replicas.allSatisfy(\.members.isAlone)
     }
 
-    /// Whether a range homed here, which others could lead, is led here.
+    /// Whether this host leads a range that another voter could lead.
     package var leadsForOthers: Bool {
         replicas.contains { $0.isLeading && $0.members.voters.count > 1 }
     }
@@ -146,16 +150,16 @@ package final class RangeHost {
     /// Ranges homed here.
     package var ranges: [RangeDescriptor] { replicas.map(\.descriptor) }
 
-    /// The ranges homed here as a checkpoint would have them now.
+    /// The states of the ranges homed here, as a checkpoint would record them now.
     package var states: [AppliedState] { replicas.map { AppliedState($0) } }
 
-    /// The machines of the ranges homed here, for figures.
+    /// Visits the machines of the ranges homed here, for metrics.
     package func forEachMachine(_ body: (RangeDescriptor, any RangeMachine) -> Void) {
         for replica in replicas { body(replica.descriptor, replica.machine) }
     }
 
-    /// Takes in a range whose machine has been loaded with what the state store has of it. It
-    /// leads when consensus says so.
+    /// Adds a range whose machine has been loaded from the state store. The replica becomes leader
+    /// only when consensus elects it.
     package func open(_ state: AppliedState, machine: any RangeMachine) {
         begin(makeReplica(state, machine))
     }
@@ -166,7 +170,7 @@ package final class RangeHost {
             engine: engine(of: state.descriptor.id.store), lanes: state.lanes,
             appliedIndex: state.appliedIndex, time: state.time)
         replica.members = state.members
-        // No loop has heard of a route yet, so none has to forget anything.
+        // No loop has cached a route yet, so no response has to wait for an invalidation.
         replica.lanes.releaseAll()
         replica.logIndex = state.logIndex
         replica.logTerm = state.logTerm
@@ -185,7 +189,7 @@ package final class RangeHost {
         tellConsensus(of: replica)
     }
 
-    /// Consensus on a range begins with the replica that has it.
+    /// Tells consensus to open the Raft group of a replica.
     func tellConsensus(of replica: RangeReplica) {
         guard let consensus else { return }
         sendBuffer.send(.replicaOpened, to: consensus) { writer in
@@ -195,7 +199,7 @@ package final class RangeHost {
         }
     }
 
-    /// Takes a range in: loads its machine from the engine and lets it lead.
+    /// Adds a range, loads its machine from the engine and makes it the leader.
     package func add(_ descriptor: RangeDescriptor, machine: any RangeMachine) {
         let engine = engine(of: descriptor.id.store)
         engine.scan(descriptor.bounds) { key, value in
@@ -222,8 +226,8 @@ package final class RangeHost {
 
     // MARK: Turn
 
-    /// Applies what arrived before this call, at most `RangeLimits.appliedPerTurn` commands.
-    /// Returns whether there is more to do at once.
+    /// Applies the items that arrived before this call, at most `RangeLimits.appliedPerTurn`
+    /// commands. Returns whether more work is ready.
     package func turn(now: Instant, wallTime: WallTime) -> Bool {
         turnNumber += 1
         self.now = now
@@ -243,7 +247,7 @@ package final class RangeHost {
         var budget = RangeLimits.appliedPerTurn
         let work = active
         active.removeAll(keepingCapacity: true)
-        // Who has used up the budget: the others come first in the next turn.
+        // The replica that exhausts the budget goes last in the next turn.
         var last: RangeReplica?
         for replica in work {
             replica.isActive = false
@@ -269,7 +273,8 @@ package final class RangeHost {
         if let last { activate(last) }
     }
 
-    /// When `turn` is wanted although nothing arrives; may be too early, never too late.
+    /// When `turn` should next be called if nothing arrives. May be too early, but is never too
+    /// late.
     package func nextDeadline(now: Instant, wallTime: WallTime) -> Instant {
         if !delayed.isEmpty || !active.isEmpty { return now }
         if earliestDue == .distantFuture { return leasesDue }
@@ -278,7 +283,7 @@ package final class RangeHost {
         return min(leasesDue, now + .milliseconds(Int64(clamping: wait)))
     }
 
-    /// What a cut has held up, in whichever replica, is gone on with.
+    /// Reactivates every replica that a pending split has blocked.
     private func goOn() {
         isSplitPending = false
         for replica in replicas where replica.hasWork { activate(replica) }
@@ -305,7 +310,7 @@ package final class RangeHost {
         active.append(replica)
     }
 
-    /// Deals with one item; returns what it counts against the turn's budget.
+    /// Processes one item and returns its cost against the turn's budget.
     private func process(_ item: HostItem, of replica: RangeReplica) -> Int {
         switch item.kind {
         case .commands, .due, .split, .fence, .begin:
@@ -334,25 +339,25 @@ package final class RangeHost {
     }
 }
 
-/// What a host has done since its start.
+/// Counters of a host since its start.
 package struct RangeHostMetrics: Sendable {
     /// Entries committed, of any kind.
     package var entries: UInt64 = 0
     /// Commands applied.
     package var commands: UInt64 = 0
-    /// Batches that had been applied before.
+    /// Duplicate batches, which had been applied before.
     package var repeats: UInt64 = 0
-    /// Batches and questions that were refused.
+    /// Batches and queries that were rejected.
     package var refusals: UInt64 = 0
-    /// Questions put to machines.
+    /// Queries passed to machines.
     package var queries: UInt64 = 0
-    /// Ranges cut in two.
+    /// Ranges split in two.
     package var splits: UInt64 = 0
     /// Checkpoints written.
     package var checkpoints: UInt64 = 0
-    /// Replicas that a snapshot of another node has replaced or brought, and those that went.
+    /// Replicas created or replaced by a snapshot from another node, and replicas removed.
     package var installs: UInt64 = 0
     package var removals: UInt64 = 0
-    /// QoS 0 that newer messages of its publisher had overtaken: not delivered.
+    /// QoS 0 messages dropped because a newer message from the same sender arrived first.
     package var overtaken: UInt64 = 0
 }

@@ -1,13 +1,13 @@
 import Base
 
-/// One range as this worker has it: the machine, its lanes, and what is under way.
+/// One range on its home worker: the machine, its lanes and its pending work.
 ///
-/// Owned by a `RangeHost`. Replicated: descriptor's boundaries, lanes, indexes, time, machine.
-/// Volatile: everything else; a new leader starts without it.
+/// Owned by a `RangeHost`. The descriptor's boundaries, the lanes, the indexes, the time and the
+/// machine are replicated. Everything else is volatile, and a new leader starts without it.
 final class RangeReplica {
     var descriptor: RangeDescriptor
     let machine: any RangeMachine
-    /// Counts the replicas that its worker has ever had.
+    /// A serial number, unique among all replicas that the worker has ever hosted.
     var number: UInt32 = 0
     let engine: any Engine
     var lanes: LaneTable
@@ -17,70 +17,74 @@ final class RangeReplica {
     var logIndex: UInt64 = 0
     var logTerm: UInt64 = 0
     var history = TermHistory()
-    /// Who replicates the range, as consensus counts them.
+    /// The members of the range's Raft group.
     var members: GroupMembers
-    /// A snapshot that took the place of this replica contains everything up to here.
+    /// The last index contained in the snapshot that this replica was loaded from.
     var installedIndex: UInt64 = 0
-    /// It is about to be replaced or to go: nothing is applied, or written to disk.
+    /// Set while the replica is about to be replaced or removed. Nothing is applied or checkpointed
+    /// then.
     var isFrozen = false
     /// What `logIndex` was at the last checkpoint.
     var coveredIndex: UInt64 = 0
-    /// The state store knows of the range: false behind a cut, until the next checkpoint.
+    /// Whether the state store has a record of the range. False after a split, until the next
+    /// checkpoint.
     var isStored = true
-    /// A recovery has created it, and consensus has not been told yet.
+    /// Set if a recovery created the replica and consensus has not been told yet.
     var opensWhenStored = false
-    /// Whether this replica leads its range: only then is anybody answered.
+    /// Whether this replica is the leader. Only the leader sends responses.
     var isLeading = true
     /// The node that leads, as far as consensus knows.
     var leaderNode: NodeID?
     /// The entry that this turn will propose; empty outside a turn.
     var draft = ByteWriter(capacity: 0)
-    /// The range's time: the largest leader's time in the log so far.
+    /// The range time: the largest leader timestamp in the log so far.
     var time: WallTime
     var clock = RangeClock()
     var queue = HostQueue()
-    /// In the host's list of replicas with something to do.
+    /// Whether the replica is in the host's list of replicas with pending work.
     var isActive = false
-    /// What the machine said after the last call of it.
+    /// The machine's `nextDue` after the last call to it.
     var nextDue = WallTime.distantFuture
-    /// A `due` entry is on its way through the log.
+    /// Whether a `due` entry has been proposed and not yet applied.
     var isDueProposed = false
-    /// Every number up to this one is released.
+    /// The machine has released all holds up to this number.
     var releasedThrough: UInt64 = 0
-    /// Answers that wait for a release. At most `RangeLimits.heldResponsesMax`.
+    /// Responses that are waiting to be released. At most `RangeLimits.heldResponsesMax`.
     var held: [HeldResponse] = []
-    /// Reads that the machine asked for, answered in a later turn.
+    /// Reads that the machine has requested. They complete in a later turn.
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
 
-    /// Questions of this turn.
+    /// The queries received in this turn.
     var newQueries: [WaitingQueries.Item] = []
-    /// Questions that wait for a permit, by its number: rising.
+    /// Queries that wait for a read permit, in ascending order of request number.
     var waitingQueries: [WaitingQueries] = []
-    /// Number of the last request for a permit.
+    /// The number of the last read-index request.
     var lastRead: UInt64 = 0
 
-    /// This replica's permission to answer questions beside the leader; see `RangeHost+Leases`.
+    /// This replica's read lease, which lets it serve queries without being leader; see
+    /// `RangeHost+Leases`.
     var lease = HeldLease()
-    /// Entries that not every worker of this node has heard of: what each waits for.
+    /// Applied entries that some worker of this node has not acknowledged yet, each with the
+    /// release number that it waits for.
     var unheard: [(index: UInt64, hold: UInt64)] = []
-    /// Of a leader: who else answers questions.
+    /// The read leases granted to other nodes. Set on the leader only.
     var granted = GrantedLeases()
-    /// Of a new leader, until it knows every owner of a client id; see `RangeHost+Liveness`.
+    /// Set on a new leader until it knows the owner of every client ID; see `OwnerResync`.
     var ownerResync: OwnerResync?
-    /// The newest message of each author among those that keep their order
-    /// (`MessageKind.isOrderedOnce`). At most `RangeLimits.authorsMax`.
+    /// The serial of the newest ordered message (`MessageKind.isOrderedOnce`) from each sender. At
+    /// most `RangeLimits.authorsMax`.
     var newest: [WorkerAddress: MachineMessage.Serial] = [:]
-    /// What consensus was told last of who is to replicate the range, while this replica led.
+    /// The replica set last requested from consensus during this replica's leadership.
     var lastRequest: ReconfigureRequest?
-    /// When a report next says what tenants hold; see `RangeHost+Reports`.
+    /// When a report should next include the tenants' usage; see `RangeHost+Reports`.
     var holdingsDue = Instant.zero
-    /// Requests of this turn.
+    /// The lease requests received in this turn.
     var newLeases: [LeaseRequest] = []
 
     struct HeldResponse {
-        /// Goes out when the release reaches this number,
+        /// The machine must have released this number before the response is sent.
         var until: UInt64
-        /// and when the entry is in force at every node that answers questions.
+        /// The entry at this index must also be visible on every node that holds a read lease.
         var index: UInt64
         var since: Instant
         var envelope: CommandEnvelope
@@ -103,7 +107,8 @@ final class RangeReplica {
     var position: ApplyPosition {
         ApplyPosition(
             index: appliedIndex, time: time,
-            // What is known of leaders differs between replicas; the log's terms do not.
+            // Use the log's term, which is the same on all replicas. The known leader term may
+            // differ between them.
             term: logTerm > 0 ? logTerm : descriptor.leaderTerm, isLeader: isLeading)
     }
 
@@ -114,12 +119,14 @@ final class RangeReplica {
         CoveredEntries(range: descriptor.id, index: logIndex, term: logTerm)
     }
 
-    /// The state store lacks something: all of a range that was just cut off.
+    /// Whether the state store is behind this replica. Always true for a range that was just split
+    /// off.
     var isChanged: Bool { logIndex > coveredIndex }
 
     var hasWork: Bool { !queue.isEmpty || !reads.isEmpty }
 
-    /// Whether a newer message of its author came before this one, by another way.
+    /// Whether a newer message from the same sender has already arrived by another path. If not,
+    /// records this message as the newest.
     func isOvertaken(_ message: MachineMessage, by author: WorkerAddress) -> Bool {
         if let newest = newest[author], message.serial < newest { return true }
         if newest.count == RangeLimits.authorsMax { newest = [:] }
@@ -127,8 +134,8 @@ final class RangeReplica {
         return false
     }
 
-    /// Keeps an answer back. One that is kept already goes to where the last repeat came from, and
-    /// waits for no more than before.
+    /// Holds a response. If it is already held, it is redirected to the sender of the latest retry
+    /// and keeps its original release condition.
     func hold(
         _ envelope: CommandEnvelope, until: UInt64, index: UInt64, for address: WorkerAddress,
         now: Instant
@@ -147,7 +154,7 @@ final class RangeReplica {
     }
 }
 
-/// The open questions of a host, by ticket.
+/// The pending queries of a host, by ticket.
 ///
 /// ```
 ///  ticket: generation u32 | slot u32
@@ -180,7 +187,7 @@ struct TicketTable {
         return QueryTicket(UInt64(generations[slot]) << 32 | UInt64(slot))
     }
 
-    /// Every open question to a range.
+    /// Removes and returns all pending queries to a range.
     mutating func removeAll(of range: RangeID) -> [Ticket] {
         slots.indices.compactMap { slot in
             guard slots[slot]?.query.range == range else { return nil }
@@ -188,7 +195,7 @@ struct TicketTable {
         }
     }
 
-    /// The question, once; nil for a ticket that was answered before.
+    /// Removes and returns a query. Returns nil if the ticket has already been used.
     mutating func remove(_ ticket: QueryTicket) -> Ticket? {
         let slot = Int(ticket.rawValue & 0xFFFF_FFFF)
         guard slot < slots.count, generations[slot] == UInt32(ticket.rawValue >> 32),

@@ -1,34 +1,35 @@
 import Base
 
-/// A host's way to the state store of its node: what has been applied, on disk.
+/// The interface from a host to its node's state store, which holds the applied state on disk.
 ///
-/// Two conformers: the worker's shell and the simulator's disk. Calls return at once; answers come
-/// in a later turn, by `RangeHost.completeRead` and `completeCheckpoint`, in any order.
+/// The worker's shell and the simulator's disk implement it. Calls return immediately. Results
+/// arrive in a later turn, in any order, through `RangeHost.completeRead` and `completeCheckpoint`.
 package protocol StateStorePort: AnyObject {
-    /// Asks for the values of keys as they are below the layers.
+    /// Reads the stored values of keys, ignoring the in-memory layers.
     func read(_ store: StoreKind, _ keys: [[UInt8]], ticket: UInt64)
-    /// Writes a checkpoint: all of it at once, or nothing.
+    /// Writes a checkpoint atomically.
     func write(_ checkpoint: Checkpoint)
-    /// Frees the memory of layers that have been written: much of it, so not on the loop.
+    /// Frees the layers of a written checkpoint. They are large, so this happens off the loop.
     func release(_ checkpoint: Checkpoint)
-    /// Puts a snapshot that has come in the place of a range's rows; `completeInstall` follows.
+    /// Replaces a range's rows with a received snapshot; `completeInstall` follows.
     func install(_ range: RangeID, replacing bounds: KeyBounds?)
-    /// Reads rows for a machine, as many as one turn may take; `completeLoad` follows.
+    /// Reads as many rows for a machine as one turn can load; `completeLoad` follows.
     func load(_ bounds: KeyBounds)
     /// Removes a range; `completeRemoval` follows.
     func remove(_ range: RangeID, _ bounds: KeyBounds)
 }
 
-/// What one worker's ranges have changed since their last checkpoint, and how far each has come.
+/// The changes to one worker's ranges since their last checkpoint, and the applied position of each
+/// range.
 ///
-/// Frozen: whoever holds it may read it, on any thread. In the store a row's key is the store's
-/// number (u8) before the key; a range's own row has 0 in its place.
+/// A checkpoint is immutable, so any thread may read it. In the store, a row's key is prefixed with
+/// its store's number (u8). A range's own metadata row has the prefix 0.
 package final class Checkpoint: @unchecked Sendable {
     /// Changes by store, in the order of the stores' numbers.
     private let layers: [(store: StoreKind, layer: MemoryEngine)]
     /// `AppliedState` of each range that has changed, in key order.
     private let states: [(key: [UInt8], value: [UInt8])]
-    /// What the log need no longer keep once this is written.
+    /// The log entries that may be dropped once this checkpoint is written.
     package let covered: [CoveredEntries]
 
     init(
@@ -40,7 +41,7 @@ package final class Checkpoint: @unchecked Sendable {
         self.covered = covered
     }
 
-    /// Hands out every row in key order; no value deletes the key.
+    /// Calls `body` for every row in key order. A nil value deletes the key.
     package func forEachRow(_ body: (_ key: RawSpan, _ value: UnsafeRawBufferPointer?) -> Void) {
         for state in states {
             state.value.withUnsafeBytes { value in state.key.withRawSpan { body($0, value) } }
@@ -57,11 +58,12 @@ package final class Checkpoint: @unchecked Sendable {
         }
     }
 
-    /// Memory of the layers.
+    /// The memory used by the layers.
     package var byteCount: Int { layers.reduce(0) { $0 + $1.layer.byteCount } }
 }
 
-/// A range as it lies in the state store: what it is, and which entries its rows contain.
+/// A range's metadata row in the state store: its descriptor, and the log position that its rows
+/// reflect.
 ///
 /// ```
 ///  key:    0 u8 | store u8 | range number u64
@@ -87,11 +89,11 @@ package struct AppliedState {
     /// See `RangeMachine.summary`.
     package var summary: [UInt8] = []
 
-    /// The log begins behind an entry that stands for what the range began with: so whoever joins
-    /// later, and has nothing, is sent that as a snapshot.
+    /// A log starts after an implicit entry that represents the range's initial state. A replica
+    /// that joins later with an empty log is therefore sent that state as a snapshot.
     package static let firstIndex: UInt64 = 1
 
-    /// A range in which nothing has happened yet.
+    /// Creates the initial state of a range.
     package init(_ descriptor: RangeDescriptor) {
         (logIndex, logTerm) = (Self.firstIndex, 1)
         history = TermHistory(from: LogPosition(index: logIndex, term: logTerm))
@@ -112,7 +114,7 @@ package struct AppliedState {
         invariant(summary.count <= RangeLimits.summaryBytesMax, "summary size \(summary.count)")
     }
 
-    /// Where the range's rows lie in the state store.
+    /// The bounds of the range's rows in the state store.
     package var storedBounds: KeyBounds { Self.stored(descriptor.bounds, of: descriptor.id.store) }
 
     static func stored(_ bounds: KeyBounds, of store: StoreKind) -> KeyBounds {

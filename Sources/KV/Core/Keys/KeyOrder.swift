@@ -1,6 +1,7 @@
 import Base
 
-/// The order of keys in every store: by bytes, unsigned, a prefix before what it begins.
+/// The key order of every store: lexicographic by unsigned byte, with a prefix before its
+/// extensions.
 @usableFromInline
 package enum KeyOrder {
     /// Negative, zero or positive as `left` comes before, equals or comes after `right`.
@@ -38,8 +39,8 @@ package enum KeyOrder {
         left.withUnsafeBytes { first in right.withUnsafeBytes { compare(first, $0) } }
     }
 
-    /// The first eight bytes at `offset` as a number that orders like them; missing bytes count
-    /// as zero, so equal numbers must be compared in full.
+    /// The eight bytes at `offset` as a number with the same ordering. Missing bytes count as zero,
+    /// so keys with equal numbers must be compared in full.
     @inlinable
     package static func prefix(_ bytes: UnsafeRawBufferPointer, from offset: Int = 0) -> UInt64 {
         if offset &+ 8 <= bytes.count { return word(bytes, offset) }
@@ -58,12 +59,12 @@ package enum KeyOrder {
     }
 }
 
-/// A part of a store's key space: `start ..< end`; without an end it reaches to the last key.
+/// An interval of a store's key space: `start ..< end`. Without an end it is unbounded above.
 @usableFromInline
 package struct KeyBounds: Equatable, Sendable {
-    /// First key inside.
+    /// The inclusive lower bound.
     package var start: [UInt8]
-    /// First key behind, nil if there is none.
+    /// The exclusive upper bound, or nil if there is none.
     package var end: [UInt8]?
 
     package init(start: [UInt8], end: [UInt8]?) {
@@ -79,7 +80,7 @@ package struct KeyBounds: Equatable, Sendable {
         end = KeyBounds.successor(ofPrefix: prefix)
     }
 
-    /// The first key behind all keys that begin with `prefix`; nil if there is none.
+    /// The smallest key greater than all keys that begin with `prefix`, or nil if there is none.
     package static func successor(ofPrefix prefix: [UInt8]) -> [UInt8]? {
         var key = prefix
         while let last = key.popLast() {
@@ -96,7 +97,7 @@ package struct KeyBounds: Equatable, Sendable {
 
     package func contains(_ key: [UInt8]) -> Bool { contains(key.span.bytes) }
 
-    /// Strictly inside: a place where these bounds can be cut in two.
+    /// Whether `key` is strictly inside, so that the bounds can be split there.
     package func canBeSplit(at key: [UInt8]) -> Bool {
         contains(key) && KeyOrder.compare(start, key) < 0
     }

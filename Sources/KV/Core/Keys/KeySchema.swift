@@ -3,31 +3,34 @@ import Base
 /// The rules that the keys of all stores share.
 ///
 /// ```
-///  key    =  part part ...
-///  bucket =  u16, big-endian: the upper bits of a hash over (tenant, id); spreads load, so that a
-///            new cluster can be cut evenly at once
-///  area   =  u8: what kind of thing follows; see the stores' sections of Docs/FORMATS.md
-///  string =  bytes, 00 written as 01 01 and 01 as 01 02, then 00
-///  number =  u8 ... u64, big-endian
+///   key    =  part part ...
+///   bucket =  u16, big-endian: the upper bits of a hash over (tenant, id); spreads load, so
+///             that a new cluster can be split evenly from the start
+///   area   =  u8: the type of what follows; see the stores' sections of Docs/FORMATS.md
+///   string =  bytes, 00 written as 01 01 and 01 as 01 02, then 00
+///   number =  u8 ... u64, big-endian
 /// ```
-/// No string is a prefix of another, and strings sort by their bytes, so tuples of parts sort part
-/// by part. MQTT strings hold no 00 and hardly ever 01: they cost one byte more than their length.
+/// No encoded string is a prefix of another, and strings sort by their bytes, so tuples sort part
+/// by part. MQTT strings contain no 00 and hardly ever 01, so they usually take one byte more than
+/// their length.
 ///
-/// inbox and retain keys begin with the bucket; dist keys begin with an area byte, and those of
-/// the exact area go on with the bucket; system keys begin with an area byte.
+/// Inbox and retain keys begin with the bucket. Dist keys begin with an area byte, followed by the
+/// bucket in the exact area. System keys begin with an area byte.
 package enum KeySchema {
     /// First byte of a dist key: exact filters, found by one look-up, spread by bucket.
     package static let distExactArea: UInt8 = 1
     /// First byte of a dist key: filters with wildcards, in order of tenant and levels.
     package static let distWildcardArea: UInt8 = 2
 
-    /// Whether a string has a byte that is escaped: eight at a time, since hardly any has.
+    /// Whether a string contains a byte that must be escaped. Checks eight bytes at a time, since
+    /// few strings do.
     static func mustEscape(_ bytes: UnsafeRawBufferPointer) -> Bool {
         let (ones, highs) = (0x0101_0101_0101_0101 as UInt64, 0x8080_8080_8080_8080 as UInt64)
         var position = 0
         var found: UInt64 = 0
         while position &+ 8 <= bytes.count {
-            // Bytes 0 and 1 become 0, and borrow from their highest bit.
+            // Masking turns bytes 0 and 1 into 0. Subtracting 1 from a zero byte sets its highest
+            // bit.
             let word = bytes.loadUnaligned(fromByteOffset: position, as: UInt64.self) & ~ones
             found |= (word &- ones) & ~word & highs
             position &+= 8
@@ -61,7 +64,7 @@ package enum KeySchema {
 }
 
 extension ByteWriter {
-    /// Appends a string as a key's part: escaped and ended, so that order is kept.
+    /// Appends a string as a key part, escaped and terminated so that the sort order is preserved.
     package mutating func append(keyString bytes: RawSpan) {
         bytes.withUnsafeBytes { append(keyString: $0) }
     }
@@ -93,7 +96,7 @@ extension ByteReader {
     package mutating func readKeyString(_ bytes: RawSpan) throws(ByteShortage) -> [UInt8] {
         var string: [UInt8] = []
         while true {
-            // Hardly any string holds a byte that is escaped: it is taken as a whole.
+            // Escaped bytes are rare, so copy everything up to the next one in a single step.
             let clean = bytes.withUnsafeBytes { all in
                 let rest = UnsafeRawBufferPointer(rebasing: all[offset..<end])
                 let clean = rest.prefix { $0 > 1 }
@@ -108,7 +111,8 @@ extension ByteReader {
         }
     }
 
-    /// Passes over a string part of a key; the range holds the escaped bytes without the end.
+    /// Skips a string part of a key. The returned range holds the escaped bytes without the
+    /// terminator.
     package mutating func skipKeyString(_ bytes: RawSpan) throws(ByteShortage) -> ByteRange {
         let start = offset
         while try readUInt8(bytes) != 0 {}

@@ -1,23 +1,25 @@
 import Base
 
-/// The apply side of lanes: which number each lane may use next, and what the last ones gave.
+/// The apply side of lanes, which deduplicates batches: the number that each lane may use next, and
+/// the results of its most recent batches.
 ///
-/// Replicated state of a range, changed only by its log: equal on all replicas at an index, part
-/// of snapshots, copied whole to both halves of a split. It decides whether an entry is applied,
-/// is a repeat, or is refused:
+/// This is replicated state of a range and is changed only by its log. It is equal on all replicas
+/// at the same index, is included in snapshots, and is copied whole to both halves of a split. It
+/// decides whether a batch is applied, is a duplicate or is rejected:
 /// ```
-///  number    1 ... next-17   next-16 ... next-1   next     next+1 ...
-///            too old         repeat: ring         accept   gap
+///   number    1 ... next-17   next-16 ... next-1   next     next+1 ...
+///             too old         duplicate: ring      accept   gap
 /// ```
-/// A lane that is not known starts at 1. A fenced epoch never comes back: its floor is remembered,
-/// or a late copy of number 1 would start the lane again. Bounds: `lanesMax`, `fencesMax`.
+/// An unknown lane starts at 1. A fenced epoch never comes back: the table remembers it, because a
+/// late copy of batch 1 would otherwise restart the lane. Bounded by `lanesMax` and `fencesMax`.
 package struct LaneTable: Equatable, Sendable {
     /// What to do with a batch.
     package enum Verdict: Equatable, Sendable {
         case accept
-        /// Applied before; `result(of:number:)` has what it gave.
+        /// The batch is a duplicate. `withResult` provides its stored result.
         case repeated
-        /// An earlier number is missing, or this one is too old to be known. The next number.
+        /// An earlier number is missing, or this one is too old to have a stored result. Carries
+        /// the expected number.
         case gap(next: UInt64)
         case fenced
         /// No room for another lane.
@@ -27,9 +29,10 @@ package struct LaneTable: Equatable, Sendable {
     struct Lane: Equatable, Sendable {
         /// The only number that is accepted.
         var next: UInt64
-        /// Results by number modulo the window; empty where none was given yet.
+        /// Results indexed by number modulo the window. Unused slots are empty.
         var results: [[UInt8]]
-        /// Per result: the answer waits for this release; 0 if it does not.
+        /// For each result, the release number that its response waits for, or 0 if it does not
+        /// wait.
         var holds: [UInt64]
 
         init(next: UInt64) {
@@ -76,7 +79,8 @@ package struct LaneTable: Equatable, Sendable {
         store(&lanes[lane, default: Lane(next: number)])
     }
 
-    /// The result of a number that `verdict` called a repeat, and what its answer waits for.
+    /// Calls `body` with the stored result of a duplicate batch and the release number that its
+    /// response waits for.
     package func withResult<R>(
         of lane: LaneID, number: UInt64, _ body: (_ result: RawSpan, _ hold: UInt64) -> R
     ) -> R? {
@@ -87,17 +91,18 @@ package struct LaneTable: Equatable, Sendable {
         return known.results[slot].withRawSpan { body($0, known.holds[slot]) }
     }
 
-    /// No answer waits any more: this replica has started anew, and so has every cache of its node.
+    /// Clears all holds. Called when the replica has restarted, and with it every cache on its
+    /// node.
     package mutating func releaseAll() {
         for lane in lanes.keys {
             lanes[lane]?.holds = Array(repeating: 0, count: RangeLimits.laneWindow)
         }
     }
 
-    /// The last life of a node whose lanes were freed; 0 for none.
+    /// The highest fenced epoch of a node, or 0 if there is none.
     package func floor(of node: NodeID) -> LivenessEpoch { floors[node] ?? LivenessEpoch(0) }
 
-    /// Frees the lanes of a node's lives up to `epoch`, for good.
+    /// Permanently frees the lanes of a node's epochs up to `epoch`.
     package mutating func fence(_ node: NodeID, through epoch: LivenessEpoch) {
         guard floors[node] != nil || floors.count < RangeLimits.fencesMax else { return }
         floors[node] = max(floors[node] ?? epoch, epoch)

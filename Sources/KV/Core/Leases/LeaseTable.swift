@@ -1,42 +1,43 @@
 import Base
 
-/// A replica's permission to answer questions about its range although it may not lead it.
+/// A replica's read lease: its permission to serve queries even if it is not the leader.
 ///
-/// Counted by the boot clock from the sending of the request, so that it ends before the leader's
-/// count of it does.
+/// The lease is measured on the boot clock from when the request was sent, so it expires here
+/// before it expires on the leader.
 struct HeldLease {
-    /// Questions are answered until then.
+    /// Queries may be served until this time.
     private(set) var until = Instant.zero
-    /// The range's time when that was granted.
+    /// The range time at which the current lease was granted.
     private(set) var time = WallTime.zero
-    /// What holds until then once `commitIndex` is applied here; the lease of before runs on
-    /// meanwhile. At most `RangeLimits.leaseRequestsMax`.
+    /// Grants that take effect once their `commitIndex` is applied here. The previous lease stays
+    /// valid in the meantime. At most `RangeLimits.leaseRequestsMax`.
     private var granted: [(until: Instant, commitIndex: UInt64, time: WallTime)] = []
-    /// Of the last request.
+    /// The number of the last request.
     private(set) var number: UInt64 = 0
-    /// When the last requests were sent, the newest last: a grant may come after the next request.
-    /// At most `RangeLimits.leaseRequestsMax`.
+    /// The send times of the most recent requests, newest last. A grant may arrive after the next
+    /// request has been sent. At most `RangeLimits.leaseRequestsMax`.
     private var askedAt: [Instant] = []
     var renewAt = Instant.zero
-    /// What the workers of this node were told last.
+    /// The expiry time last reported to this node's workers.
     var told = Instant.zero
-    /// What the leader was told last of `inForce`.
+    /// The value of `inForce` last reported to the leader.
     var toldIndex: UInt64 = 0
 
-    /// Gives the next request its number.
+    /// Assigns the next request number and records the send time.
     mutating func recordRequest(at now: Instant) {
         number += 1
         if askedAt.count == RangeLimits.leaseRequestsMax { askedAt.removeFirst() }
         askedAt.append(now)
     }
 
-    /// Nil for a request that is too old, or was never sent.
+    /// The send time of a request, or nil if it is too old or was never sent.
     func sendingTime(of request: UInt64) -> Instant? {
         guard request <= number, number - request < UInt64(askedAt.count) else { return nil }
         return askedAt[askedAt.count - 1 - Int(number - request)]
     }
 
-    /// The leader had applied `commitIndex` when it granted the lease, at the range's `time`.
+    /// Records a grant. The leader had applied `commitIndex` when it granted the lease, at range
+    /// time `time`.
     mutating func recordGrant(
         until end: Instant, behind commitIndex: UInt64, _ time: WallTime, at now: Instant
     ) {
@@ -44,7 +45,7 @@ struct HeldLease {
         if granted.count < RangeLimits.leaseRequestsMax { granted.append((end, commitIndex, time)) }
     }
 
-    /// Entries up to `index` are applied here: what was granted behind them counts.
+    /// Activates the grants that were waiting for entries up to `index` to be applied.
     mutating func recordApplied(_ index: UInt64) {
         if granted.isEmpty { return }
         for grant in granted where grant.commitIndex <= index && grant.until > until {
@@ -54,18 +55,20 @@ struct HeldLease {
     }
 }
 
-/// What a leader knows of the replicas that answer questions beside its own.
+/// The read leases that a leader has granted to other replicas.
 ///
-/// A command is answered when each of them has it in force, or has no lease any more: whoever hears
-/// the answer finds its effect at every node (promise 2 of README).
+/// A command is acknowledged only when each holder has made it visible or its lease has expired. A
+/// client that receives the acknowledgement therefore sees the effect on every node (promise 2 of
+/// README).
 struct GrantedLeases {
     struct Holder {
-        /// The leader's count of the lease, with a margin for clocks that drift.
+        /// The expiry time on the leader's clock, including a margin for clock drift.
         var until: Instant
-        /// Entries up to here are applied there, and known to every worker of the node.
+        /// The holder has applied the entries up to this index, and every worker of its node knows
+        /// them.
         var inForce: UInt64 = 0
-        /// It has not kept up: it gets no further lease before entries up to here are in force
-        /// there. All of them are committed, so any replica of the range comes to that.
+        /// A holder that fell behind gets no new lease until the entries up to this index are
+        /// visible there. They are all committed, so every replica of the range can catch up.
         var owes: UInt64 = 0
     }
 
@@ -73,7 +76,8 @@ struct GrantedLeases {
 
     var isEmpty: Bool { holders.isEmpty }
 
-    /// A new leader does not know what others have granted: it counts the longest lease for all.
+    /// A new leader does not know which leases earlier leaders granted, so it assumes the longest
+    /// lease for every node.
     init(others: [NodeID] = [], until: Instant = .zero) {
         for node in others { holders[node] = Holder(until: until) }
     }
@@ -92,17 +96,19 @@ struct GrantedLeases {
         holders[node, default: Holder(until: .zero)].owes = index
     }
 
-    /// Whether a node that has entries up to `index` in force has caught up since it was refused.
+    /// Whether a node whose entries are visible up to `index` has caught up since it was last
+    /// denied a lease.
     func mayHold(_ node: NodeID, inForce index: UInt64) -> Bool {
         index >= holders[node]?.owes ?? 0
     }
 
-    /// Whether nobody answers any more as if an entry had not been.
+    /// Whether no holder can still serve a query that misses the entry at `index`.
     func isInForce(_ index: UInt64, at now: Instant) -> Bool {
         holders.values.allSatisfy { $0.inForce >= index || $0.until <= now }
     }
 
-    /// When the next lease of a holder runs out that is behind an entry.
+    /// The earliest lease expiry among the holders on which the entry at `index` is not visible
+    /// yet.
     func nextEnd(behind index: UInt64, at now: Instant) -> Instant {
         var next = Instant.distantFuture
         for holder in holders.values where holder.inForce < index && holder.until > now {
@@ -112,7 +118,8 @@ struct GrantedLeases {
     }
 }
 
-/// To every worker of a replica's own node: until when its answers and patches hold (`routeLease`).
+/// Tells every worker of a replica's node until when the replica's responses and patches are valid
+/// (`routeLease`).
 ///
 /// ```
 ///  store u8 | range number u64 | boot clock in nanoseconds u64 | the range's time u64
@@ -120,7 +127,7 @@ struct GrantedLeases {
 /// It never leaves the node and has no version.
 package struct LeaseUpdate: Equatable, Sendable {
     package var range: RangeID
-    /// Zero for a lease that is void.
+    /// Zero if the lease has been invalidated.
     package var until: Instant
     /// The range's time at some moment since `askedAt`.
     package var time: WallTime

@@ -1,45 +1,45 @@
 import Base
 
-/// The Raft log of all ranges of a node: segments of groups of records, written at their end alone.
+/// The Raft log of all ranges on a node: append-only segments that contain groups of records.
 ///
 /// ```
-///  segment 7 [head | summary | group | group ...]   segment 8 [head | summary | group ...  <- here
+///   segment 7 [head | summary | group | group ...]  segment 8 [head | summary | group <- here
 /// ```
-/// Owned by one thread, which appends what has queued up as one group, syncs it once, and only then
-/// lets anybody act on it. A segment begins with what is known of every range, so the oldest ones
-/// go as soon as the state store, or a later segment, holds all their entries. Nothing is changed
-/// in its place. After a failed write or sync the log must not be used again, nor the call
-/// repeated: see `LogWriter`.
+/// Owned by one thread. It appends the queued batches as one group and fsyncs once, and only then
+/// may anything act on them. Each segment begins with a summary of every range, so the oldest
+/// segments can be removed as soon as the state store or a later segment holds all their entries.
+/// Nothing is modified in place. After a failed write or fsync, the log must not be used again and
+/// the call must not be retried: see `LogWriter`.
 package final class EntryLog {
     private let disk: any LogDisk
     private let identity: LogIdentity
     private var table: LogTable
-    /// Segments that exist with their sizes; the last one is written.
+    /// The existing segments and their sizes. The last one is being written.
     private var sizes: [(number: UInt64, size: Int)]
-    /// Size of the newest segment that survives a power cut.
+    /// The size up to which the newest segment has been fsynced.
     private var syncedSize = 0
     private var seed: UInt32 = 0
     private var head = ByteWriter()
     private let segmentBytesMax: Int
 
-    /// Bytes of all segments: what a full disk and a slow start depend on.
+    /// The total size of all segments. It determines disk usage and startup time.
     package var byteCount: Int { sizes.reduce(0) { $0 + $1.size } }
     package var segmentCount: Int { sizes.count }
-    /// Whether something was written that a power cut would take.
+    /// Whether anything has been written since the last fsync.
     package var isDirty: Bool { (sizes.last?.size ?? 0) > syncedSize }
 
-    /// Opens what is there, or begins a new log. Look at `damage` before using any range.
+    /// Opens the existing log or creates a new one. Check `damage` before using any range.
     package static func open(
         _ disk: any LogDisk, as identity: LogIdentity,
         segmentBytesMax: Int = LogLimits.segmentBytesMax
     ) throws(StoreError) -> (log: EntryLog, recovery: LogRecovery) {
         let reader = try LogReader(disk, identity: identity)
         if let unused = reader.unused { try disk.remove(unused) }
-        // Also syncs what a store without fsync had left to the system.
+        // This also fsyncs data that a store without fsync had left in the page cache.
         if let newest = reader.sizes.last { try disk.truncate(newest.number, to: newest.size) }
         let log = EntryLog(disk, identity, reader.table, reader.sizes, segmentBytesMax)
         try log.beginSegment()
-        // Until the replicas are told that they have forgotten something, the damage must stay.
+        // Keep the evidence of corruption until the replicas have been told that they lost data.
         if reader.recovery.damage.isEmpty { try log.removeCovered() }
         return (log, reader.recovery)
     }
@@ -62,8 +62,8 @@ package final class EntryLog {
         self.segmentBytesMax = segmentBytesMax
     }
 
-    /// Writes the batches as one group. They survive this process on return, and a power cut after
-    /// `sync`.
+    /// Writes the batches as one group. They survive a process crash on return, and a power failure
+    /// after `sync`.
     package func append(_ batches: [LogBatch]) throws(StoreError) {
         var parts: [UnsafeRawBufferPointer] = []
         parts.reserveCapacity(batches.count + 2)
@@ -80,17 +80,17 @@ package final class EntryLog {
         try write(&parts, length)
     }
 
-    /// What was appended survives a power cut on return.
+    /// Fsyncs everything appended so far.
     package func sync() throws(StoreError) {
         guard isDirty else { return }
         try disk.sync()
         syncedSize = sizes.last?.size ?? 0
     }
 
-    /// Something was appended that may make segments superfluous.
+    /// Whether an appended record may have made old segments unnecessary.
     package private(set) var hasCompacted = false
 
-    /// Removes the oldest segments as far as no range needs them. Returns how many.
+    /// Removes the oldest segments that no range needs, and returns their number.
     @discardableResult
     package func removeCovered() throws(StoreError) -> Int {
         hasCompacted = false
@@ -98,7 +98,8 @@ package final class EntryLog {
         let needed = min(table.oldestNeeded ?? newest, newest)
         let covered = sizes.prefix { $0.number < needed }
         guard !covered.isEmpty else { return 0 }
-        // The records that make them superfluous must not be lost after them.
+        // The records that make these segments unnecessary must be durable before the segments are
+        // removed.
         try sync()
         for segment in covered {
             try disk.remove(segment.number)
@@ -107,15 +108,15 @@ package final class EntryLog {
         return covered.count
     }
 
-    /// The ranges that keep the oldest segment: a checkpoint of them lets it go. Empty while it is
-    /// the one that is written.
+    /// The ranges that pin the oldest segment. A checkpoint of them allows it to be removed. Empty
+    /// while that segment is still being written.
     package var rangesPinningOldest: [RangeID] {
         guard let oldest = sizes.first, sizes.count > 1 else { return [] }
         return table.ranges(pinning: oldest.number)
     }
 
-    /// Notes that all was synced, for the next start: whatever is wrong then is damage. For a clean
-    /// end.
+    /// Closes the log on a clean shutdown. It records that everything was fsynced, so that the next
+    /// start treats any fault as corruption.
     package func close() throws(StoreError) {
         try sync()
         var parts = [UnsafeRawBufferPointer(start: nil, count: 0)]
@@ -125,7 +126,7 @@ package final class EntryLog {
 
     // MARK: Writing
 
-    /// Nothing but the summary is in the newest segment.
+    /// Whether the newest segment contains only its summary.
     private var isFresh = true
 
     private func note(_ part: UnsafeRawBufferPointer) {
@@ -145,7 +146,7 @@ package final class EntryLog {
         }
     }
 
-    /// The first part is replaced by the group's head.
+    /// Writes one group. The first element of `parts` is replaced by the group's header.
     private func write(
         _ parts: inout [UnsafeRawBufferPointer], _ length: Int
     ) throws(StoreError) {
@@ -161,7 +162,8 @@ package final class EntryLog {
         isFresh = false
     }
 
-    /// The newest segment must have been synced: what is wrong in any other is damage.
+    /// Starts a new segment. The current one must have been fsynced, because a fault in any segment
+    /// but the newest counts as corruption.
     private func beginSegment() throws(StoreError) {
         let previous = sizes.last
         let number = (previous?.number ?? 0) + 1

@@ -1,20 +1,21 @@
 import Base
 
-/// Records of the entry log, encoded by whoever has them: what one turn wants written at once.
+/// The encoded log records that one turn writes together.
 ///
-/// Filled by one thread, then handed to the log and left alone until it comes back complete; then
-/// `removeAll` and used again. All of a batch is found after a crash, or nothing. Records of a
-/// range take effect in their order.
+/// One thread fills the batch and hands it to the log, and must not touch it until it comes back
+/// complete. It can then be cleared with `removeAll` and reused. After a crash, either all of a
+/// batch is found or none of it. The records of a range take effect in order.
 package final class LogBatch: @unchecked Sendable {
     // Safe to send because it has one owner at a time: see above.
     private var writer = ByteWriter(capacity: 4_096)
-    /// Where the record begins that is still being written, or -1.
+    /// The offset of the record that is still being written, or -1.
     private var openRecord = -1
     private var openCount: UInt32 = 0
     private var openTerm: UInt64 = 0
-    /// The owner's own number, to know the batch by when it is complete.
+    /// A number chosen by the owner to identify the batch when it completes.
     package var token: UInt64 = 0
-    /// Complete only when it survives a power cut; otherwise as soon as it survives the process.
+    /// If true, the batch completes only after an fsync. Otherwise it completes as soon as it is
+    /// written.
     package var isDurable = true
 
     package init() {}
@@ -29,11 +30,11 @@ package final class LogBatch: @unchecked Sendable {
         return writer.count
     }
 
-    /// What is to be written, once the batch is finished.
+    /// The bytes to write, valid once the batch is finished.
     var bytes: UnsafeRawBufferPointer { writer.bytes }
 
-    /// Begins entries of a range from `index` on; what the log held there and behind is replaced.
-    /// `appendEntry` follows, once for each.
+    /// Starts a record with a range's entries from `index` on. They replace any entries at or after
+    /// that index. Call `appendEntry` once for each entry.
     package func beginEntries(of range: RangeID, at index: UInt64) {
         beginRecord(.entries)
         writer.append(rangeID: range)
@@ -57,22 +58,23 @@ package final class LogBatch: @unchecked Sendable {
         vote.encode(into: &writer)
     }
 
-    /// The state store holds everything up to here, durably: the log need not.
+    /// Records that the state store durably holds everything up to `position`, so the log need not
+    /// keep it.
     package func compact(_ range: RangeID, through position: LogPosition) {
         beginRecord(.compacted)
         writer.append(rangeID: range)
         position.encode(into: &writer)
     }
 
-    /// Forgets the range's entries: its log goes on behind a snapshot that is in the state store.
+    /// Discards the range's entries. Its log continues after a snapshot that is in the state store.
     package func reset(_ range: RangeID, to position: LogPosition) {
         beginRecord(.reset)
         writer.append(rangeID: range)
         position.encode(into: &writer)
     }
 
-    /// Forgets the range, but not that this replica id is used up, and the last entry that it knew
-    /// to be committed.
+    /// Discards the range. The log remembers only that this replica ID has been used, and the last
+    /// entry that the replica knew to be committed.
     package func remove(_ range: RangeID, replica: UInt64, applied: LogPosition = .zero) {
         beginRecord(.removed)
         writer.append(rangeID: range)
@@ -107,7 +109,7 @@ package final class LogBatch: @unchecked Sendable {
         let body = openRecord + LogRecord.headBytes
         invariant(writer.count - body <= Int(UInt32.max), "record too large: \(writer.count)")
         if writer.bytes[openRecord + 8] == LogRecord.Kind.entries.rawValue {
-            // Behind the range id (9 bytes) and the first index (8).
+            // These fields follow the range ID (9 bytes) and the first index (8 bytes).
             writer.patch(bigEndian: openCount, at: body + 17)
             writer.patch(bigEndian: openTerm, at: body + 21)
         }

@@ -2,30 +2,31 @@ import Base
 
 /// The files of an entry log, by the number of the segment. Owned by the log that writes them.
 ///
-/// Two conformers: real files, and the simulator's disk, which forgets, tears and flips.
+/// Implemented by real files and by the simulator's disk, which loses writes, tears them and flips
+/// bits.
 package protocol LogDisk: AnyObject {
-    /// Where the segment lies, for messages to people.
+    /// The segment's path, for error messages.
     func path(of segment: UInt64) -> String
 
-    /// Numbers of the segments that exist, rising.
+    /// The numbers of the existing segments, in ascending order.
     func segments() throws(StoreError) -> [UInt64]
 
     func read(_ segment: UInt64) throws(StoreError) -> [UInt8]
 
-    /// Makes a segment that begins with these bytes and survives a power cut on return. Takes disk
-    /// space for `reserve` bytes. Appends go to it from now on.
+    /// Creates a segment that begins with `bytes` and is durable on return. Preallocates `reserve`
+    /// bytes. Later appends go to this segment.
     func create(
         _ segment: UInt64, beginningWith bytes: [UInt8], reserve: Int
     ) throws(StoreError)
 
-    /// Writes all parts behind the end of the newest segment, in one go.
+    /// Appends all parts to the newest segment in one write.
     func append(_ parts: [UnsafeRawBufferPointer]) throws(StoreError)
 
-    /// What was appended survives a power cut on return.
+    /// Fsyncs everything appended so far.
     func sync() throws(StoreError)
 
-    /// Cuts off everything from `size` on, gives back what was reserved, and syncs the rest, also
-    /// what an earlier sync has failed to write.
+    /// Truncates a segment to `size`, frees its preallocated space and fsyncs the rest, including
+    /// data that an earlier fsync failed to write.
     func truncate(_ segment: UInt64, to size: Int) throws(StoreError)
 
     func remove(_ segment: UInt64) throws(StoreError)

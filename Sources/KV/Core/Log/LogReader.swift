@@ -1,21 +1,23 @@
 import Base
 
-/// Reads a whole log back: segment by segment, then the entries that are still needed.
+/// Reads a whole log at startup: first each segment, then the entries that are still needed.
 ///
-/// Memory: one segment, 32 bytes for each entry, and the entries behind the last checkpoint. What a
-/// damaged part hid is not guessed: every segment begins with a summary, so reading goes on there,
-/// and a range is whole again if what was hidden is in the state store by now. Changes no file.
+/// Memory use is one segment, 32 bytes per entry, and the entries after the last checkpoint. The
+/// reader never guesses the contents of a corrupt part. It resumes at the next segment, which
+/// begins with a summary, and a range counts as intact again if the unreadable entries are in the
+/// state store by now. No file is modified.
 struct LogReader {
     let disk: any LogDisk
     let identity: LogIdentity
     var table = LogTable()
     var recovery = LogRecovery()
-    /// Segments that stay, with the sizes they are to have.
+    /// The segments to keep, with the sizes that they should have.
     var sizes: [(number: UInt64, size: Int)] = []
-    /// The newest segment, if it was never in use.
+    /// The newest segment, if a crash interrupted its creation.
     var unused: UInt64?
     private var positions: [RangeID: [SegmentReader.Position]] = [:]
-    /// A part was not read, so the table says nothing until the next summary.
+    /// True if part of the log could not be read, which makes `table` invalid until the next
+    /// summary.
     private var isLost = true
 
     private typealias Fault = SegmentReader.Fault
@@ -47,7 +49,8 @@ struct LogReader {
         if isNewest, let group = fault.group,
             bytes.withUnsafeBytes({ reader.isTorn($0, at: group) })
         {
-            // Nothing follows the first group before it is synced.
+            // A torn first group means that the segment is unused: nothing is appended before that
+            // group is fsynced.
             let size = group > SegmentHead.byteCount ? group : 0
             if size > 0 { sizes.append((number, size)) } else { unused = number }
             recovery.cut = .init(
@@ -59,7 +62,7 @@ struct LogReader {
         sizes.append((number, bytes.count))
     }
 
-    /// Reads what can be read, and says why that was not all.
+    /// Reads as much of a segment as possible. Returns the fault that stopped it, if any.
     private mutating func readAll(
         _ bytes: RawSpan, _ reader: SegmentReader
     ) throws(StoreError) -> Fault? {
@@ -84,7 +87,7 @@ struct LogReader {
         }
     }
 
-    /// Nil if it is damaged.
+    /// Returns nil if the header is corrupt.
     private func readHead(
         _ bytes: RawSpan, _ number: UInt64
     ) throws(StoreError) -> SegmentHead? {
@@ -108,7 +111,8 @@ struct LogReader {
         return head.number == number ? head : nil
     }
 
-    /// A segment that is missing, or shorter than it was left, is noticed by the next one.
+    /// Uses a segment's header to detect that the previous segment is missing or has been
+    /// truncated.
     private mutating func checkChain(_ head: SegmentHead) {
         guard let previous = sizes.last else { return }
         if previous.number + 1 != head.number {
@@ -190,7 +194,7 @@ struct LogReader {
         }
     }
 
-    /// Reads the segments that hold entries which are needed once more, and copies those.
+    /// Rereads the segments that hold needed entries, and copies those entries.
     private mutating func collect() throws(StoreError) {
         let ids = table.ranges.keys.sorted()
         var ranges: [LogRecovery.Range] = []

@@ -13,14 +13,14 @@ package struct LogPosition: Equatable, Sendable {
     package static let zero = LogPosition(index: 0, term: 0)
 }
 
-/// What a replica must not forget to keep its promises as a voter.
+/// The Raft hard state that a replica must persist to be a safe voter.
 package struct StoredVote: Equatable, Sendable {
-    /// The replica of the range on this node. Rises; an id that was removed never comes back.
+    /// The ID of the range's replica on this node. IDs increase, and a removed ID is never reused.
     package var replica: UInt64
     package var term: UInt64
-    /// The replica that got this one's vote in the term, 0 for none.
+    /// The replica that this one voted for in `term`, or 0 for none.
     package var vote: UInt64
-    /// Known to be committed; may lag.
+    /// An index known to be committed. It may lag behind the real commit index.
     package var commit: UInt64
 
     package init(replica: UInt64, term: UInt64, vote: UInt64, commit: UInt64) {
@@ -31,26 +31,26 @@ package struct StoredVote: Equatable, Sendable {
     }
 }
 
-/// One record of the entry log as it is read back; entries stay where they are.
+/// One parsed record of the entry log. Entries are referenced, not copied.
 ///
 /// ```
-/// record:   checksum u32 | length u32 (of the body) | type u8 | version u8 | body
+///   record:   checksum u32 | length u32 (of the body) | type u8 | version u8 | body
 /// ```
-/// The checksum covers everything behind itself.
+/// The checksum covers everything after it.
 enum LogRecord: Equatable {
     static let headBytes = 10
     static let version: UInt8 = 1
 
-    /// Entries from an index on; what the log held there and behind is replaced.
+    /// Entries from an index on. They replace any entries at or after that index.
     case entries(RangeID, first: UInt64, count: Int, lastTerm: UInt64, body: ByteRange)
     case vote(RangeID, StoredVote)
     /// Everything up to here is in the state store.
     case compacted(RangeID, LogPosition)
-    /// The log begins anew behind a snapshot.
+    /// The log restarts after a snapshot.
     case reset(RangeID, LogPosition)
-    /// The replica was destroyed, when it had applied its log up to here; zero if nobody knows.
+    /// The replica was removed. `applied` is its last applied entry, or zero if unknown.
     case removed(RangeID, replica: UInt64, applied: LogPosition)
-    /// What is known of every range, at the beginning of a segment.
+    /// The state of every range, written at the beginning of a segment.
     case summary(ByteRange)
 
     enum Kind: UInt8 {
@@ -62,7 +62,7 @@ enum LogRecord: Equatable {
         case summary = 6
     }
 
-    /// Whether entries are not needed any more because of it.
+    /// Whether this record makes earlier entries unnecessary.
     var frees: Bool {
         switch self {
         case .compacted, .reset, .removed: true
@@ -70,7 +70,7 @@ enum LogRecord: Equatable {
         }
     }
 
-    /// Reads the next record; its checksum must be right if it is to be `checked`.
+    /// Parses the next record. The checksum is verified if `isChecked` is true.
     init(
         _ bytes: RawSpan, reader: inout ByteReader, isChecked: Bool
     ) throws(ByteShortage) {

@@ -1,8 +1,8 @@
 import Base
 
-/// What a log holds when it is opened after whatever happened to its process and machine.
+/// The contents of a log as found when it is opened, possibly after a crash or power failure.
 package struct LogRecovery: Sendable {
-    /// An entry of a range; its index follows from its place.
+    /// An entry of a range. Its index follows from its position in `entries`.
     package struct Entry: Equatable, Sendable {
         package var term: UInt64
         package var kind: UInt8
@@ -15,23 +15,25 @@ package struct LogRecovery: Sendable {
         }
     }
 
-    /// One range as the log has it.
+    /// The log's record of one range.
     package struct Range: Equatable, Sendable {
         package var id: RangeID
         package var vote: StoredVote
         /// The state store holds everything up to here; if it does not, it has lost a checkpoint.
         package var compacted: LogPosition
-        /// Index of the first of `entries`: the one behind `compacted`, unless some are missing.
+        /// The index of the first of `entries`. It directly follows `compacted` unless entries are
+        /// missing.
         package var firstIndex: UInt64
         package var entries: [Entry]
-        /// Entries or a vote may be lost: the replica must not take part any more under its id.
-        /// Stays true through restarts until the replica is removed.
+        /// Whether entries or a vote may have been lost. The replica must then not participate
+        /// under its ID again. Stays true across restarts until the replica is removed.
         package var isDamaged: Bool
 
-        /// Of a replica that has voted, and never held an entry. Every log begins with a position.
+        /// Whether the replica has voted but never held an entry. Every real log starts at a
+        /// non-zero position.
         var hasVotedOnly: Bool { compacted.index == 0 && entries.isEmpty && !isDamaged }
 
-        /// Whether the log goes on from an entry that the state store contains.
+        /// Whether the log can continue from the last entry that the state store contains.
         func reaches(_ covered: CoveredEntries) -> Bool {
             if covered.index < firstIndex { return covered.index == compacted.index }
             let position = covered.index - firstIndex
@@ -39,7 +41,7 @@ package struct LogRecovery: Sendable {
         }
     }
 
-    /// A fault that no crash explains.
+    /// Corruption that a crash cannot explain.
     package struct Damage: Equatable, Sendable, CustomStringConvertible {
         package var path: String
         package var offset: Int
@@ -48,25 +50,25 @@ package struct LogRecovery: Sendable {
         package var description: String { "\(path), byte \(offset): \(problem)" }
     }
 
-    /// The last write of a process that crashed: never acknowledged, not whole, taken away.
+    /// A torn write from a crash. It was incomplete and never acknowledged, and has been truncated.
     package struct Cut: Equatable, Sendable {
         package var path: String
         package var offset: Int
         package var byteCount: Int
     }
 
-    /// In the order of their ids.
+    /// Sorted by range ID.
     package var ranges: [Range] = []
-    /// The highest replica id that was removed, by range: none up to it may be used again.
+    /// The highest removed replica ID of each range. No ID up to it may be used again.
     package var removed: [RangeID: UInt64] = [:]
     /// The last entry that a removed replica knew to be committed.
     package var ends: [RangeID: LogPosition] = [:]
-    /// Empty if all is well. Otherwise see `isDamaged` of the ranges, and quarantine those.
+    /// Empty if the log is intact. Otherwise, quarantine the ranges that have `isDamaged` set.
     package var damage: [Damage] = []
     package var cut: Cut?
 
-    /// Whether something is lost for good: a damaged range that nobody else has. Replicas of other
-    /// groups are given up, and the node joins them again (`ConsensusMachine`).
+    /// Whether data is permanently lost: a damaged range has no other replica. Damaged replicas of
+    /// larger groups are removed instead, and the node rejoins those groups (`ConsensusMachine`).
     package func isFinal(for states: [AppliedState], on node: NodeID) -> Bool {
         if damage.isEmpty { return false }
         let sound = Set(ranges.lazy.filter { !$0.isDamaged }.map(\.id))
@@ -78,7 +80,7 @@ package struct LogRecovery: Sendable {
 }
 
 extension LogRecovery.Range {
-    /// Of a replica that has no state yet.
+    /// Creates the record of a replica that has voted but has no state yet.
     init(votedOnly vote: StoredVote, in range: RangeID) {
         self.init(
             id: range, vote: vote, compacted: .zero, firstIndex: 1, entries: [],

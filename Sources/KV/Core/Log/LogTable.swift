@@ -1,8 +1,9 @@
 import Base
 
-/// What the log knows of one range, without its entries.
+/// The log's metadata for one range, without its entries.
 struct RangeLog: Equatable {
-    /// The range has entries up to `last` in this segment; those of later segments begin behind it.
+    /// The range has entries up to `last` in this segment. Its entries in later segments start
+    /// after `last`.
     struct Span: Equatable {
         var segment: UInt64
         var last: UInt64
@@ -13,17 +14,17 @@ struct RangeLog: Equatable {
     var compacted = LogPosition.zero
     /// The newest entry, or `compacted` without any.
     var last = LogPosition.zero
-    /// Entries up to here, behind `compacted`, were in a part of the log that is gone. Zero if
-    /// whole.
+    /// The entries after `compacted` up to this index were in a part of the log that is lost. Zero
+    /// if none are missing.
     var missingThrough: UInt64 = 0
-    /// Something of the range was lost, perhaps a vote: it must not take part under this replica
-    /// id. Until the replica is removed.
+    /// Whether a record of the range, possibly a vote, was lost. The replica must not participate
+    /// under this ID. Stays set until the replica is removed.
     var isDamaged = false
-    /// Segments that are still needed for the range, rising.
+    /// The segments that the range still needs, in ascending order.
     var spans: [Span] = []
 
     var isMissingEntries: Bool { missingThrough > compacted.index }
-    /// Index of the first entry that is there, if any is.
+    /// The index of the first available entry, if there is one.
     var firstKept: UInt64 { max(compacted.index, missingThrough) + 1 }
 
     mutating func append(from first: UInt64, through last: LogPosition, in segment: UInt64) {
@@ -32,7 +33,7 @@ struct RangeLog: Equatable {
         while let span = spans.last, span.last >= first {
             spans.removeLast()
             let before = spans.last?.last ?? compacted.index
-            // What is left of the span in front of the new entries.
+            // Keep the part of the span that precedes the new entries.
             if first - 1 > before {
                 spans.append(Span(segment: span.segment, last: first - 1))
                 break
@@ -57,7 +58,8 @@ struct RangeLog: Equatable {
     }
 }
 
-/// All ranges of a log: what records do to them. The same for writing and for recovery.
+/// The metadata of all ranges in a log, updated record by record. Writing and recovery use the same
+/// code.
 ///
 /// One range costs about 150 bytes, a removed one 50; both are bounded by the ranges that this node
 /// ever held.
@@ -68,7 +70,8 @@ struct LogTable: Equatable {
     /// The last entry that a removed replica had applied, where that is known.
     var ends: [RangeID: LogPosition] = [:]
 
-    /// A record that cannot follow what was there: our fault when writing, damage when reading.
+    /// A record that is inconsistent with the earlier ones. This is a bug when writing, and
+    /// corruption when reading.
     struct Contradiction: Error {
         var problem: String
     }
@@ -166,8 +169,9 @@ struct LogTable: Equatable {
 
     init() {}
 
-    /// Entries behind what was compacted count as missing until they are found in this segment, or
-    /// a later record says that they are not needed. Until then `oldest` is kept for them.
+    /// Parses a summary. Entries after the compacted position count as missing until they are found
+    /// in this segment or a later record makes them unnecessary. Until then they pin the segment
+    /// `oldest`.
     init(
         summary bytes: RawSpan, reader: inout ByteReader, oldest: UInt64
     ) throws(ByteShortage) {
@@ -188,7 +192,7 @@ struct LogTable: Equatable {
             let id = try reader.readRangeID(bytes)
             removed[id] = try reader.readUInt64(bytes)
         }
-        // Logs of before did not keep it.
+        // Logs from earlier releases do not have this section.
         if reader.isAtEnd { return }
         for _ in 0..<(try reader.readUInt32(bytes)) {
             let id = try reader.readRangeID(bytes)
@@ -196,7 +200,7 @@ struct LogTable: Equatable {
         }
     }
 
-    /// Whether a summary says what the records before it said.
+    /// Whether a summary matches the state built from the preceding records.
     func agrees(with summary: LogTable) -> Bool {
         removed == summary.removed && ends == summary.ends && ranges.count == summary.ranges.count
             && ranges.allSatisfy { id, range in

@@ -1,6 +1,6 @@
 import Base
 
-/// Who wrote a log: its segments are refused anywhere else.
+/// The cluster and node that wrote a log. Any other node rejects its segments.
 package struct LogIdentity: Equatable, Sendable {
     package var cluster: ClusterID
     package var node: NodeID
@@ -25,7 +25,7 @@ struct SegmentHead: Equatable {
 
     var number: UInt64
     var identity: LogIdentity
-    /// Finds a segment that has been cut short after it was left.
+    /// The size of the previous segment, used to detect that it was truncated later.
     var previousSize: UInt64
 
     init(number: UInt64, identity: LogIdentity, previousSize: UInt64) {
@@ -34,7 +34,7 @@ struct SegmentHead: Equatable {
         self.previousSize = previousSize
     }
 
-    /// Why a head is not one.
+    /// Why a header could not be parsed.
     enum Fault: Error, Equatable {
         case damaged
         case newerVersion(UInt32)
@@ -80,28 +80,28 @@ struct SegmentHead: Equatable {
     }
 }
 
-/// The head of what was written at once.
+/// The header of a group: the records written by one write call.
 ///
 /// ```
-/// group:    magic "ApGr" | checksum u32 | length u32 (of the records) | synced u64 | records | FF
+///   group:  magic "ApGr" | checksum u32 | length u32 (of records) | synced u64 | records | FF
 /// ```
-/// The checksum covers length and synced, and where the group stands: node, segment and offset.
-/// `synced` is the size up to which the segment had been synced when the group was written: a fault
-/// before that place is damage, not a write that a crash cut short. The FF makes sure that a part
-/// of the file that was never written, and reads as zeros, can be told from one that was.
+/// The checksum covers `length`, `synced` and the group's location: node, segment and offset.
+/// `synced` is the size up to which the segment had been fsynced when the group was written. A
+/// fault before that offset is corruption, not a torn write. The trailing FF distinguishes written
+/// data from a part of the file that was never written and reads as zeros.
 struct GroupHead: Equatable {
     static let magic: UInt32 = 0x4170_4772
     static let byteCount = 20
     static let trailer: [UInt8] = [0xFF]
 
-    /// Bytes of the records behind it.
+    /// The size of the records that follow the header.
     var length: Int
     var synced: Int
 
-    /// Of the group with its head and end.
+    /// The size of the group including its header and trailer.
     var totalCount: Int { Self.byteCount + length + Self.trailer.count }
 
-    /// What the checksums of a segment's groups start from.
+    /// The initial checksum value for the groups of a segment.
     static func seed(segment: UInt64, identity: LogIdentity) -> UInt32 {
         var writer = ByteWriter(capacity: 32)
         writer.append(bigEndian: identity.cluster.high)
@@ -121,7 +121,7 @@ struct GroupHead: Equatable {
         writer.patch(bigEndian: Self.sum(fields, at: offset, seed), at: start + 4)
     }
 
-    /// The head that stands at an offset of a segment, or nothing.
+    /// Parses the header at an offset of a segment. Fails if there is no valid header there.
     init?(_ bytes: UnsafeRawBufferPointer, at offset: Int, seed: UInt32) {
         guard offset + Self.byteCount <= bytes.count,
             Self.word(bytes, offset) == Self.magic

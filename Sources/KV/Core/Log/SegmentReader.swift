@@ -1,8 +1,8 @@
 import Base
 
-/// Reads one segment back, group by group, and tells a write that a crash cut short from damage.
+/// Reads one segment group by group, and distinguishes a torn write from corruption.
 struct SegmentReader {
-    /// Where an entry lies.
+    /// The location of an entry in the log.
     struct Position {
         var segment: UInt64
         var bytes: ByteRange
@@ -10,12 +10,12 @@ struct SegmentReader {
         var kind: UInt8
     }
 
-    /// The reading ended before the segment did.
+    /// The reason why reading stopped before the end of the segment.
     struct Fault: Error, Equatable {
         var offset: Int
         var problem: String
-        /// Where the group begins that cannot be read; nil if what was read contradicts itself,
-        /// which no crash explains.
+        /// The offset of the unreadable group. Nil if the records were readable but inconsistent,
+        /// which a crash cannot explain.
         var group: Int?
     }
 
@@ -27,7 +27,8 @@ struct SegmentReader {
         seed = GroupHead.seed(segment: number, identity: identity)
     }
 
-    /// The records of the group at an offset. Nothing of a group counts unless all of it is right.
+    /// Parses the records of the group at an offset. A group is accepted only if all of it is
+    /// valid.
     func group(
         _ bytes: RawSpan, at offset: Int
     ) throws(Fault) -> (records: [LogRecord], end: Int) {
@@ -55,7 +56,7 @@ struct SegmentReader {
         return (records, end)
     }
 
-    /// Where the entries of a record lie.
+    /// The locations of the entries in a record.
     func positions(
         _ bytes: RawSpan, _ body: ByteRange, count: Int
     ) throws(LogTable.Contradiction) -> [Position] {
@@ -74,11 +75,12 @@ struct SegmentReader {
         throw .init(problem: "a record does not contain the \(count) entries that it declares")
     }
 
-    /// Whether a crash explains that the group at `offset`, in the newest segment, cannot be read;
-    /// at offset 0, the segment's own head.
+    /// Whether a crash explains why the group at `offset` in the newest segment cannot be read.
+    /// Offset 0 refers to the segment's own header.
     ///
-    /// A crash leaves out the end of what was not synced, or sectors of it, which read as zeros. It
-    /// changes no bytes, and nothing that was synced; the groups behind say how far that was.
+    /// A crash can lose the end of the data that was not fsynced, or sectors within it, which then
+    /// read as zeros. It never alters bytes and never loses fsynced data. The later groups record
+    /// how far the segment was fsynced.
     func isTorn(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Bool {
         guard !isSynced(bytes, offset) else { return false }
         let head = GroupHead(bytes, at: offset, seed: seed)
@@ -94,7 +96,7 @@ struct SegmentReader {
         return false
     }
 
-    /// Whether a later group knows that this place had been synced.
+    /// Whether a later group records that this offset had been fsynced.
     private func isSynced(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> Bool {
         let first = UInt8(truncatingIfNeeded: GroupHead.magic >> 24)
         var position = offset + 1
@@ -109,6 +111,6 @@ struct SegmentReader {
         return false
     }
 
-    /// The least that a disk writes or leaves out.
+    /// The smallest unit that a disk writes atomically.
     private static let sector = 512
 }

@@ -1,16 +1,16 @@
 import Base
 
-/// Which term the applied entries of a range's log have, also those that no log holds any more.
+/// The terms of a range's applied entries, including entries that have been compacted from every
+/// log.
 ///
-/// Part of a range's replicated state. Two logs that have the same term at an index are equal up to
-/// there: so a replica that is about to be replaced, or to go, finds out which of its own entries
-/// are committed, and applies them first. One of them may cut the range, and the other half then
-/// counts on this replica's node. Bounded: what is older than the last `countMax` changes of the
-/// term is not known.
+/// Part of a range's replicated state. Two logs with the same term at an index are equal up to that
+/// index. A replica that is about to be replaced or removed uses this to find which of its own
+/// entries are committed, and applies them first. One of them may split the range, and the other
+/// half then relies on a replica on this node. Only the last `countMax` term changes are kept.
 package struct TermHistory: Equatable, Sendable {
     static let countMax = 64
 
-    /// From each index on entries have that term. Both rise.
+    /// The first index of each term. Both index and term increase.
     private var begins: [LogPosition] = []
 
     package init() {}

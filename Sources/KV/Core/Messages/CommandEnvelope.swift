@@ -1,6 +1,6 @@
 import Base
 
-/// A lane within a range: the stream of one worker's commands, in one life of its node.
+/// Identifies a lane within a range: the stream of commands from one worker in one node epoch.
 package struct LaneID: Hashable, Comparable, Sendable {
     package var node: NodeID
     package var epoch: LivenessEpoch
@@ -17,15 +17,16 @@ package struct LaneID: Hashable, Comparable, Sendable {
     }
 }
 
-/// The head of a batch of commands: body of a `proposal`, and as it is an entry of the log.
+/// The header of a batch of commands. The batch is the body of a `proposal` and is stored in the
+/// log in the same format.
 ///
 /// ```
-///  0  version u8 = 1      1  store u8         2  range number u64   10 boundary version u64
-///  18 node u64            26 liveness epoch u64                     34 worker u16
-///  36 number in the lane u64                  44 leader's time u64  52 count of commands u32
-///  56 command: key length u32 | routing key | command length u32 | command bytes      ...
+///   0  version u8 = 1      1  store u8         2  range number u64   10 boundary version u64
+///   18 node u64            26 liveness epoch u64                     34 worker u16
+///   36 number in the lane u64                  44 leader's time u64  52 count of commands u32
+///   56 command: key length u32 | routing key | command length u32 | command bytes      ...
 /// ```
-/// The time is zero on the way to the leader, who sets it when it appends the entry.
+/// The proposer sends a time of zero. The leader sets it when it appends the entry.
 package struct CommandEnvelope: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
     package static let headBytes = 56

@@ -1,7 +1,6 @@
 import Base
 
-/// From the home of a replica to the place that orders its log: an entry to be proposed
-/// (`entryProposal`).
+/// From a replica's home worker to the cluster loop: an entry to propose (`entryProposal`).
 ///
 /// ```
 ///  store u8 | range number u64 | entry to the end
@@ -16,7 +15,7 @@ package enum EntryProposal {
     }
 }
 
-/// Back to the home: the next committed entry (`entryCommitted`), in the order of the log.
+/// To the home worker: the next committed entry (`entryCommitted`), in log order.
 ///
 /// ```
 ///  store u8 | range number u64 | index u64 | term u64 | kind u8 (0 items, 1 members) | the entry,
@@ -25,9 +24,9 @@ package enum EntryProposal {
 package struct CommittedEntry: Equatable, Sendable {
     package var range: RangeID
     package var index: UInt64
-    /// Term of the leader that proposed it.
+    /// The term of the leader that proposed the entry.
     package var term: UInt64
-    /// What follows are the members of the group after a change.
+    /// Whether the payload is the group's members after a configuration change.
     package var isChangeOfMembers = false
 
     package init(range: RangeID, index: UInt64, term: UInt64) {
@@ -52,7 +51,7 @@ package struct CommittedEntry: Equatable, Sendable {
     }
 }
 
-/// Back to the home: an entry was not taken (`entryRefused`): nothing of it will ever be applied.
+/// To the home worker: an entry was rejected (`entryRefused`). No part of it will ever be applied.
 ///
 /// ```
 ///  store u8 | range number u64 | entry to the end
@@ -66,8 +65,8 @@ package enum RefusedEntry {
     }
 }
 
-/// Back to the home: whether its replica leads (`leadership`). Comes behind every entry of earlier
-/// terms.
+/// To the home worker: whether its replica is the leader (`leadership`). Sent after every entry of
+/// earlier terms.
 ///
 /// ```
 ///  store u8 | range number u64 | term u64 | leads u8 | leader's node u64, 0 if not known
@@ -78,7 +77,8 @@ package struct Leadership: Equatable, Sendable {
     package var term: UInt64
     package var isHere: Bool
     package var leader: NodeID?
-    /// If it leads: milliseconds by which this node's clock is ahead of most of the voters'.
+    /// For a leader: the milliseconds by which this node's clock is ahead of a majority of the
+    /// voters' clocks.
     package var clockLead: UInt64 = 0
 
     package init(range: RangeID, term: UInt64, isHere: Bool, leader: NodeID?) {
@@ -106,8 +106,8 @@ package struct Leadership: Equatable, Sendable {
     }
 }
 
-/// From the home: everything up to an entry lies in the state store (`entriesCovered`): the log may
-/// begin behind it.
+/// From the home worker: the state store contains everything up to an entry (`entriesCovered`), so
+/// the log may be compacted through it.
 ///
 /// ```
 ///  store u8 | range number u64 | index u64 | term u64
@@ -136,7 +136,7 @@ package struct CoveredEntries: Equatable, Sendable {
     }
 }
 
-/// From the home: it has a replica of a range, which contains everything up to an entry
+/// From the home worker: it has opened a replica of a range, with state up to an entry
 /// (`replicaOpened`).
 ///
 /// ```
@@ -166,9 +166,9 @@ package struct OpenedReplica: Equatable, Sendable {
     }
 }
 
-/// From the home: questions wait until it is certain that its replica still leads (`readRequest`;
-/// the index is 0). Back: it led after they had come (`readPermit`), and answers them once it has
-/// applied the index.
+/// A Raft read-index exchange. The home worker sends `readRequest`, with index 0, when queries need
+/// confirmation that its replica is still the leader. The reply `readPermit` confirms that it was
+/// leader after the queries arrived. They are served once `index` has been applied.
 ///
 /// ```
 ///  store u8 | range number u64 | number of the request u64 | index u64

@@ -1,20 +1,22 @@
 import Base
 
-/// The head of every message that a replica's machine receives (credit, acknowledged patch,
-/// released owner): which range, and by which key to find its heir if the range was cut.
+/// The header of every message to a replica's machine (credit, patch acknowledgement, released
+/// owner). It names the range, and a key for finding the right half if the range has been split.
 ///
 /// ```
-///  version u8 = 2 | hops u8 | its author (node u64, worker u16) if hops > 0
-///  serial: liveness epoch u64, number u64; both 0 if it need not keep its author's order
-///  store u8 | range number u64 | boundary version u64 | key length u32 | routing key
-///  body to the end: what the machine sees
+///   version u8 = 2 | hops u8 | original sender (node u64, worker u16) if hops > 0
+///   serial: liveness epoch u64, number u64; both 0 if the message is unordered
+///   store u8 | range number u64 | boundary version u64 | key length u32 | routing key
+///   body to the end: passed to the machine
 /// ```
-/// An empty key means the range itself, uncut or not. A host that does not have the key passes the
-/// message on, `RangeLimits.messageHopsMax` times; the machine answers its author.
+/// An empty key addresses the range itself, whether or not it has been split. A host that does not
+/// hold the key forwards the message, at most `RangeLimits.messageHopsMax` times. The machine
+/// replies to the original sender.
 package struct MachineMessage: Equatable, Sendable {
     package static let formatVersion: UInt8 = 2
 
-    /// Its place among all that its author has numbered, over all lives of the author's node.
+    /// A message's position among all ordered messages of its sender, across the epochs of the
+    /// sender's node.
     package struct Serial: Comparable, Sendable {
         package var epoch: LivenessEpoch
         package var number: UInt64
@@ -31,7 +33,7 @@ package struct MachineMessage: Equatable, Sendable {
     }
 
     package var hops: UInt8
-    /// Who wrote it, if another host has passed it on.
+    /// The original sender, if another host forwarded the message.
     package var author: WorkerAddress?
     package var serial: Serial
     package var range: RangeID
@@ -66,7 +68,7 @@ package struct MachineMessage: Equatable, Sendable {
     }
 }
 
-/// News of the range map (`rangeMap`): version u8 = 1, count u16, descriptors.
+/// A range map update (`rangeMap`): version u8 = 1, count u16, descriptors.
 package enum RangeMapMessage {
     package static let formatVersion: UInt8 = 1
 
@@ -82,7 +84,7 @@ package enum RangeMapMessage {
     }
 }
 
-/// A replica that matches topics asks its range's leader to let it go on (`leaseRequest`).
+/// A replica's request to its range's leader for a read lease or its renewal (`leaseRequest`).
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | boundary version u64 | holder (node u64,
@@ -96,9 +98,9 @@ package struct LeaseRequest: Equatable, Sendable {
     package var boundaryVersion: UInt64
     package var holder: WorkerAddress
     package var epoch: LivenessEpoch
-    /// Rises with every request of the holder; a grant names the request it answers.
+    /// Increases with every request of the holder. A grant carries the number of its request.
     package var number: UInt64
-    /// Last index that the holder has applied: a slow one is not renewed.
+    /// The last index that the holder has applied. The lease of a lagging holder is not renewed.
     package var appliedIndex: UInt64
 
     package init(
@@ -134,7 +136,7 @@ package struct LeaseRequest: Equatable, Sendable {
     }
 }
 
-/// The leader's yes to a `LeaseRequest` (`leaseGrant`); a no is silence.
+/// The leader's grant of a `LeaseRequest` (`leaseGrant`). A denied request gets no response.
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | number u64 | term u64
@@ -148,9 +150,10 @@ package struct LeaseGrant: Equatable, Sendable {
     package var number: UInt64
     /// Term of the leader that grants it.
     package var term: UInt64
-    /// How long it holds; the leader counts from now, with a drift margin on top.
+    /// The duration of the lease. The leader measures it from the grant and adds a margin for clock
+    /// drift.
     package var milliseconds: UInt32
-    /// The grant counts once the holder has applied this.
+    /// The grant takes effect once the holder has applied this index.
     package var commitIndex: UInt64
     /// The range's time when it was granted.
     package var time: WallTime

@@ -1,10 +1,10 @@
 import Base
 
-/// Where a message came out of: a publisher's outbox. Receivers drop what they had before.
+/// Identifies a message from a publisher's durable outbox, so that receivers can drop duplicates.
 ///
-/// `identity` is the bucket hash of tenant and publisher; `origin` tells lives of that outbox
-/// apart, and rises. Both stay when ranges split or move, so a repeat is known wherever it comes
-/// from.
+/// `identity` is the bucket hash of the tenant and the publisher. `origin` distinguishes successive
+/// incarnations of that outbox and increases. Neither changes when ranges split or move, so a
+/// duplicate is recognized wherever it comes from.
 package struct OutboxSource: Equatable, Sendable {
     package var identity: UInt64
     package var origin: UInt64

@@ -1,7 +1,7 @@
 import Base
 
-/// A new leader asks a node's first worker, which asks the others, to announce the connections
-/// that own a client id of the range (`ownerResyncRequest`).
+/// A new leader's request to announce the connections that own a client ID in the range
+/// (`ownerResyncRequest`). It is sent to a node's first worker, which relays it to the others.
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | term u64 | leader (node u64, worker u16)
@@ -50,7 +50,7 @@ package struct OwnerResyncRequest: Equatable, Sendable {
     }
 }
 
-/// A worker has announced all of its connections to a new leader (`ownerResyncDone`).
+/// Tells a new leader that a worker has announced all of its connections (`ownerResyncDone`).
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | term u64 | workers of the node u16

@@ -1,31 +1,33 @@
 import Base
 
-/// What became of a batch.
+/// The outcome of a proposed batch.
 package enum ProposalStatus: UInt8, Sendable, CaseIterable {
     /// Applied, now or by an earlier copy; the results follow.
     case applied = 0
-    /// Its boundary version is not the range's: nothing applied, the lane has not moved. Newer
-    /// descriptors follow.
+    /// The batch's boundary version differs from the range's. Nothing was applied and the lane has
+    /// not advanced. Newer descriptors follow.
     case staleBoundary = 1
-    /// This replica does not lead, or is not here; the leader follows if known.
+    /// This replica is not the leader, or is not hosted here. The leader's address follows if
+    /// known.
     case notLeader = 2
-    /// Not taken for lack of room.
+    /// Rejected because the host is at capacity.
     case busy = 3
     /// An earlier number of the lane is missing: nothing applied.
     case gap = 4
-    /// The liveness epoch of the lane is fenced: nothing applied, ever again.
+    /// The lane's node epoch is fenced. Nothing was applied, and nothing from this lane ever will
+    /// be.
     case fenced = 5
 }
 
-/// The head of the answer to a proposal, and what follows it by status.
+/// The header of the response to a proposal. What follows it depends on the status.
 ///
 /// ```
-///  version u8 = 1 | status u8 | store u8 | range number u64
-///  boundary version of the proposal u64 | liveness epoch u64 | number u64
-///  next number that the lane accepts u64 (0: not known)
-///  applied:         count u32, then for each command: length u32 | result
-///  stale boundary:  count u16, then range descriptors
-///  not leader:      known u8, then place (node u64, worker u16) if known is 1
+///   version u8 = 1 | status u8 | store u8 | range number u64
+///   boundary version of the proposal u64 | liveness epoch u64 | number u64
+///   next number that the lane accepts u64 (0: not known)
+///   applied:         count u32, then for each command: length u32 | result
+///   stale boundary:  count u16, then range descriptors
+///   not leader:      known u8, then address (node u64, worker u16) if known is 1
 /// ```
 package struct ProposalResponse: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
@@ -70,7 +72,7 @@ package struct ProposalResponse: Equatable, Sendable {
 }
 
 extension ByteWriter {
-    /// A place that may be unknown: known u8, then the place.
+    /// Appends an optional worker address: known u8, then the address.
     mutating func append(hint address: WorkerAddress?) {
         append(address == nil ? 0 : 1)
         if let address { append(address: address) }

@@ -1,10 +1,10 @@
 import Base
 
-/// The head of a question to a replica (`query`).
+/// The header of a query to a replica (`query`).
 ///
 /// ```
-///  version u8 = 1 | store u8 | range number u64 | boundary version u64
-///  liveness epoch of the asker u64 | request u64 | question bytes to the end
+///   version u8 = 1 | store u8 | range number u64 | boundary version u64
+///   liveness epoch of the sender u64 | request u64 | query bytes to the end
 /// ```
 package struct Query: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
@@ -12,7 +12,7 @@ package struct Query: Equatable, Sendable {
     package var range: RangeID
     package var boundaryVersion: UInt64
     package var epoch: LivenessEpoch
-    /// The asker's own number for it; comes back with the answer.
+    /// The sender's request ID, which the response echoes.
     package var request: UInt64
 
     package init(
@@ -41,24 +41,25 @@ package struct Query: Equatable, Sendable {
     }
 }
 
-/// What became of a question.
+/// The outcome of a query.
 package enum QueryStatus: UInt8, Sendable, CaseIterable {
-    /// The answer's bytes follow.
+    /// The result bytes follow.
     case answered = 0
-    /// The range's boundaries are others; newer descriptors follow.
+    /// The range's boundaries have changed. Newer descriptors follow.
     case staleBoundary = 1
-    /// Not here; the leader follows if known.
+    /// This replica is not the leader, or is not hosted here. The leader's address follows if
+    /// known.
     case notLeader = 2
-    /// Too many open questions.
+    /// The replica cannot serve the query now, for example because too many are pending.
     case busy = 3
 }
 
-/// The head of the answer to a question (`queryResponse`).
+/// The header of the response to a query (`queryResponse`).
 ///
 /// ```
-///  version u8 = 1 | status u8 | store u8 | range number u64 | boundary version of the question u64
-///  liveness epoch of the asker u64 | request u64
-///  answered: bytes to the end      others: as in the answer to a proposal
+///   version u8 = 1 | status u8 | store u8 | range number u64 | query's boundary version u64
+///   liveness epoch of the sender u64 | request u64
+///   success: bytes to the end      otherwise: as in the response to a proposal
 /// ```
 package struct QueryResponse: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1

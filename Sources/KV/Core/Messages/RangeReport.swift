@@ -1,20 +1,21 @@
 import Base
 
-/// What a leader tells the first worker of other nodes about a range that not all of them replicate
-/// (`rangeReport`).
+/// A leader's report to the first worker of other nodes, about a range that not every node
+/// replicates (`rangeReport`).
 ///
 /// ```
-///  version u8 = 1 | descriptor | has holdings u8 | count u16, then for each:
-///  tenant: length u16, name | stored sessions, stored bytes, subscriptions, shared subscriptions,
-///  retained topics, retained bytes: u64 each
+///   version u8 = 1 | descriptor | has holdings u8 | count u16, then for each:
+///   tenant: length u16, name | persistent sessions, stored bytes, subscriptions,
+///   shared subscriptions, retained topics, retained bytes: u64 each
 /// ```
 package struct RangeReport: Equatable {
     package static let formatVersion: UInt8 = 1
-    /// More than any range holds; sums over all ranges stay far from overflow.
+    /// The cap on a reported amount. It exceeds what any range holds, and keeps sums over all
+    /// ranges from overflowing.
     private static let amountMax: UInt64 = 1 << 46
 
     package var descriptor: RangeDescriptor
-    /// What tenants have in the range; nil if that is not told this time.
+    /// The tenants' usage in the range, or nil if this report omits it.
     package var holdings: [UsageLedger.Holding]?
 
     package init(_ descriptor: RangeDescriptor, holdings: [UsageLedger.Holding]? = nil) {

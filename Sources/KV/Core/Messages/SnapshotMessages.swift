@@ -1,7 +1,7 @@
 import Base
 import Raft
 
-/// A piece of a range's snapshot, from the leader's node to one that lacks it (`snapshotPart`).
+/// One part of a range's snapshot, from the leader's node to a node that needs it (`snapshotPart`).
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | receiving replica u64 | transfer's number u64
@@ -13,7 +13,7 @@ package struct SnapshotPartMessage: Equatable, Sendable {
 
     package var range: RangeID
     package var replica: ReplicaID
-    /// Drawn by the sender: no other transfer has it.
+    /// A random number, chosen by the sender, that identifies the transfer.
     package var number: UInt64
     package var part: SnapshotPart
 
@@ -55,7 +55,7 @@ package struct SnapshotPartMessage: Equatable, Sendable {
     }
 }
 
-/// What becomes of a snapshot, back to the node that sends it (`snapshotStatus`).
+/// The receiver's status reply to the sender of a snapshot (`snapshotStatus`).
 ///
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | receiving replica u64 | transfer's number u64
@@ -66,13 +66,13 @@ package struct SnapshotStatus: Equatable, Sendable {
 
     /// Numbers are part of the format.
     package enum Kind: UInt8, Sendable {
-        /// The piece at the offset is wanted next.
+        /// The receiver requests the part at `offset`.
         case wanted = 0
-        /// All of it is here and being put in its place.
+        /// All parts have arrived, and the snapshot is being installed.
         case complete = 1
-        /// The replica has what the snapshot has.
+        /// The replica now contains everything in the snapshot.
         case installed = 2
-        /// It cannot be used.
+        /// The snapshot cannot be used.
         case refused = 3
     }
 
@@ -112,14 +112,14 @@ package struct SnapshotStatus: Equatable, Sendable {
     }
 }
 
-/// A replica that hears of no leader asks the others whether it is still a member
-/// (`replicaQuery`). Back, or said unasked (`replicaGone`): that replica of the range is no
-/// more, whoever has it is to let go of it.
+/// Identifies a replica in two messages. With `replicaQuery`, a replica that hears from no leader
+/// asks other nodes whether it is still a member. `replicaGone`, sent in reply or unsolicited, says
+/// that the replica has been removed and that its node must delete it.
 ///
 /// ```
-///  version u8 = 1 | store u8 | range number u64 | replica u64 | last index u64 | term history
+///   version u8 = 1 | store u8 | range number u64 | replica u64 | last index u64 | term history
 /// ```
-/// The history says what is committed up to the last index. Both are empty in questions.
+/// The history identifies the committed entries up to the last index. Both are empty in a query.
 package struct ReplicaName: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
 
@@ -155,8 +155,8 @@ package struct ReplicaName: Equatable, Sendable {
     }
 }
 
-/// Who is to replicate a range (`reconfigureRequest`), from the leader's home: never leaves the
-/// node.
+/// The desired replica set of a range (`reconfigureRequest`), sent by the leader's home worker. It
+/// never leaves the node.
 ///
 /// ```
 ///  store u8 | range number u64 | leader u64 (0: any) | voters, learners: count u16, node u64 each
@@ -165,7 +165,7 @@ package struct ReconfigureRequest: Equatable, Sendable {
     package var range: RangeID
     package var voters: [NodeID]
     package var learners: [NodeID]
-    /// The voter that is to lead, if it can; nil if whoever leads is welcome.
+    /// The preferred leader among the voters, or nil if any leader is acceptable.
     package var leader: NodeID?
 
     package init(range: RangeID, voters: [NodeID], learners: [NodeID], leader: NodeID? = nil) {

@@ -1,7 +1,7 @@
 import Base
 
-/// A node has greeted and said where it listens: every loop of the node that it greeted is told
-/// (`nodeMoved`), for the roster may not say so yet.
+/// Tells every loop of this node the listen address that a peer announced in its handshake
+/// (`nodeMoved`). The node registry may not have that address yet.
 ///
 /// ```
 ///  node u64 | address: length u16, text

@@ -1,61 +1,62 @@
 import Base
 
-/// The nodes of the cluster: where each is reached, whether it stays, and which of its lives goes
-/// on.
+/// The node registry: each node's address, membership status and current epoch.
 ///
-/// A life is one run of a node's process. Who belongs to the cluster and whether a life has ended
-/// is decided by the log of the `system` range alone, never by a suspicion: so everybody acts on
-/// the same. At most `RangeLimits.replicasMax` nodes, those that have gone included.
+/// An epoch is one run of a node's process. Membership and the fencing of an epoch are decided only
+/// by the log of the `system` range, never by local suspicion, so all nodes act on the same
+/// information. Holds at most `RangeLimits.replicasMax` nodes, including those that have left.
 package struct NodeRegistry: Equatable, Sendable {
     /// Whether a node belongs to the cluster.
     package enum Standing: UInt8, Sendable, CaseIterable {
         case stays = 0
-        /// Its votes are given to others. If its life ends before they have them, its next one goes
-        /// on with that.
+        /// The node is leaving, and its votes are being moved to other nodes. If it restarts before
+        /// that is done, it continues leaving in its next epoch.
         case leaves = 1
-        /// For good: whoever comes under its id is turned away.
+        /// The node has left permanently. Any node that uses its ID is rejected.
         case gone = 2
-        /// Others have its votes: it goes as soon as its life is over.
+        /// Other nodes have taken over its votes. It becomes `gone` as soon as its epoch ends.
         case left = 3
     }
 
-    /// What is known of one node.
+    /// The registry's record of one node.
     package struct Node: Equatable, Sendable {
-        /// The newest life that has begun; 0 if none has.
+        /// The node's newest epoch, or 0 if none has started.
         package var epoch = LivenessEpoch(0)
-        /// It has ended, and none has begun since.
+        /// Whether `epoch` has been fenced and no newer one has started.
         package var isOver = true
-        /// Where it listens for links; nil until it has said so.
+        /// The address on which the node accepts links. Nil until it has announced one.
         package var address: ListenAddress?
         package var standing = Standing.stays
-        /// An operator has taken it out of service: it serves no clients, and leads only what no
-        /// other node can. It keeps its votes. Outlasts restarts.
+        /// Whether an operator has taken the node out of service. A drained node serves no clients
+        /// and leads only ranges that no other node can lead. It keeps its votes. The flag persists
+        /// across restarts.
         package var isDrained = false
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
         package init() {}
 
-        /// It was told to leave, and has not gone yet.
+        /// Whether the node was told to leave and is not gone yet.
         package var isLeaving: Bool { standing == .leaves || standing == .left }
 
-        /// It takes clients, and will go on doing so.
+        /// Whether the node accepts clients and is expected to keep doing so.
         package var isInService: Bool { standing == .stays && !isOver && !isDrained }
 
-        /// The last life that is over; 0 for none.
+        /// The last fenced epoch, or 0 if there is none.
         package var ended: LivenessEpoch {
             isOver || epoch.rawValue == 0 ? epoch : LivenessEpoch(epoch.rawValue - 1)
         }
     }
 
     package private(set) var nodes: [NodeID: Node] = [:]
-    /// Nodes that are to vote in each range; 0 until the cluster has been founded.
+    /// The desired number of voters per range. 0 until the cluster has been bootstrapped.
     package private(set) var votersMax = 0
-    /// Nodes that are to have a replica of each range of routes or retained messages.
+    /// The desired number of replicas of each range of routes or retained messages.
     package private(set) var copiesMax = NodeRegistry.usualCopies
-    /// Also of clusters that were founded before the number could be chosen.
+    /// The default for `copiesMax`. It also applies to clusters bootstrapped before the number was
+    /// configurable.
     package static let usualCopies = 7
-    /// Position of the last change in the log: what is newer counts.
+    /// The log position of the last change. A registry with a higher version is newer.
     package private(set) var version: UInt64 = 0
 
     package init() {}
@@ -67,10 +68,10 @@ package struct NodeRegistry: Equatable, Sendable {
         return known.epoch == epoch && !known.isOver
     }
 
-    /// In the order of their ids.
+    /// The live nodes, sorted by ID.
     package var alive: [NodeID] { nodes.filter { !$0.value.isOver }.keys.sorted() }
 
-    /// Those that are as `standing` says, in the order of their ids.
+    /// The nodes with the given membership status, sorted by ID.
     package func all(_ standing: Standing) -> [NodeID] {
         nodes.filter { $0.value.standing == standing }.keys.sorted()
     }
@@ -85,7 +86,7 @@ package struct NodeRegistry: Equatable, Sendable {
         version = max(version, position)
     }
 
-    /// False if that life had begun before, or the node has gone.
+    /// Starts an epoch. Returns false if it has already started or the node is gone.
     mutating func begin(_ node: NodeID, _ epoch: LivenessEpoch, at position: UInt64) -> Bool {
         if let known = nodes[node], known.epoch >= epoch || known.standing == .gone {
             return false
@@ -98,7 +99,8 @@ package struct NodeRegistry: Equatable, Sendable {
         return true
     }
 
-    /// False if nothing was left to end. Who has left is gone then.
+    /// Fences a node's epochs up to `epoch`. Returns false if there was nothing to fence. A node
+    /// with status `left` becomes `gone`.
     mutating func end(_ node: NodeID, through epoch: LivenessEpoch, at position: UInt64) -> Bool {
         if epoch == Self.allLives { return expel(node, at: position) }
         guard let known = nodes[node], known.epoch <= epoch, !known.isOver else { return false }
@@ -109,10 +111,11 @@ package struct NodeRegistry: Equatable, Sendable {
         return true
     }
 
-    /// To end a node's lives through this one expels it.
+    /// Fencing a node through this epoch expels it.
     package static let allLives = LivenessEpoch(.max)
 
-    /// A recovered roster may not know the node, or its last lives, though other ranges do.
+    /// Expels a node. After a recovery, the registry may not know the node or its latest epochs,
+    /// although other ranges do.
     private mutating func expel(_ node: NodeID, at position: UInt64) -> Bool {
         guard nodes[node]?.standing != .gone, makeRoom(for: node) else { return false }
         change(node, at: position) {
@@ -127,7 +130,7 @@ package struct NodeRegistry: Equatable, Sendable {
     {
         switch command {
         case .found(let addresses, let votersMax, let copiesMax):
-            // Each founder says so; the first one counts.
+            // Every initial member proposes this command. Only the first one takes effect.
             guard self.votersMax == 0 else { return .done }
             self.votersMax = max(votersMax, 1)
             self.copiesMax = copiesMax
@@ -142,7 +145,7 @@ package struct NodeRegistry: Equatable, Sendable {
         case .drain(let node, let isDrained): return drain(node, isDrained, at: position)
         case .left(let node):
             guard let known = nodes[node], known.isLeaving else { return .unknown }
-            // Its next life says so again.
+            // The node repeats this command in its next epoch.
             guard !known.isOver else { return .dead }
             change(node, at: position) { $0.standing = .left }
         case .remove(let node):
@@ -176,7 +179,7 @@ package struct NodeRegistry: Equatable, Sendable {
         nodes.contains { $0.key != node && $0.value.isInService }
     }
 
-    /// The node that went first makes room for one that comes.
+    /// If the registry is full, evicts the node that left earliest to make room for a new one.
     private mutating func makeRoom(for node: NodeID) -> Bool {
         guard nodes[node] == nil, nodes.count >= RangeLimits.replicasMax else { return true }
         let oldest = all(.gone).min {
@@ -198,14 +201,14 @@ package struct NodeRegistry: Equatable, Sendable {
     }
 }
 
-/// From the replica of `system` to every loop of its node, and from node to node where one does not
-/// have that range yet (`nodeRegistry`).
+/// The wire format (`nodeRegistry`). The replica of `system` sends it to every loop of its node. It
+/// is also sent to nodes that do not have that range yet.
 ///
 /// ```
-///  version u8 = 1 | position u64 | voters u8 | count u16, then for each: node u64 | node's record
-///  copies u8
-///  node's record:  epoch u64 | flags u8 | standing u8 | position u64 | address: length u16, text
-///  flags:          1 is over, 2 is drained
+///   version u8 = 1 | position u64 | voters u8 | count u16, each: node u64 | node's record
+///   copies u8
+///   node's record: epoch u64 | flags u8 | status u8 | position u64 | address: length u16, text
+///   flags:         1 is fenced, 2 is drained
 /// ```
 extension NodeRegistry {
     package static let formatVersion: UInt8 = 1
@@ -259,14 +262,15 @@ extension NodeRegistry.Node {
 }
 
 extension ByteWriter {
-    /// Length u16, then as an operator writes it; nothing for none.
+    /// Appends a u16 length and the address in its configuration syntax. Nil is encoded as an empty
+    /// string.
     package mutating func append(address: ListenAddress?) {
         append(lengthPrefixed16: Array((address?.description ?? "").utf8))
     }
 }
 
 extension ByteReader {
-    /// A last byte that earlier versions did not write.
+    /// Reads the trailing byte with the number of copies. Earlier releases did not write it.
     mutating func readCopies(_ bytes: RawSpan) -> Int {
         (try? readUInt8(bytes)).map(Int.init) ?? NodeRegistry.usualCopies
     }

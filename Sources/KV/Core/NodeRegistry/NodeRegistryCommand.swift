@@ -1,29 +1,30 @@
 import Base
 
-/// What changes who belongs to the cluster: a command of the `system` range.
+/// A command of the `system` range that changes cluster membership.
 ///
 /// ```
-///  version u8 = 1 | kind u8 | node u64 | address (admit) or is drained u8 (drain)
-///                           | voters u8 | count u16, node u64 and address each | copies u8 (found)
+///   version u8 = 1 | kind u8 | node u64 | address (admit) or is drained u8 (drain)
+///   bootstrap:  ... kind u8 | voters u8 | count u16, node u64 and address each | copies u8
 /// ```
 package enum NodeRegistryCommand: Equatable, Sendable {
-    /// The nodes that begin together; how many nodes vote in a range, and have a copy of it.
+    /// Bootstraps the cluster with its initial members and the numbers of voters and replicas per
+    /// range.
     case found(
         [(node: NodeID, address: ListenAddress)], votersMax: Int,
         copiesMax: Int = NodeRegistry.usualCopies)
-    /// A new node, or one that has moved.
+    /// Adds a new node, or updates the address of an existing one.
     case admit(NodeID, ListenAddress)
-    /// Others take over what a living node has; then it goes.
+    /// Starts the graceful departure of a live node. Other nodes take over its replicas first.
     case leave(NodeID)
-    /// A dead node does not come back.
+    /// Permanently removes a dead node.
     case remove(NodeID)
-    /// A node that leaves says that no range needs its vote.
+    /// Sent by a leaving node once no range needs its vote.
     case left(NodeID)
     /// Takes a node out of service, or puts it back.
     case drain(NodeID, isDrained: Bool)
 
     package static let formatVersion: UInt8 = 1
-    /// Any would do: the range is never cut.
+    /// The routing key. Any key would do, because the range is never split.
     package static let key: [UInt8] = [1]
 
     private enum Kind: UInt8 {
@@ -106,20 +107,20 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     }
 }
 
-/// What the `system` range says to a `NodeRegistryCommand`: one byte.
+/// The one-byte result of a `NodeRegistryCommand`.
 package enum NodeRegistryResponse: UInt8, Sendable, CaseIterable {
     case done = 0
-    /// There is no such node, or no longer.
+    /// The node is unknown or has already gone.
     case unknown = 1
-    /// It has gone for good: an empty node may come in its place, under another id.
+    /// The node has left permanently. An empty node may replace it under a new ID.
     case gone = 2
-    /// It lives: it may leave, and is not removed.
+    /// The node is alive. It can leave, but cannot be removed.
     case alive = 3
-    /// It does not live: it may be removed, and cannot leave.
+    /// The node is down. It can be removed, but cannot leave.
     case dead = 4
-    /// Nobody would be left who lives.
+    /// No other node would remain in service.
     case last = 5
-    /// There are as many nodes as there may be.
+    /// The cluster has reached its maximum number of nodes.
     case full = 6
     case malformed = 7
 }

@@ -1,11 +1,10 @@
 import Base
 
-/// The machine of the `system` range, as far as nodes are concerned: who belongs to the cluster and
-/// who lives.
+/// The state machine of the `system` range, which holds cluster membership and node liveness.
 ///
-/// Changed by commands (`NodeRegistryCommand`) and by entries that the range's leader writes of its
-/// own accord (`begin`, `fence`), as it hears of a node or does not: see `RangeHost+Liveness`.
-/// Every replica tells the loops of its node.
+/// It is changed by commands (`NodeRegistryCommand`) and by the entries that the range's leader
+/// proposes when it hears from a node or stops hearing from it (`begin`, `fence`): see
+/// `RangeHost+Liveness`. Every replica sends the node registry to the loops of its node.
 ///
 /// ```
 ///  key:    1 | node u64            value:  version u8 = 2 | node's record (see Roster)
@@ -19,7 +18,7 @@ package final class NodeRegistryMachine: RangeMachine {
     package private(set) var nodeRegistry = NodeRegistry()
     /// Every loop of this node.
     private let loops: [WorkerAddress]
-    /// The loops have not heard what was loaded.
+    /// Whether the loops have not been sent the current registry yet.
     private var isUntold = true
 
     package init(loops: [WorkerAddress]) { self.loops = loops }
@@ -48,7 +47,7 @@ package final class NodeRegistryMachine: RangeMachine {
         output.result.append(response.rawValue)
     }
 
-    /// Stores what has changed, and tells of it.
+    /// Applies a change, stores it and notifies the loops.
     private func change(_ output: MachineOutput, _ body: (inout NodeRegistry) -> Bool) {
         let old = nodeRegistry
         if body(&nodeRegistry), nodeRegistry != old {
@@ -86,7 +85,7 @@ package final class NodeRegistryMachine: RangeMachine {
         return key.array
     }
 
-    /// Every loop of this node hears the roster, unless it has.
+    /// Sends the node registry to every loop of this node, unless they already have it.
     func tell(_ output: MachineOutput) {
         guard isUntold else { return }
         isUntold = false
@@ -118,7 +117,7 @@ package final class NodeRegistryMachine: RangeMachine {
         output.respond(ticket) { nodeRegistry.encode(into: &$0) }
     }
 
-    // MARK: Nothing falls due, and the range is never cut
+    // MARK: No timed work and no splits
 
     package func applyDue(at position: ApplyPosition, output: MachineOutput) {}
     package var nextDue: WallTime { .distantFuture }

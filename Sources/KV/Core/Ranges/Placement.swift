@@ -1,24 +1,24 @@
 import Base
 
-/// Who is to replicate a range: the same for whoever leads it, so that leaders change and nothing
-/// else does.
+/// Computes which nodes should replicate a range. Every leader computes the same result, so a
+/// change of leader moves no replicas.
 ///
 /// ```
-///  nodes by id, turned by the range's number:  n3 n1 n2 n4
-///  the first ones vote, the others follow; the first of those that live leads
+///   nodes by ID, rotated by the range's number:  n3 n1 n2 n4
+///   the first ones are voters and the rest are learners; the first live voter leads
 /// ```
 /// | store | nodes with a replica |
 /// |---|---|
 /// | system | all |
-/// | dist | `NodeRegistry.copiesMax`, the same ones for each range: those match topics by themselves |
+/// | dist | `NodeRegistry.copiesMax`, the same for each range: they match topics locally |
 /// | retain | `NodeRegistry.copiesMax` |
 /// | inbox | `NodeRegistry.votersMax`: every stored message is written to each of them |
 ///
-/// An odd number votes. Who has been away for long loses its votes to those who are there, if there
-/// are enough of them; else it keeps them.
+/// The number of voters is odd. A node that has been absent for long loses its votes to live nodes
+/// if there are enough of them, and otherwise keeps them.
 ///
-/// Of two nodes one votes, and goes on doing so: if its vote moved to one that came later, and that
-/// died, the range would be lost although its data is not.
+/// With two nodes, one is the voter and remains so. If the vote moved to a node that joined later
+/// and that node died, the range would be lost although its data is not.
 package enum Placement {
     /// The nodes in the order in which a range prefers them.
     package static func order(_ nodes: [NodeID], for range: RangeID) -> [NodeID] {
@@ -28,13 +28,14 @@ package enum Placement {
         return Array(nodes[turn...] + nodes[..<turn])
     }
 
-    /// Votes among so many nodes.
+    /// The number of voters for the given number of nodes.
     package static func voterCount(_ nodes: Int, votersMax: Int) -> Int {
         let count = min(nodes, max(votersMax, 1))
         return max(count - (1 - count % 2), 0)
     }
 
-    /// Who is to lead: a drained node only if no other can. Nil if none of them lives.
+    /// The preferred leader. A drained node is chosen only if no other voter is alive. Nil if no
+    /// voter is alive.
     package static func leader(among voters: [NodeID], _ nodeRegistry: NodeRegistry) -> NodeID? {
         let alive = voters.filter { nodeRegistry[$0]?.isOver == false }
         return alive.first { nodeRegistry[$0]?.isDrained == false } ?? alive.first
@@ -45,7 +46,8 @@ package enum Placement {
         nodeRegistry.votersMax > 0 && nodeRegistry.nodes.count > copies(of: store, nodeRegistry)
     }
 
-    /// A sole voter has a learner, from which its range can be recovered.
+    /// The number of replicas per range. It is at least 2, so that a sole voter has a learner from
+    /// which the range can be recovered.
     private static func copies(of store: StoreKind, _ nodeRegistry: NodeRegistry) -> Int {
         switch store {
         case .system: RangeLimits.replicasMax
@@ -54,7 +56,8 @@ package enum Placement {
         }
     }
 
-    /// The nodes that stay and are to have a replica, in the order in which the range prefers them.
+    /// The nodes that are not leaving and should have a replica, in the range's order of
+    /// preference.
     private static func holders(
         of range: RangeID, _ nodeRegistry: NodeRegistry, _ away: Set<NodeID>, _ voting: [NodeID]
     ) -> [NodeID] {
@@ -69,20 +72,21 @@ package enum Placement {
         return range.store == .dist ? order(chosen, for: range) : chosen
     }
 
-    /// `voting`, `following`: the voters and learners that there are now.
+    /// The desired members of a range. `voting` and `following` are its current voters and
+    /// learners.
     package static func members(
         of range: RangeID, nodeRegistry: NodeRegistry, away: Set<NodeID>, voting: [NodeID],
         following: [NodeID]
     ) -> (voters: [NodeID], learners: [NodeID]) {
         var away = away
         if isPartial(range.store, nodeRegistry) {
-            // No replica moves to a node that has died, however short a time ago.
+            // Never move a replica to a dead node, however recently it died.
             let dead = nodeRegistry.nodes.filter { $0.value.isOver && $0.value.epoch.rawValue > 0 }
                 .keys
             away.formUnion(Set(dead).subtracting(voting + following))
         }
         let order = holders(of: range, nodeRegistry, away, voting)
-        // Who leaves keeps what it has while its clients go.
+        // A leaving node keeps its replicas while its clients disconnect.
         let leaving = (nodeRegistry.all(.leaves) + nodeRegistry.all(.left)).filter {
             !isPartial(range.store, nodeRegistry) || voting.contains($0) || following.contains($0)
         }

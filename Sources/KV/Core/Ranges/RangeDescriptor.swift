@@ -1,16 +1,16 @@
 import Base
 
-/// What is known of a range: its part of the key space, who replicates it and who leads it.
+/// Describes a range: its part of the key space, its replicas and its leader.
 ///
-/// A range is cut or joined only by its own log, which raises `boundaryVersion`; of two
-/// descriptors that overlap, the one with the higher boundary version is the later one.
+/// A range is split or merged only through its own log, which increments `boundaryVersion`. Of two
+/// overlapping descriptors, the one with the higher boundary version is newer.
 package struct RangeDescriptor: Equatable, Sendable {
     package var id: RangeID
     package var bounds: KeyBounds
-    /// Rises with every split and merge; both halves of a split have the same, one above their
-    /// parent's. From 1.
+    /// Increases with every split and merge, starting at 1. Both halves of a split get their
+    /// parent's version plus one.
     package var boundaryVersion: UInt64
-    /// Rises with every change of voters or learners. From 1.
+    /// Increases with every change of voters or learners, starting at 1.
     package var configurationVersion: UInt64
     /// Term of the leader named here.
     package var leaderTerm: UInt64
@@ -38,7 +38,7 @@ package struct RangeDescriptor: Equatable, Sendable {
         voters.contains(node) || learners.contains(node)
     }
 
-    /// Whether this says more than `other` about the same range.
+    /// Whether this descriptor is more recent than `other`, which describes the same range.
     package func isNewer(than other: RangeDescriptor) -> Bool {
         (boundaryVersion, configurationVersion, leaderTerm, leader == nil ? 0 : 1)
             > (
@@ -113,7 +113,7 @@ extension RangeDescriptor {
 }
 
 extension RangeID {
-    /// The one range of its store: who belongs to the cluster, and who lives.
+    /// The only range of the system store. It holds cluster membership and node liveness.
     package static let system = RangeID(store: .system, number: 1)
 }
 
@@ -124,7 +124,7 @@ extension ByteWriter {
         append(bigEndian: id.number)
     }
 
-    /// Place: node u64, worker u16.
+    /// Worker address: node u64, worker u16.
     package mutating func append(address: WorkerAddress) {
         append(bigEndian: address.node.rawValue)
         append(bigEndian: address.worker.rawValue)

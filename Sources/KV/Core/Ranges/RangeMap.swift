@@ -1,11 +1,11 @@
 import Base
 
-/// Which range holds which key: the descriptors of every store, sorted by start, never overlapping.
+/// Maps keys to ranges: the descriptors of every store, sorted by start key and never overlapping.
 ///
-/// A value, copied to whoever routes by it. It may have holes while news are under way; a key in a
-/// hole has no range yet. Grows with the number of ranges alone.
+/// A value type, copied to each component that routes by it. It may have gaps while updates are in
+/// flight, and a key in a gap has no range yet. Its size depends only on the number of ranges.
 package struct RangeMap: Sendable {
-    /// By raw value of the store.
+    /// Indexed by the store's raw value.
     private var stores: [[RangeDescriptor]]
 
     package init(_ descriptors: [RangeDescriptor] = []) {
@@ -14,8 +14,8 @@ package struct RangeMap: Sendable {
         insert(descriptors)
     }
 
-    /// What a node knows when it starts: on which of its workers each replica is at home. Who leads
-    /// is not known, so whatever is heard of a leader is newer.
+    /// Creates a node's map at startup, which records the home worker of each local replica. The
+    /// leaders are unknown, so any later leader update counts as newer.
     package init(homes: [RangeDescriptor]) {
         self.init(
             homes.map { stored in
@@ -34,7 +34,7 @@ package struct RangeMap: Sendable {
         index(store, at: key.span.bytes).map { stores[Int(store.rawValue)][$0] }
     }
 
-    /// The id alone, without a copy of the rest.
+    /// The ID of the range that holds `key`, without copying the descriptor.
     package func range(_ store: StoreKind, at key: [UInt8]) -> RangeID? {
         key.withRawSpan { range(store, at: $0) }
     }
@@ -53,7 +53,7 @@ package struct RangeMap: Sendable {
         stores[Int(id.store.rawValue)].first { $0.id == id }
     }
 
-    /// The ranges that share keys with `bounds`, in key order.
+    /// The ranges that overlap `bounds`, in key order.
     package func overlapping(_ store: StoreKind, _ bounds: KeyBounds) -> [RangeDescriptor] {
         guard !bounds.isEmpty else { return [] }
         let list = stores[Int(store.rawValue)]
@@ -67,7 +67,7 @@ package struct RangeMap: Sendable {
         return found
     }
 
-    /// The ranges of `bounds` if they cover it without a hole and without reaching beyond it.
+    /// The ranges that cover `bounds` exactly, or nil if they leave a gap or extend beyond it.
     package func tiling(_ store: StoreKind, _ bounds: KeyBounds) -> [RangeDescriptor]? {
         let tiles = overlapping(store, bounds)
         guard tiles.first?.bounds.start == bounds.start, tiles.last?.bounds.end == bounds.end
@@ -79,8 +79,9 @@ package struct RangeMap: Sendable {
         return tiles
     }
 
-    /// Takes what is newer, and what a leader says of itself: others know its node alone. Returns
-    /// whether anything changed.
+    /// Inserts the descriptors that are newer. A descriptor sent by the leader itself also replaces
+    /// an equally recent one, because other senders know only the leader's node and not its worker.
+    /// Returns whether anything changed.
     @discardableResult
     package mutating func insert(
         _ descriptors: [RangeDescriptor], saidBy speaker: WorkerAddress? = nil
@@ -93,7 +94,7 @@ package struct RangeMap: Sendable {
         return changed
     }
 
-    /// Forgets a range: whatever is heard of it next is news.
+    /// Forgets a range, so that the next descriptor received for it counts as newer.
     package mutating func remove(_ id: RangeID) {
         stores[Int(id.store.rawValue)].removeAll { $0.id == id }
     }
@@ -120,7 +121,7 @@ package struct RangeMap: Sendable {
         return true
     }
 
-    /// Index of the first range that starts behind `key`.
+    /// The index of the first range that starts after `key`.
     private func firstBehind(_ key: [UInt8], in list: [RangeDescriptor]) -> Int {
         key.withRawSpan { firstBehind($0, in: list) }
     }
@@ -139,10 +140,11 @@ package struct RangeMap: Sendable {
         return low
     }
 
-    /// The ranges of a new store, cut evenly by bucket and homed in turn on the node's workers.
+    /// The initial ranges of a store, split evenly by bucket and assigned round-robin to the node's
+    /// workers.
     ///
-    /// dist gives its last range to the filters with wildcards and cuts the exact ones by bucket;
-    /// system is always one range.
+    /// Dist uses its last range for wildcard filters and splits the exact filters by bucket. System
+    /// always has one range.
     package static func initialRanges(
         store: StoreKind, count: Int, node: NodeID, workers: Int
     ) -> [RangeDescriptor] {
@@ -159,7 +161,7 @@ package struct RangeMap: Sendable {
         }
     }
 
-    /// Gives the ranges of a new cluster to its nodes, as `Placement` has it: the first voter
+    /// Assigns the ranges of a new cluster to its nodes according to `Placement`. The first voter
     /// leads.
     package static func spread(
         _ ranges: [RangeDescriptor], over nodes: [NodeID], votersMax: Int

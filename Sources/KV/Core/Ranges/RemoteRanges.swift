@@ -1,7 +1,7 @@
 import Base
 
-/// What a node knows of ranges that it does not replicate, from the reports of their leaders: where
-/// they are, whether they are still led, and what tenants hold there.
+/// What a node knows about ranges that it does not replicate, from their leaders' reports: where
+/// they are, whether they still have a leader, and the tenants' usage in them.
 ///
 /// ```
 ///  leader --rangeReport--> first worker of each node --remoteRanges--> every worker's map
@@ -11,9 +11,9 @@ package struct RemoteRanges {
     private let node: NodeID
     private let usage: UsageLedger
     private var heardAt: [RangeID: Instant] = [:]
-    /// What is counted in `usage` for each range.
+    /// The usage currently counted in `usage` for each range.
     private var counted: [RangeID: [UsageLedger.Holding]] = [:]
-    /// Parts of a range that was split, until the other parts have been reported, too.
+    /// The reported parts of a split range, kept until the other parts have been reported too.
     private var parts = RangeMap()
 
     package init(node: NodeID, usage: UsageLedger) {
@@ -21,7 +21,8 @@ package struct RemoteRanges {
         self.usage = usage
     }
 
-    /// Returns what the maps of this node are to take over. It opens no hole in `map`.
+    /// Handles a report and returns the descriptors that this node's maps should adopt. They never
+    /// create a gap in `map`.
     package mutating func receive(
         _ report: RangeReport, map: RangeMap, now: Instant
     ) -> [RangeDescriptor] {
@@ -36,11 +37,11 @@ package struct RemoteRanges {
         parts.insert([range])
         guard let tiles = parts.tiling(store, whole.bounds) else { return [] }
         for tile in tiles { parts.remove(tile.id) }
-        // A replica that has all of it comes to the split by its log.
+        // A node that replicates all the parts learns of the split from its own log.
         return (tiles + [whole]).allSatisfy { $0.hasReplica(on: node) } ? [] : tiles
     }
 
-    /// Ranges that have come to this node are counted by their machines.
+    /// Stops counting ranges that now have a local replica, whose machine counts the usage itself.
     package mutating func forgetLocal(in map: RangeMap) {
         for range in counted.keys.sorted()
         where map.descriptor(range)?.hasReplica(on: node) == true {
@@ -48,7 +49,7 @@ package struct RemoteRanges {
         }
     }
 
-    /// Whether a range of other nodes has had no leader for a while, or none that is heard here.
+    /// Whether a remote range has had no leader for a while, or none whose reports reach this node.
     package func isSilent(_ range: RangeDescriptor, at now: Instant) -> Bool {
         guard let heard = heardAt[range.id], !range.hasReplica(on: node) else { return false }
         return heard + RangeLimits.reportSilenceMax <= now

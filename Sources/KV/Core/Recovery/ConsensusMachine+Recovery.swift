@@ -1,24 +1,27 @@
 import Base
 import Raft
 
-/// What a consensus machine knows of recoveries: one of each part at most.
+/// The recovery state of a consensus machine. It has at most one survey, one run and one
+/// participation at a time.
 struct RecoveryState {
-    /// A request that is not answered yet.
+    /// The survey for a request that has no response yet.
     var survey:
         (run: RecoveryRun, request: RecoveryRequest, requester: WorkerAddress, ticket: UInt64)?
-    /// The accepted recovery that this node directs.
+    /// The accepted recovery that this node coordinates.
     var run: RecoveryRun?
     /// Tick of the last poll of the recovery in which this node takes part.
     var polledAt: Int?
-    /// Nothing is taken from these nodes meanwhile.
+    /// Messages from these nodes are ignored during the recovery.
     var shunned: Set<NodeID> = []
-    /// Some range, here or elsewhere, may have forgotten what this life of the node was told.
+    /// Whether a change has been forced on some range, here or elsewhere. That range may have lost
+    /// data that was acknowledged to this node in its current epoch.
     var hasForced = false
-    /// What each worker said last, and the tick in which it was asked.
+    /// Each worker's last response, and the tick of the inquiry that it responds to.
     var coverage: [WorkerIndex: (askedAt: Int, part: Coverage)] = [:]
-    /// The nodes of the last roster that was told; nil before the first.
+    /// The nodes in the last node registry received, or nil before the first.
     private(set) var members: Set<NodeID>?
-    /// Those of them that have gone, by that roster or an earlier one: they come in any order.
+    /// The members that have left according to that registry or an earlier one. Registries may
+    /// arrive in any order.
     private(set) var gone: Set<NodeID> = []
 
     mutating func note(_ nodeRegistry: NodeRegistry) {
@@ -27,18 +30,18 @@ struct RecoveryState {
     }
 }
 
-/// Recovery of ranges whose majority is lost for good, on an operator's request.
+/// Recovers, on an operator's request, ranges that have permanently lost their quorum.
 ///
 /// ```
-///  survey: do all others answer, and does nobody hear the lost?  -> the request's answer
-///  repair: a stuck range's best replica imposes an entry: it votes alone, the others follow
-///          the leader of `system` expels the lost; again until every range has a leader
-///          then keys that no replica has get an empty range, on the first survivor
-///  end:    if anything was imposed, every node begins a new life
+///   survey: do all other nodes respond, and does none hear the lost nodes? -> the response
+///   repair: a stuck range's best replica forces an entry that makes it the only voter
+///           the leader of `system` expels the lost nodes; repeat until each range has a leader
+///           then keys without any replica get an empty range on the first survivor
+///   end:    if anything was forced, every node starts a new epoch
 /// ```
-/// It needs links between cluster loops and nothing else: no leader, lease or readiness. Its only
-/// lasting effects are entries of logs and whole ranges, so one that was cut short is simply asked
-/// for again.
+/// Recovery needs only the links between cluster loops: no leader, lease or readiness. Its only
+/// lasting effects are log entries and whole ranges, so an interrupted recovery can simply be
+/// requested again.
 extension ConsensusMachine {
     func receive(_ message: RecoveryMessage, from sender: WorkerAddress) {
         switch message {
@@ -56,7 +59,8 @@ extension ConsensusMachine {
 
     func tickRecovery() {
         guard peers.ticks % (2 * options.heartbeatTicks) == 0 else { return }
-        // Without a leader of `system` nobody tells a restarted node who belongs to its cluster.
+        // Without a leader of `system`, a restarted node is not sent the node registry. An empty
+        // `expel` requests it.
         if recovery.members == nil, hasListened, let group = groups[.system] {
             tell(.expel([]), to: group.home)
         }
@@ -71,7 +75,7 @@ extension ConsensusMachine {
         peers.ticks - since >= timeouts * options.electionTicks
     }
 
-    /// It has run for long enough to tell who is silent.
+    /// Whether this node has been running long enough to tell which peers are silent.
     private var hasListened: Bool { hasPassed(RecoveryLimits.silenceTimeouts, 0) }
 
     private func tell(_ message: RecoveryMessage, to other: WorkerAddress) {
@@ -79,7 +83,7 @@ extension ConsensusMachine {
         sendBuffer.send(.recovery, to: other) { message.encode(into: &$0) }
     }
 
-    // MARK: The node that was asked
+    // MARK: The coordinator
 
     private func begin(_ request: RecoveryRequest, _ ticket: UInt64, for requester: WorkerAddress) {
         if request.lost.contains(address.node) {
@@ -136,7 +140,8 @@ extension ConsensusMachine {
         case .survey: break
         case .repair: repair(poll)
         case .end:
-            // It lapses with the next look, not at once: polls to others must leave first.
+            // Expire at the next check rather than now, so that the polls to other nodes are sent
+            // first.
             if recovery.polledAt != nil {
                 recovery.polledAt = -RecoveryLimits.lapseTimeouts * options.electionTicks
             }
@@ -148,7 +153,8 @@ extension ConsensusMachine {
         tell(.report(report(to: poll, coverage)), to: sender)
     }
 
-    /// Asks the workers for their replicas. Returns what they said before, if all did so lately.
+    /// Asks the workers for their replicas. Returns their previous responses if all of them are
+    /// recent.
     private func inquire() -> Coverage? {
         let workers = (0..<options.workers).map { WorkerIndex(UInt16($0)) }
         for worker in workers {
@@ -187,13 +193,13 @@ extension ConsensusMachine {
             tell(.begun, to: firstWorker)
         }
         let lost = poll.lost.union(recovery.gone)
-        // A leader that stands still would never notice that it has no majority.
+        // A quiescent leader would never notice that it has lost its quorum.
         for group in groups.values where !group.members.hasMajority(without: lost) {
             group.node.wake()
         }
         for order in poll.orders { force(order, without: lost) }
         for group in poll.superseded.compactMap({ groups[$0] }) { retire(group) }
-        // A late order may find that the range has been here, and has moved on.
+        // A late order may arrive after the range was created here and has since moved away.
         for range in poll.successors
         where range.voters == [address.node] && awaited.isEmpty && groups[range.id] == nil
             && removed[range.id] == nil
@@ -205,7 +211,8 @@ extension ConsensusMachine {
         }
     }
 
-    /// Only if the replica is still exactly what was chosen: orders come twice, and late.
+    /// Forces the change only if the replica is still in exactly the state that was chosen, because
+    /// orders can be duplicated or late.
     private func force(_ order: RecoveryOrder, without lost: Set<NodeID>) {
         guard order.transferee.node == address.node, let group = groups[order.transferee.range],
             ReplicaView(group, on: address.node) == order.transferee

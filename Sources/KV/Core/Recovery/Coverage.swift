@@ -1,10 +1,11 @@
 import Base
 
-/// The replicas that workers have, and so which keys have survived. Consensus knows no keys.
+/// The replicas that the workers host, and therefore which keys have survived. The consensus
+/// machine itself knows no key bounds.
 package struct Coverage: Equatable, Sendable {
-    /// One for each replica. Only that of a replica that leads names a leader.
+    /// One descriptor per replica. Only a leader's own descriptor has `leader` set.
     var replicas: [RangeDescriptor]
-    /// The highest boundary version or term that was heard of, also of ranges of other nodes.
+    /// The highest boundary version or term seen, including those of ranges on other nodes.
     var highest: UInt64
     /// A replica is being installed or removed.
     var isChanging: Bool
@@ -21,8 +22,8 @@ package struct Coverage: Equatable, Sendable {
         isChanging = parts.contains(where: \.isChanging)
     }
 
-    /// Every range is led, and no replica has yet to come to a split, which would bring a range
-    /// back.
+    /// Whether every range has a leader and no replica has a split left to apply, which would
+    /// recreate a range.
     package var isSettled: Bool {
         !isChanging
             && Dictionary(grouping: replicas, by: \.id).values.allSatisfy { copies in
@@ -31,13 +32,14 @@ package struct Coverage: Equatable, Sendable {
             }
     }
 
-    /// Ranges that survive only as they were before a split, while a part that was cut off
-    /// survives, too. Both cannot go on, and the part is newer.
+    /// Ranges that survive only in their state before a split, while a part that was split off also
+    /// survives. Only one of the two can continue, and the part is newer.
     package var superseded: [RangeID] {
         Set(replicas.map(\.id)).subtracting(RangeMap(replicas).all.map(\.id)).sorted()
     }
 
-    /// The keys that no range has, superseded ones apart. A cluster with `system` has all stores.
+    /// The key intervals that no range covers, ignoring superseded ranges. A cluster that has
+    /// `system` is expected to have all stores.
     package var gaps: [LostSpan] {
         let map = RangeMap(replicas)
         var gaps: [LostSpan] = []
@@ -53,12 +55,12 @@ package struct Coverage: Equatable, Sendable {
     }
 }
 
-/// Keys of which no replica has survived.
+/// A key interval of which no replica has survived.
 package struct LostSpan: Equatable, Sendable {
     package let store: StoreKind
     package let bounds: KeyBounds
 
-    /// As operators read it.
+    /// A description for operators.
     package var name: String {
         func hex(_ key: [UInt8]) -> String {
             "0x" + key.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
@@ -67,8 +69,8 @@ package struct LostSpan: Equatable, Sendable {
         return "\(store) keys from \(start) to \(bounds.end.map(hex) ?? "the last")"
     }
 
-    /// The empty range that takes its place. Every attempt to recover from the same loss gives it
-    /// the same id. Its term leaps, and with it the epochs of owners.
+    /// The empty range that replaces this interval. Every attempt to recover from the same loss
+    /// gives it the same ID. Its term jumps ahead, and so do the owner epochs derived from it.
     func successor(on node: NodeID, lost: Set<NodeID>, above highest: UInt64) -> RangeDescriptor {
         var number: UInt64 = 0
         for word in lost.sorted().map(\.rawValue) + bounds.start.map({ UInt64($0) }) {

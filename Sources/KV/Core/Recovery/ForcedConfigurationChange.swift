@@ -1,7 +1,8 @@
 import Base
 import Raft
 
-/// The entry by which a range is recovered: one replica votes, the other survivors are learners.
+/// The forced configuration change that recovers a range. One replica becomes the only voter, and
+/// the other survivors become learners.
 ///
 /// In the log it is a change with one `update`, of that replica, and this context:
 /// ```
@@ -19,7 +20,8 @@ struct ForcedConfigurationChange {
         return ConfigurationChange([ReplicaChange(.update, replica)], context: context.array)
     }
 
-    /// The same on every replica, whatever the configuration was.
+    /// Applies the change. The result is the same on every replica, whatever its previous
+    /// configuration.
     func apply(to group: RangeGroup) {
         let others = group.members.nodes.filter {
             $0.replica != replica && $0.node != node && !lost.contains($0.node)

@@ -1,6 +1,6 @@
 import Base
 
-/// The part of the homes of ranges in a recovery: see `ConsensusMachine+Recovery`.
+/// The home workers' part in a recovery: see `ConsensusMachine+Recovery`.
 extension RangeHost {
     func receiveRecovery(_ body: RawSpan) throws(ByteShortage) {
         switch try RecoveryMessage(body) {
@@ -14,8 +14,8 @@ extension RangeHost {
         }
     }
 
-    /// An entry of the leader's own, not a command: the lane of a worker may be ahead of what the
-    /// recovered range remembers.
+    /// Expels nodes with an entry proposed by the leader itself. A command would not work, because
+    /// a worker's lane may be ahead of what the recovered range remembers.
     private func expel(_ nodes: Set<NodeID>) {
         guard let replica = replicaByID[.system] else { return }
         (replica.machine as? NodeRegistryMachine)?.tell(output)
@@ -34,8 +34,8 @@ extension RangeHost {
             replicas: held, highest: highest ?? 0, isChanging: checkpointer.hasReplacements)
     }
 
-    /// Begins an empty range. No log would bring it back, so consensus hears of it only when it is
-    /// on disk: a crash before that leaves nothing.
+    /// Creates an empty range. No log could recreate it, so consensus is told only once it is on
+    /// disk. A crash before that leaves no trace.
     private func create(_ range: RangeDescriptor) {
         let isTaken = ranges.contains {
             $0.id == range.id || $0.id.store == range.id.store && $0.bounds.overlaps(range.bounds)
@@ -56,7 +56,7 @@ extension RangeHost {
         }
     }
 
-    /// A checkpoint with this range is on disk.
+    /// Opens a range created by a recovery, once a checkpoint that contains it is on disk.
     func openIfCreated(_ range: RangeID) {
         guard let replica = replicaByID[range], replica.opensWhenStored else { return }
         replica.opensWhenStored = false

@@ -94,7 +94,7 @@ extension RecoveryResponse {
         writer.append(bigEndian: UInt32(lostSpans.count))
         for span in lostSpans {
             writer.append(span.store.rawValue)
-            // No span ends before the empty key.
+            // An empty end key means unbounded, since no span can end at the empty key.
             for key in [span.bounds.start, span.bounds.end ?? []] {
                 key.withRawSpan { writer.append(lengthPrefixed32: $0) }
             }
@@ -244,7 +244,7 @@ extension ByteReader {
         return value
     }
 
-    /// Far from the end of 64 bits: sums do not overflow.
+    /// Reads a term and rejects very large values, so that adding to it cannot overflow.
     fileprivate mutating func readTerm(_ bytes: RawSpan) throws(ByteShortage) -> UInt64 {
         let term = try readUInt64(bytes)
         guard term < 1 << 61 else { throw ByteShortage() }

@@ -1,32 +1,34 @@
 /// The limits of a recovery. Times are counted in election timeouts.
 enum RecoveryLimits {
-    /// A node that was heard within this time is not lost.
+    /// A node that was heard from within this time is not considered lost.
     static let silenceTimeouts = 3
-    /// A request is answered within this time.
+    /// A request gets its response within this time.
     static let surveyTimeouts = 6
-    /// Replicas must not have changed for so long before anything is concluded from them: messages
-    /// that were under way have arrived, and homes have opened what was cut off.
+    /// Replicas must be unchanged for this long before any conclusion is drawn. By then, messages
+    /// in flight have arrived and home workers have opened the ranges that were split off.
     static let stillTimeouts = 1
-    /// The same for a range that has a majority of nodes, and may get votes from replicas without
-    /// state or be about to be cut off another range there.
+    /// The same wait for a range that still has a majority of its nodes. It may get votes from
+    /// uninitialized replicas, or be about to be split off another range on those nodes.
     static let patienceTimeouts = 10
-    /// What workers have said of their replicas is reported for so long after they were asked.
+    /// A worker's list of replicas stays valid for this long after the inquiry.
     static let coverageTimeouts = 1
-    /// Keys must have been without a range for so long, well above that, before they are given up.
+    /// Keys must have had no range for this long before they are declared lost. This is well above
+    /// `coverageTimeouts`.
     static let gapTimeouts = 3
-    /// A node that is not polled for so long takes the recovery for ended.
+    /// A node that has not been polled for this long considers the recovery finished.
     static let lapseTimeouts = 10
     /// A recovery that has not finished by then is given up.
     static let runTimeouts = 120
 
-    /// An imposed entry's term is so much higher than any that is known. Failed elections never
-    /// come near it, nor can the lost nodes have reached it.
+    /// A forced entry's term exceeds the highest known term by this much. Failed elections never
+    /// come near it, and the lost nodes cannot have reached it.
     static let termLeap: UInt64 = 1 << 16
-    /// Lives that a lost node may have begun without the recovered roster's knowledge.
+    /// An upper bound on the epochs that a lost node may have started without the recovered node
+    /// registry knowing.
     static let epochLeap: UInt64 = 1 << 10
 }
 
 extension ApplyPosition {
-    /// Rises with each recovery of the range, in which its log may have gone back.
+    /// Increases with each recovery of the range. A recovery may have rolled back the log.
     package var recoveries: UInt64 { term / RecoveryLimits.termLeap }
 }

@@ -1,32 +1,33 @@
 import Base
 import Raft
 
-/// What is said in a recovery (`MessageKind.recovery`). Layout: Docs/FORMATS.md, recovery.
+/// The messages of a recovery (`MessageKind.recovery`). Layout: Docs/FORMATS.md, recovery.
 package enum RecoveryMessage: Equatable, Sendable {
     /// A worker to its cluster loop and back, with a ticket.
     case request(UInt64, RecoveryRequest)
     case response(UInt64, RecoveryResponse)
-    /// That cluster loop to those of all survivors, and back.
+    /// The coordinating cluster loop to the cluster loops of all survivors, and back.
     case poll(RecoveryPoll)
     case report(RecoveryReport)
-    /// To the home of `system`: it tells its roster, and expels these nodes if it leads.
+    /// To the home worker of `system`: send the node registry and, if leader, expel these nodes.
     case expel(Set<NodeID>)
-    /// A cluster loop to its workers and back, with the tick of the question.
+    /// A cluster loop to its workers and back, with the tick of the inquiry.
     case inquiry(tick: UInt64)
     case coverage(tick: UInt64, Coverage)
-    /// To the first worker: it begins this range, empty.
+    /// To the first worker: create this range, empty.
     case create(RangeDescriptor)
-    /// To the first worker: ranges are being recovered; one goes on from the replica here; the node
-    /// is to begin a new life. The last index of a range that begins empty is 0.
+    /// To the first worker. `begun`: ranges are being recovered. `recovered`: a range continues
+    /// from the local replica; the last index is 0 if the range starts empty. `ended`: the node
+    /// must start a new epoch.
     case begun
     case recovered(RangeID, lastIndex: UInt64)
     case ended
 }
 
-/// An operator says that nodes are lost for good.
+/// An operator's declaration that nodes are permanently lost.
 package struct RecoveryRequest: Equatable, Sendable {
     package var lost: Set<NodeID>
-    /// Without it nothing is changed.
+    /// If false, the request is a dry run and changes nothing.
     package var acceptsDataLoss: Bool
 
     package init(lost: Set<NodeID>, acceptsDataLoss: Bool) {
@@ -35,18 +36,18 @@ package struct RecoveryRequest: Equatable, Sendable {
     }
 }
 
-/// Whether a recovery can be made, and of which ranges.
+/// Whether a recovery is possible, and which ranges it affects.
 package struct RecoveryResponse: Equatable, Sendable {
-    /// What is to be said of `nodes`.
+    /// The result of the survey. It applies to `nodes`.
     package enum Verdict: UInt8, Sendable {
         case possible
-        /// They were named, and live.
+        /// The nodes were declared lost but are alive.
         case heard
-        /// They were not named, and do not answer.
+        /// The nodes were not declared lost but do not respond.
         case silent
-        /// They were named, and nobody knows them.
+        /// The nodes were declared lost, but no survivor knows them.
         case unknown
-        /// Another request is being looked at.
+        /// Another request is being surveyed.
         case busy
     }
 
@@ -62,7 +63,7 @@ package struct RecoveryResponse: Equatable, Sendable {
     }
 }
 
-/// Asks a survivor for its report, after it has carried out the orders.
+/// Asks a survivor to execute the orders and then send its report.
 package struct RecoveryPoll: Equatable, Sendable {
     /// See `ConsensusMachine+Recovery`.
     enum Stage: UInt8 {
@@ -72,29 +73,30 @@ package struct RecoveryPoll: Equatable, Sendable {
     var round: UInt64
     var stage: Stage
     var lost: Set<NodeID>
-    /// There were orders, in this round or before.
+    /// Whether orders were issued in this round or an earlier one.
     var hasForced = false
     var orders: [RecoveryOrder] = []
-    /// Ranges whose replicas are to end, and empty ones that their voter is to begin.
+    /// Ranges whose replicas must be removed, and empty ranges that their voter must create.
     var superseded: [RangeID] = []
     var successors: [RangeDescriptor] = []
 }
 
-/// A replica is to impose an entry in this term, which is above its own.
+/// Orders a replica to force an entry in `term`, which is higher than its own term.
 struct RecoveryOrder: Equatable {
     var transferee: ReplicaView
     var term: UInt64
 }
 
-/// What a survivor knows.
+/// A survivor's response to a poll.
 package struct RecoveryReport: Equatable, Sendable {
     var round: UInt64
-    /// Nodes of its roster and of its groups, and those that have gone.
+    /// The nodes in the survivor's node registry and Raft groups, and the nodes that have left.
     var known: Set<NodeID>
     var gone: Set<NodeID>
-    /// Those of the lost that it has heard lately.
+    /// The nodes declared lost that the survivor has heard from recently.
     var heard: Set<NodeID>
-    /// Its roster says that the lost have gone, or it has no replica of `system`.
+    /// True if the survivor's node registry shows the lost nodes as gone, or if it has no replica
+    /// of `system`.
     var hasExpelled: Bool
     var views: [ReplicaView]
     var coverage: Coverage

@@ -1,19 +1,21 @@
 import Base
 
-/// Rounds of polls of all surviving nodes, and what follows from their reports.
+/// Coordinates a recovery: polls all surviving nodes in rounds and derives orders from their
+/// reports.
 ///
-/// Owned by the consensus machine of the node that was asked. Nothing of it is stored: each round
-/// starts from what the replicas are now. Holds one report for each node.
+/// Owned by the consensus machine of the node that received the request. Nothing is persisted: each
+/// round starts from the current state of the replicas. Holds one report per node.
 struct RecoveryRun {
-    /// What is sent until all have answered it.
+    /// The current poll, which is resent until all survivors have responded.
     private(set) var poll: RecoveryPoll
     let startedAt: Int
     private var known: Set<NodeID>
     private var gone: Set<NodeID> = []
     private var reports: [NodeID: RecoveryReport] = [:]
-    /// Stuck ranges, and the tick since which they are as they are.
+    /// The stuck ranges, each with the tick since which its replicas have been unchanged.
     private var stuck: [RangeID: (survivors: RangeSurvivors, since: Int)] = [:]
-    /// What is wrong with the keys, and the tick since which it is so while all else is settled.
+    /// The gaps and overlaps in the key space, and the tick since which they have been unchanged
+    /// with everything else settled.
     private var flaws: (gaps: [LostSpan], superseded: [RangeID], since: Int)?
     private var orderedAt = 0
     private var wellSince: Int?
@@ -44,7 +46,7 @@ struct RecoveryRun {
         Coverage(joining: survivors.compactMap { reports[$0]?.coverage })
     }
 
-    /// What the reports so far say to the request.
+    /// The response to the operator's request, based on the reports so far.
     var response: RecoveryResponse {
         let heard = Set(reports.values.flatMap(\.heard))
         if !heard.isEmpty { return RecoveryResponse(.heard, nodes: heard) }
@@ -64,7 +66,8 @@ struct RecoveryRun {
         reports = [:]
     }
 
-    /// All have reported: the next round has the orders that follow, or ends the recovery.
+    /// Called when all survivors have reported. Starts the next round with the resulting orders, or
+    /// ends the recovery.
     mutating func conclude(at tick: Int, electionTicks: Int) {
         let ranges = ranges
         let still = RecoveryLimits.stillTimeouts * electionTicks
@@ -90,8 +93,9 @@ struct RecoveryRun {
         beginRound(tick >= (wellSince ?? tick) + still ? .end : .repair)
     }
 
-    /// Returns whether each key has exactly one range, and orders what is needed for that. Only
-    /// when all ranges are led: until then their logs may hold splits.
+    /// Returns whether each key belongs to exactly one range, and otherwise issues the orders to
+    /// fix that. Orders are issued only when all ranges have a leader, because until then their
+    /// logs may contain splits.
     private mutating func coverKeys(isLed: Bool, at tick: Int, electionTicks: Int) -> Bool {
         let coverage = coverage
         let (gaps, superseded, before) = (coverage.gaps, coverage.superseded, flaws)
@@ -99,7 +103,7 @@ struct RecoveryRun {
         poll.superseded = []
         poll.successors = []
         if gaps.isEmpty, superseded.isEmpty { return true }
-        // Always the same node, which can therefore tell a repeated order.
+        // Always choose the same node, so that it can recognize a duplicate order.
         guard isLed, coverage.isSettled, let node = survivors.first else { return false }
         var since = tick
         if let before, before.gaps == gaps, before.superseded == superseded { since = before.since }
@@ -107,7 +111,7 @@ struct RecoveryRun {
         guard tick >= since + RecoveryLimits.gapTimeouts * electionTicks else { return false }
         poll.hasForced = true
         poll.superseded = superseded
-        // Their rows lie in the gaps, and must go first.
+        // The rows of superseded ranges are in the gaps and must be deleted first.
         guard superseded.isEmpty else { return false }
         let lost = poll.lost.union(gone)
         poll.successors = gaps.map { $0.successor(on: node, lost: lost, above: coverage.highest) }

@@ -1,14 +1,14 @@
 import Base
 import Raft
 
-/// What a surviving replica says of itself in a recovery.
+/// The state that a surviving replica reports during a recovery.
 package struct ReplicaView: Equatable, Sendable {
-    /// What it does.
+    /// What the replica is doing.
     package enum Activity: UInt8, Sendable {
-        /// It writes or applies entries, or is about to lead.
+        /// The replica is writing or applying entries, or is about to become leader.
         case busy
         case leads
-        /// It would stand for election.
+        /// The replica is eligible to campaign.
         case stands
         case follows
     }
@@ -20,7 +20,7 @@ package struct ReplicaView: Equatable, Sendable {
     package var activity = Activity.follows
     package var term: UInt64
     package var applied: EntryID
-    /// The last entry of each term behind `applied`.
+    /// The last entry of each term after `applied`.
     package var termEnds: [EntryID] = []
 
     package init(
@@ -36,8 +36,8 @@ package struct ReplicaView: Equatable, Sendable {
 
     var last: EntryID { termEnds.last ?? applied }
 
-    /// For entries that do not lie before `applied`. One leader writes all entries of a term, so
-    /// whoever has one of them has the earlier ones.
+    /// Whether the log contains `entry`, which must not precede `applied`. One leader writes all
+    /// entries of a term, so a log that has one of them also has the earlier ones.
     func contains(_ entry: EntryID) -> Bool {
         applied.index == entry.index
             || termEnds.contains { $0.term == entry.term && $0.index >= entry.index }
@@ -70,15 +70,16 @@ extension ReplicaView {
 }
 
 extension GroupMembers {
-    /// In both halves of a joint configuration.
+    /// Whether a quorum remains without the `lost` nodes, in both halves of a joint configuration.
     func hasMajority(without lost: Set<NodeID>) -> Bool {
         configuration.voters.result { node(of: $0).map { !lost.contains($0) } } == .won
     }
 }
 
-/// The surviving replicas of one range: whether it needs a recovery, and from which of them.
+/// The surviving replicas of one range. Decides whether the range needs recovery, and from which
+/// replica.
 package struct RangeSurvivors: Equatable {
-    /// In the order of their nodes.
+    /// Sorted by node.
     let views: [ReplicaView]
     let lost: Set<NodeID>
 
@@ -89,17 +90,17 @@ package struct RangeSurvivors: Equatable {
 
     private var furthest: ReplicaView? { views.max { $0.applied.index < $1.applied.index } }
 
-    /// By the newest configuration that is known.
+    /// Whether the quorum is lost in the newest known configuration.
     var lacksMajority: Bool { furthest?.members.hasMajority(without: lost) == false }
 
-    /// By every configuration that some replica is in.
+    /// Whether the quorum is lost in the configuration of every surviving replica.
     var isHopeless: Bool { !views.contains { $0.members.hasMajority(without: lost) } }
 
     var isLed: Bool {
         views.contains { $0.activity == .leads && $0.members.hasMajority(without: lost) }
     }
 
-    /// Nobody leads, and nobody would get the votes of enough of these replicas.
+    /// Whether there is no leader and no candidate could win an election among these replicas.
     package var isStuck: Bool {
         views.allSatisfy { $0.activity == .follows || $0.activity == .stands && !wouldWin($0) }
     }
@@ -110,8 +111,9 @@ package struct RangeSurvivors: Equatable {
         } == .won
     }
 
-    /// The replica whose log goes on: the most up-to-date one of those that have all that any has
-    /// applied. The last term alone does not say that: it may be one that never had a majority.
+    /// The replica to recover from: the most up-to-date one among those that contain every entry
+    /// applied by any survivor. The last term alone is not enough, because that term's entries may
+    /// never have reached a quorum.
     package var transferee: ReplicaView? {
         guard let applied = furthest?.applied else { return nil }
         return views.filter { $0.contains(applied) }.max { !$0.isUpToDate(with: $1) }

@@ -1,29 +1,30 @@
 import Base
 
-/// Takes the pieces of a range's snapshot and writes its rows to where nobody reads them, until all
-/// are there.
+/// Receives the parts of a range's snapshot and writes its rows to a staging area until all have
+/// arrived.
 ///
-/// Used by one thread at a time. Whatever a piece says is checked before it is believed; what is
-/// wrong ends the intake, and the store is as it was. Memory: the row that is not complete yet.
+/// Used by one thread at a time. Every part is validated. An invalid part ends the intake and
+/// leaves the store unchanged. Memory use is the one row that is still incomplete.
 package final class SnapshotIntake {
-    /// What a piece has brought.
+    /// The result of receiving a part.
     package enum Verdict: Equatable, Sendable {
         case more
-        /// With what the range's log was like up to the snapshot.
+        /// The snapshot is complete. Carries the term history of the range's log up to the
+        /// snapshot.
         case complete(TermHistory)
-        /// Why this will never be a snapshot.
+        /// The snapshot is invalid, for the given reason.
         case refused(String)
-        /// The disk has no room for it now.
+        /// The disk has no room for the snapshot at present.
         case postponed
     }
 
     package let range: RangeID
-    /// What the range is, as soon as that has come.
+    /// The range's metadata, once it has arrived.
     package private(set) var state: AppliedState?
     private let rows: any StateIntake
     private var offset: UInt64 = 0
     private var sum: UInt32 = 0
-    /// The beginning of a row whose end has not come.
+    /// The start of a row whose end has not arrived yet.
     private var pending: [UInt8] = []
     private var lastKey: [UInt8] = []
     private(set) var isComplete = false
@@ -53,7 +54,7 @@ package final class SnapshotIntake {
         }
     }
 
-    /// Takes the whole rows at the beginning of what is pending.
+    /// Consumes the complete rows at the start of `pending`.
     private func takeRows(_ position: LogPosition) throws(Refusal) {
         let all = pending
         let bytes = all.span.bytes
@@ -74,7 +75,7 @@ package final class SnapshotIntake {
         pending.removeFirst(taken)
     }
 
-    /// Nil if its end has not come.
+    /// Parses the next row. Returns nil if it is incomplete.
     private func nextRow(
         _ bytes: RawSpan, _ reader: inout ByteReader
     ) throws(Refusal) -> (key: ByteRange, value: ByteRange)? {
@@ -109,7 +110,7 @@ package final class SnapshotIntake {
         rows.put(key, value)
     }
 
-    /// Puts the rows in place of those in the bounds: all at once, and durably.
+    /// Atomically and durably replaces the rows within `bounds` with the snapshot's rows.
     func finish(replacing bounds: [KeyBounds]) throws(StoreError) {
         invariant(isComplete, "cannot install an incomplete snapshot of \(range)")
         for bounds in bounds { rows.deleteRange(bounds) }

@@ -1,21 +1,21 @@
 import Base
 
-/// A piece of a snapshot: of a range's applied state as one stream of bytes.
+/// One part of a snapshot. A snapshot is a range's applied state as a single byte stream.
 ///
 /// ```
-///  stream:  version u8 = 1 | range's row of the state store bytes32
-///           then in key order: key length u32 | value length u32 | key | value
+///   stream:  version u8 = 1 | range's row of the state store bytes32
+///            then in key order: key length u32 | value length u32 | key | value
 /// ```
-/// Keys are those of the state store. Pieces are cut anywhere.
+/// The keys are those of the state store. A part may end at any byte.
 package struct SnapshotPart: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
 
     /// The last entry that the snapshot contains.
     package var position: LogPosition
-    /// Of the first byte, from the beginning of the stream.
+    /// The offset of the first byte within the stream.
     package var offset: UInt64
-    /// Checksum (CRC-32C) of the whole stream up to the end of this piece: it finds a damaged piece
-    /// as well as one of another snapshot.
+    /// The CRC-32C of the whole stream up to the end of this part. It detects both a corrupt part
+    /// and a part of another snapshot.
     package var sum: UInt32
     package var isLast: Bool
     package var bytes: [UInt8]
@@ -33,18 +33,18 @@ package struct SnapshotPart: Equatable, Sendable {
     package var end: UInt64 { offset + UInt64(bytes.count) }
 }
 
-/// Reads a range's applied state for another node, piece by piece, as it was at one moment.
+/// Reads a point-in-time view of a range's applied state, part by part, for another node.
 ///
-/// Used by one thread at a time. Memory: the rows of one piece, or one row that is larger.
+/// Used by one thread at a time. Memory use is the rows of one part, or one row if that is larger.
 package final class SnapshotSource {
     package let position: LogPosition
     private let view: any StateView
-    /// What has been read and not handed out yet.
+    /// Bytes that have been read but not returned yet.
     private var waiting: [UInt8]
     private var start = 0
-    /// What has not been read yet.
+    /// The keys that remain to be read.
     private var rest: KeyBounds?
-    /// The newest piece: it may be asked for again.
+    /// The most recent part, kept because it may be requested again.
     private var last: SnapshotPart?
 
     /// Nil if the store has no such range.
@@ -62,8 +62,8 @@ package final class SnapshotSource {
         waiting = head.array
     }
 
-    /// The piece that begins at an offset: the next one, or the last one once more. Nil for any
-    /// other.
+    /// The part that starts at `offset`, which must be the next part or the most recent one. Nil
+    /// for any other offset.
     package func part(at offset: UInt64) throws(StoreError) -> SnapshotPart? {
         if let last, last.offset == offset { return last }
         guard offset == last?.end ?? 0, last?.isLast != true else { return nil }

@@ -1,16 +1,16 @@
 import Base
 
-/// The snapshots that a node reads for others and takes from them, over its state store.
+/// Manages the snapshots that a node sends and receives, on top of its state store.
 ///
-/// Used by one thread at a time. What it holds ends with the process: whoever was at it begins
-/// again. Bounded by `SnapshotLimits.sendingMax` and `receivingMax`, which its users keep.
+/// Used by one thread at a time. Its state is not persisted, so transfers start again after a
+/// restart. Bounded by `SnapshotLimits.sendingMax` and `receivingMax`, which its callers enforce.
 ///
-/// The rows of a snapshot lie apart until they are complete, and then take the place of what the
-/// range had here in one step. So a replica is at any time what it was or what the snapshot says:
-/// no crash finds it between the two. See Docs/DECISIONS.md, 41.
+/// A snapshot's rows are staged separately until they are complete, and then replace the range's
+/// local rows in one step. A replica therefore always has either its old state or the snapshot's,
+/// even after a crash. See Docs/DECISIONS.md, 41.
 package final class SnapshotStage {
     private let store: any StateStore
-    /// By number of the transfer.
+    /// Keyed by transfer number.
     private var sources: [UInt64: SnapshotSource] = [:]
     private var intakes: [RangeID: (number: UInt64, intake: SnapshotIntake)] = [:]
 
@@ -18,7 +18,7 @@ package final class SnapshotStage {
 
     // MARK: Sending
 
-    /// The piece at an offset; nil if there is no such range or no such piece.
+    /// The part at an offset, or nil if there is no such range or part.
     package func read(
         _ range: RangeID, number: UInt64, at offset: UInt64
     ) throws(StoreError) -> SnapshotPart? {
@@ -32,8 +32,9 @@ package final class SnapshotStage {
 
     // MARK: Receiving
 
-    /// Takes the next piece; the first one begins anew whatever there was of the range. With too
-    /// few `freeBytes` on the disk, what has come goes; but a small one may put an end to that.
+    /// Accepts the next part. A first part discards any earlier transfer of the range. If
+    /// `freeBytes` is too low, the transfer is discarded and postponed. A small snapshot is still
+    /// accepted, because it may end the shortage.
     package func take(
         _ part: SnapshotPart, of range: RangeID, number: UInt64, freeBytes: UInt64 = .max
     ) throws(StoreError) -> SnapshotIntake.Verdict {
@@ -55,10 +56,11 @@ package final class SnapshotStage {
 
     package func drop(_ range: RangeID) { intakes[range] = nil }
 
-    /// Puts a complete snapshot in place of what the range had here, `old` if anything. Nil, and
-    /// nothing has changed, while the store has another range in those bounds: one that has been
-    /// cut, and that does not know it here yet. Nor does it take the place of a replica that the
-    /// asking home does not have: it was cut off one of another home meanwhile.
+    /// Replaces the range's local rows, whose bounds are `old` if it has any, with a complete
+    /// snapshot. Returns nil and changes nothing in two cases. The store may have another range in
+    /// those bounds, which has been split but not checkpointed since. Or the store may have a
+    /// replica of this range that the calling worker does not host, because it was split off a
+    /// range on another worker in the meantime.
     package func install(
         _ range: RangeID, replacing old: KeyBounds?
     ) throws(StoreError) -> AppliedState? {
@@ -75,18 +77,18 @@ package final class SnapshotStage {
             try intake.finish(replacing: bounds.map { AppliedState.stored($0, of: range.store) })
             return state
         } catch {
-            // Nothing has changed, and there may be room later.
+            // Nothing has changed, and a retry may find enough space.
             if error.kind == .full { return nil }
             throw error
         }
     }
 
-    /// Rows for a machine, as many as one turn of its worker may take.
+    /// Reads as many rows for a machine as one turn of its worker can load.
     package func rows(in bounds: KeyBounds) throws(StoreError) -> StateRows {
         try store.scan(bounds, ScanLimits(bytesMax: 1 << 20, rowsMax: 8_192))
     }
 
-    /// Removes a range's rows, and what says that it is here.
+    /// Removes a range's rows and its metadata row.
     package func remove(_ range: RangeID, _ bounds: KeyBounds) throws(StoreError) {
         try store.ingest { writer in
             AppliedState.key(range).withRawSpan { writer.delete($0) }
@@ -96,15 +98,16 @@ package final class SnapshotStage {
 }
 
 extension AppliedState {
-    /// Behind every row: the store has been given what a node begins with. Whatever it lacks from
-    /// then on was removed.
+    /// A key after all rows, which marks that the store has been given the node's initial ranges. A
+    /// range that is missing from a marked store has been removed.
     private static let mark: [UInt8] = [0xFF]
 
     package static func isMarked(_ store: any StateView) throws(StoreError) -> Bool {
         try store.get([mark])[0] != nil
     }
 
-    /// Writes what a node begins with, or has from a version that left no mark.
+    /// Writes the marker together with the node's initial ranges, or with the ranges left by a
+    /// release that wrote no marker.
     package static func begin(
         _ store: any StateStore, with states: [AppliedState]
     ) throws(StoreError) {

@@ -1,8 +1,8 @@
-/// What a node finds on its disk when it starts. Two conformers: `NodeStore`, and the simulator's
-/// disk.
+/// The ranges that a node finds on its disk at startup. `NodeStore` and the simulator's disk
+/// implement it.
 package protocol RangeSource {
-    /// The ranges as they lie in the state store.
+    /// The ranges recorded in the state store.
     var states: [AppliedState] { get }
-    /// Gives a machine what the state store has of its range.
+    /// Loads a range's stored state into its machine.
     func load(_ applied: AppliedState, into machine: any RangeMachine)
 }

@@ -1,8 +1,8 @@
 import Base
 
-/// How much one read of a run of keys may return: whichever limit is reached first ends it.
+/// The limits on one scan. The scan ends at whichever limit it reaches first.
 package struct ScanLimits: Equatable, Sendable {
-    /// Keys, values and eight bytes for each row. One row is always returned, however large.
+    /// Counts keys, values and eight bytes per row. At least one row is returned, however large.
     package var bytesMax: Int
     package var rowsMax: Int
 
@@ -13,13 +13,13 @@ package struct ScanLimits: Equatable, Sendable {
     }
 }
 
-/// Rows in key order, as one block of bytes that can be sent on as it is.
+/// Rows in key order, as one block of bytes that can be forwarded without re-encoding.
 ///
 /// Layout of a row: key length u32, value length u32, key, value.
 package struct StateRows: Equatable, Sendable {
     package var bytes: [UInt8]
     package var count: Int
-    /// Where the next read goes on; nil if the bounds hold nothing more.
+    /// The key at which the next scan resumes, or nil if the bounds contain no more rows.
     package var next: [UInt8]?
 
     package init(bytes: [UInt8], count: Int, next: [UInt8]?) {
@@ -45,7 +45,8 @@ package struct StateRows: Equatable, Sendable {
     }
 }
 
-/// Reads of applied state. From any thread but a loop's; a damaged value is an error, never served.
+/// Read access to applied state. Call it from any thread except an event loop. A corrupt value is
+/// reported as an error and never returned.
 package protocol StateView: AnyObject, Sendable {
     /// The values in the order of the keys, nil for each that is absent.
     func get(_ keys: [[UInt8]]) throws(StoreError) -> [[UInt8]?]
@@ -53,41 +54,43 @@ package protocol StateView: AnyObject, Sendable {
     func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows
 }
 
-/// Takes the changes of one checkpoint.
+/// Receives the changes of one checkpoint.
 ///
-/// `put` and `delete` come in strictly rising key order. `deleteRange` may come at any point: it
-/// removes what the store held before, and nothing that the same checkpoint puts.
+/// Call `put` and `delete` in strictly ascending key order. `deleteRange` may be called at any
+/// point. It removes only rows that the store held before, never rows that the same checkpoint
+/// puts.
 package protocol StateWriter: AnyObject {
     func put(_ key: RawSpan, _ value: RawSpan)
     func delete(_ key: RawSpan)
     func deleteRange(_ bounds: KeyBounds)
 }
 
-/// Rows that come over a longer time and take effect all at once, or never if it is let go before.
+/// A writer for rows that arrive over time. They take effect atomically in `finish`, or not at all
+/// if the writer is released first.
 package protocol StateIntake: StateWriter {
-    /// All of it is in the store, and survives a power cut, on return.
+    /// Adds all rows to the store. They are durable on return.
     func finish() throws(StoreError)
 }
 
-/// Applied state of a node's ranges: ordered keys and values, changed by whole checkpoints alone,
-/// so that what is stored always equals a committed prefix of each range's log.
+/// The applied state of a node's ranges, as ordered keys and values. It changes only by whole
+/// checkpoints, so the stored state always equals a committed prefix of each range's log.
 ///
-/// Keys are the caller's: the applied indexes of ranges are rows like any other. At start each is
-/// compared with the position through which the log was compacted: if it is lower, the disk has
-/// lost a checkpoint, and the range is damaged. Used from several threads; closed when its last
-/// user lets go.
+/// The caller defines the keys, and the applied indexes of ranges are ordinary rows. At startup
+/// each applied index is compared with the position through which the log was compacted. If it is
+/// lower, the disk has lost a checkpoint and the range is damaged. The store is used from several
+/// threads and is closed when its last reference is released.
 package protocol StateStore: StateView {
-    /// Carries out all changes that `body` writes, or none. They survive a power cut on return.
+    /// Atomically applies all changes that `body` writes. They are durable on return.
     func ingest(_ body: (any StateWriter) -> Void) throws(StoreError)
 
-    /// As `ingest`, for what is not at hand yet.
+    /// Like `ingest`, for rows that are not all available yet.
     func beginIntake() throws(StoreError) -> any StateIntake
 
-    /// The keys in the bounds as they are now, whatever happens later: for sending a range away. To
-    /// be let go soon, since it keeps what was deleted meanwhile.
+    /// A point-in-time view of the keys within `bounds`, for sending a range to another node.
+    /// Release it soon, because it keeps deleted rows on disk.
     func snapshot(of bounds: KeyBounds) throws(StoreError) -> any StateView
 
-    /// Bytes that the keys in the bounds take, roughly.
+    /// The approximate size in bytes of the rows within `bounds`.
     func approximateSize(of bounds: KeyBounds) -> Int
 }
 
@@ -96,7 +99,7 @@ extension StateView {
 }
 
 extension StateStore {
-    /// Removes every key in the bounds. They survive a power cut no more on return.
+    /// Removes every key within `bounds`. The removal is durable on return.
     package func deleteRange(_ bounds: KeyBounds) throws(StoreError) {
         try ingest { $0.deleteRange(bounds) }
     }

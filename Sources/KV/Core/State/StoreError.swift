@@ -1,22 +1,23 @@
 import Base
 
-/// Why the disk side could not do what it was asked to. Names the file and says what is wrong.
+/// A storage failure. Names the file and describes the problem.
 package struct StoreError: Error, Equatable, CustomStringConvertible {
-    /// What the caller may do about it differs by kind alone.
+    /// The category of the failure, which alone determines how the caller can react.
     package enum Kind: Sendable {
-        /// What was stored is not what is there. Never served, never skipped.
+        /// The stored data differs from what was written. Such data is never served and never
+        /// skipped.
         case corruption
         /// The disk or the quota is used up.
         case full
-        /// The files may not be changed by this process.
+        /// This process may not modify the files.
         case readOnly
         /// Written by a later release.
         case newerFormat
         /// Another process holds the directory.
         case inUse
-        /// Belongs to another cluster or node, or is not ours at all.
+        /// The data belongs to another cluster or node, or is not Apus data.
         case foreign
-        /// Anything else that the system refused.
+        /// Any other error from the operating system.
         case inputOutput
     }
 

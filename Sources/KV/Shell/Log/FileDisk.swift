@@ -2,8 +2,8 @@ import Base
 
 /// The segments of an entry log as files of a folder, named by their numbers.
 ///
-/// Owned by the log's writer. The newest segment stays open; disk space for all of it is taken when
-/// it is made, so that a disk runs full between segments rather than in the middle of one.
+/// Owned by the log writer. The newest segment stays open. Its full size is preallocated when it is
+/// created, so that the disk fills up between segments rather than in the middle of one.
 package final class FileDisk: LogDisk {
     private let folder: String
     private var newest: OpenFile?
@@ -27,9 +27,10 @@ package final class FileDisk: LogDisk {
     }
 
     private static let ending = ".log"
-    /// Behind the name of a segment that is none any more.
+    /// The suffix of a removed segment whose file is waiting to be deleted.
     private static let removed = ".removed"
-    /// A file is given back in such steps, so that the disk has time for others between them.
+    /// A file is truncated in steps of this size, so that the disk can serve other requests in
+    /// between.
     private static let deletionStepBytes = 1 << 20
 
     package func segments() throws(StoreError) -> [UInt64] {
@@ -78,8 +79,8 @@ package final class FileDisk: LogDisk {
         try attempt { () throws(FileError) in
             let file = try OpenFile(path(of: segment), for: .writing)
             try file.truncate(to: size)
-            // After a sync that failed, the system may hold bytes in memory that it takes for
-            // written. They can be read, and only what is written anew is synced.
+            // After a failed fsync, the kernel may consider cached pages clean that never reached
+            // the disk. They can still be read, but only rewriting them gets them fsynced.
             try file.write(try file.read(size, at: 0), at: 0)
             try file.sync()
         }
@@ -100,7 +101,8 @@ package final class FileDisk: LogDisk {
         return names.filter { $0.hasSuffix(Self.removed) }.map { folder + "/" + $0 }
     }
 
-    /// What is still there when the process ends goes at the next start.
+    /// Deletes a file in the background. A file that remains when the process exits is deleted at
+    /// the next start.
     private func delete(_ path: String) {
         let isAccepted = deletions.submit { Self.delete(path, stepBytes: Self.deletionStepBytes) }
         if !isAccepted { Self.delete(path, stepBytes: .max) }
@@ -120,7 +122,7 @@ package final class FileDisk: LogDisk {
         do throws(FileError) {
             try file.reserve(size)
         } catch {
-            // What is about to be given back may be all that is missing.
+            // Deleting the removed segments now may free enough space.
             let paths = removedPaths
             guard error.cause == .full, !paths.isEmpty else { throw error }
             for path in paths { Self.delete(path, stepBytes: .max) }

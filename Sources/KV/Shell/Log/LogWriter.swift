@@ -1,24 +1,24 @@
 import Base
 
-/// The thread that writes the entry log: everything that has queued up goes out with one write and
-/// one sync, whichever ranges and loops it came from.
+/// The thread that writes the entry log. It does group commit: all queued batches are written with
+/// one write and one fsync, whichever ranges and loops they came from.
 ///
 /// ```
-/// loop 1  submit ->  |batch|batch|batch|  -> append, sync ->  onComplete(batch) for each, in order
-///  loop 2  submit ->
+///   loop 1  submit ->  |batch|batch|batch|  -> append, sync ->  onComplete(batch), in order
+///   loop 2  submit ->
 /// ```
-/// Bounded by `LogLimits.waitingBytesMax`. Batches come back through `onComplete`, on the writer's
-/// thread: it hands them on to the loop that sent them. A write or sync that failed is never tried
-/// again, since the system may have forgotten what it could not write: `onFailure` ends the
-/// process.
+/// Bounded by `LogLimits.waitingBytesMax`. Batches are returned through `onComplete`, which runs on
+/// the writer's thread and passes each to the loop that submitted it. A failed write or fsync is
+/// never retried, since the kernel may have discarded the unwritten data. `onFailure` exits the
+/// process instead.
 package final class LogWriter: @unchecked Sendable {
     // Safe to share: the queue and the status are guarded; the log belongs to the one thread.
 
-    /// What is asked of the writer but not yet under way.
+    /// The batches that have been submitted but not started.
     private struct Queue {
         var waiting: [Waiting] = []
         var byteCount = 0
-        /// The thread is at it, or has been told.
+        /// Whether the thread is draining the queue or has been scheduled to.
         var isDraining = false
         var isClosed = false
         var hasFailed = false
@@ -30,7 +30,8 @@ package final class LogWriter: @unchecked Sendable {
         var isDurable: Bool
     }
 
-    /// How much log there is, and which ranges need a checkpoint before the oldest segment can go.
+    /// The size of the log, and the ranges that need a checkpoint before the oldest segment can be
+    /// removed.
     package struct Status: Equatable, Sendable {
         package var segmentCount = 0
         package var byteCount = 0
@@ -39,7 +40,7 @@ package final class LogWriter: @unchecked Sendable {
     }
 
     private let log: EntryLog
-    /// Least time between the beginnings of two syncs.
+    /// The minimum time between the starts of two fsyncs.
     private let syncInterval: Duration
     private var nextSync = Instant.zero
     private let now: @Sendable () -> Instant
@@ -50,9 +51,9 @@ package final class LogWriter: @unchecked Sendable {
     private let thread = BlockingPool(threadCount: 1, queueLimit: 2)
     package let metrics = LogMetrics()
 
-    /// The log is the writer's from now on. `now` reads a clock that never steps. With a
-    /// `syncInterval` what comes behind a sync waits until it began so long ago, and shares the
-    /// next one. `onFailure` does not return, but in tests.
+    /// Takes ownership of the log. `now` reads a monotonic clock. With a `syncInterval`, batches
+    /// that arrive after an fsync wait until that long after its start and share the next fsync.
+    /// `onFailure` does not return, except in tests.
     package init(
         _ log: EntryLog, syncInterval: Duration = .zero, now: @escaping @Sendable () -> Instant,
         onFailure: @escaping @Sendable (StoreError) -> Void = LogWriter.endProcess,
@@ -66,7 +67,8 @@ package final class LogWriter: @unchecked Sendable {
         updateStatus()
     }
 
-    /// What was promised to be stored may not be: nothing more must be acknowledged.
+    /// Exits the process. Data that was reported as stored may be lost, so nothing more may be
+    /// acknowledged.
     @Sendable
     package static func endProcess(_ error: StoreError) {
         Base.endProcess(because: "the log cannot be written: \(error)")
@@ -74,8 +76,8 @@ package final class LogWriter: @unchecked Sendable {
 
     package var status: Status { sharedStatus.withLock { $0 } }
 
-    /// Hands a batch over. False if too much waits already (try again when a batch comes back), or
-    /// the writer has ended: the batch is still the caller's.
+    /// Submits a batch. Returns false if the queue is full (retry when a batch completes) or the
+    /// writer has stopped. The caller then still owns the batch.
     package func submit(_ batch: LogBatch) -> Bool {
         let size = batch.finish()
         let waiting = Waiting(batch: batch, byteCount: size, isDurable: batch.isDurable)
@@ -92,18 +94,19 @@ package final class LogWriter: @unchecked Sendable {
         return isTaken
     }
 
-    /// Writes what waits and ends. The log is closed afterwards. Not from `onComplete`.
+    /// Writes the queued batches, stops the thread and closes the log. Must not be called from
+    /// `onComplete`.
     package func stop() {
         queue.withLock { $0.isClosed = true }
         thread.stop()
-        // The thread is gone: what it was told and had not begun is done here.
+        // The thread has stopped, so write here whatever it had not started.
         guard drain() else { return }
         do throws(StoreError) { try log.close() } catch { onFailure(error) }
     }
 
     // MARK: The writer's thread
 
-    /// False if the log has failed.
+    /// Writes groups until the queue is empty. Returns false if the log has failed.
     @discardableResult
     private func drain() -> Bool {
         while true {
@@ -115,7 +118,7 @@ package final class LogWriter: @unchecked Sendable {
                 queue.withLock { queue in
                     queue = Queue()
                     queue.isClosed = true
-                    // Nobody starts the thread again.
+                    // This prevents the thread from being scheduled again.
                     queue.isDraining = true
                     queue.hasFailed = true
                 }
@@ -166,7 +169,8 @@ package final class LogWriter: @unchecked Sendable {
     }
 
     private func complete(_ group: [Waiting], isDurable: Bool) {
-        // A completed batch may be in use again at once, so nothing more is asked of it.
+        // A completed batch may be reused immediately, so read its durability from `Waiting` and
+        // not from the batch.
         for waiting in group where waiting.isDurable == isDurable {
             onComplete(waiting.batch)
         }
@@ -180,13 +184,13 @@ package final class LogWriter: @unchecked Sendable {
     }
 }
 
-/// What the log's writer has done. Written by its thread, read by any.
+/// The log writer's counters. Its thread writes them, and any thread may read them.
 package struct LogMetrics: ~Copyable, Sendable {
     private let cells = AtomicCells(count: 4)
 
     package var bytes: UInt64 { cells.load(0) }
     package var batches: UInt64 { cells.load(1) }
-    /// Writes: each holds the batches that had queued up.
+    /// The number of writes. Each contains the batches that were queued at the time.
     package var groups: UInt64 { cells.load(2) }
     package var syncs: UInt64 { cells.load(3) }
 

@@ -2,12 +2,15 @@ import Base
 import Cluster
 import EventLoops
 
-/// The cluster loop: consensus on the entries of all ranges, on time whatever the clients do.
+/// The cluster loop, which runs consensus for all ranges. It is a separate loop so that client load
+/// cannot delay it.
 ///
-/// Confined to its loop's thread. Moves mail between homes and `ConsensusMachine`, batches between
-/// the machine and the log's writer, and tells the machine the time; decides nothing.
+/// Confined to its loop's thread. It passes mail between the home workers and `ConsensusMachine`,
+/// passes batches between the machine and the log writer, and ticks the machine. It holds no
+/// policy.
 package final class ConsensusShell: LoopHandler, LinkOwner {
-    /// Hands finished batches to the writer's thread; keeps what it has no room for.
+    /// Submits finished batches to the writer thread, and queues those that the writer has no room
+    /// for.
     private final class LogSubmitter: LogPort {
         let log: LogWriter
         var waiting: [LogBatch] = []
@@ -28,7 +31,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
     }
 
-    /// Owns this shell as its handler, and so outlives it.
+    /// The loop owns this shell as its handler, and so outlives it.
     private unowned(unsafe) let loop: EventLoop
     private let node: NodeID
     private let store: NodeStore
@@ -37,11 +40,11 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
     private let cluster: ClusterLinks?
-    /// To the other nodes, if there are any.
+    /// The links to other nodes. Nil on a standalone node.
     private var links: LinkEndpoint?
     private var nodeRegistryLinks = NodeRegistryLinks()
     private let gossipPart: GossipPart?
-    /// Lives on this loop, too.
+    /// Gossip also runs on this loop.
     private var gossip: Gossip?
 
     package init(
@@ -94,7 +97,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             isWhole || sender.node != node, "damaged mail from loop \(sender.worker.rawValue)")
     }
 
-    /// Who belongs to the cluster, and where it is.
+    /// Updates the links when cluster membership or a node's address changes.
     private func follow(_ kind: MessageKind, _ body: RawSpan) {
         guard let links else { return }
         if kind == .nodeRegistry, let nodeRegistry = try? NodeRegistry(body) {
@@ -108,7 +111,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         receive(block, from: address)
     }
 
-    /// Consensus tries again by itself whatever is lost.
+    /// Sends the gossip address to a node that became reachable. Other link events are ignored,
+    /// because consensus retries lost messages itself.
     package func linkEvent(_ event: LinkEvent) {
         guard case .reachable(let other, _) = event, let gossip else { return }
         sendBuffer.send(.gossipAddress, to: WorkerAddress(node: other, worker: .consensus)) {
@@ -154,14 +158,15 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         gossip?.turnEnding()
     }
 
-    /// The workers need it until they have ended; they stop it then. Others lead from now on, and
-    /// send no clients here any more.
+    /// Starts a graceful shutdown. Other nodes take over leadership and stop redirecting clients
+    /// here. The loop keeps running, because the workers need it; they stop it once they have
+    /// finished.
     package func draining() {
         machine.beginShutdown()
         gossip?.leave()
     }
 
-    // MARK: Its connections are links and gossip: it has no clients
+    // MARK: Connections (links and gossip only; this loop has no clients)
 
     package func accepted(
         _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress

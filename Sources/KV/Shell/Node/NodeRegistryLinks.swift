@@ -2,12 +2,12 @@ import Base
 import Cluster
 import EventLoops
 
-/// Keeps a loop's links in line with the roster: one to each node that belongs to the cluster.
+/// Keeps a loop's links consistent with the node registry: one link to each member of the cluster.
 package struct NodeRegistryLinks {
-    /// What the links follow now.
+    /// The node registry that the links currently reflect.
     private var nodeRegistry = NodeRegistry()
-    /// Where nodes have greeted from last, until the roster says so too: after a start it tells of
-    /// earlier times first.
+    /// The address from each node's last handshake, kept until the registry has it too. After a
+    /// restart the registry first replays older addresses.
     private var isHandshakeDone: [NodeID: ListenAddress] = [:]
 
     package init() {}

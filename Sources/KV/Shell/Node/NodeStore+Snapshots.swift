@@ -1,13 +1,13 @@
 import Base
 import EventLoops
 
-/// What the snapshots' thread says to the cluster loop.
+/// A result that the snapshot thread sends to the cluster loop.
 enum SnapshotResponse: Sendable {
     case read(SnapshotPart?)
     case taken(RangeID, end: UInt64, SnapshotIntake.Verdict)
 }
 
-/// Ranges on their way between nodes, for the workers that they replace a replica of.
+/// Snapshot operations for workers whose replica is being replaced or removed.
 extension NodeStore {
     func install(_ range: RangeID, replacing bounds: KeyBounds?, for worker: WorkerIndex) {
         snapshots.run { [responses] stage throws(StoreError) in
@@ -31,7 +31,7 @@ extension NodeStore {
     }
 }
 
-/// The cluster loop's way to the snapshots' thread.
+/// The cluster loop's client for the snapshot thread.
 final class SnapshotStageClient: SnapshotPort {
     private let store: NodeStore
     private let worker: WorkerIndex

@@ -5,17 +5,18 @@ import EventLoops
 package struct NodeStoreOptions: Sendable {
     package var directory: DataDirectory
     package var rocks = RocksOptions()
-    /// Threads that read values for loops, and reads that may wait for one.
+    /// The number of threads that read values for the loops, and the most reads that may be queued
+    /// for them.
     package var readerThreads = 2
     package var readsWaitingMax = 65_536
-    /// Log on disk above which all ranges are asked for a checkpoint, so that it can be cut: what a
-    /// start has to apply again takes about 60 ms a megabyte.
+    /// The log size above which all ranges are asked to checkpoint, so that the log can be
+    /// truncated. Replay at startup takes about 60 ms per megabyte.
     package var logBytesMax = 128 << 20
-    /// Size of one of the log's files: what is cut off goes by whole files.
+    /// The size of one log segment. The log is truncated by whole segments.
     package var segmentBytesMax = LogLimits.segmentBytesMax
-    /// Least time between the beginnings of two syncs of the log.
+    /// The minimum time between the starts of two fsyncs of the log.
     package var syncInterval = Duration.zero
-    /// A clock that never steps.
+    /// A monotonic clock.
     package var now: @Sendable () -> Instant
 
     package init(directory: DataDirectory, now: @escaping @Sendable () -> Instant) {
@@ -28,39 +29,41 @@ package struct NodeStoreOptions: Sendable {
 /// them.
 ///
 /// ```
-///  cluster loop -- batches --> log's writer      one write and one sync for all that queued up
-///  workers -- checkpoints ---> state's writer    what the log need no longer keep
-///  workers -- reads ---------> readers
+///   cluster loop -- batches --> log writer        one write and one fsync for all queued
+///   workers -- checkpoints ---> state writer      lets the log be truncated
+///   workers -- reads ---------> readers
 /// ```
-/// Opened before the loops start, stopped after they have ended. Its answers reach the loops by
-/// `CompletionQueue`. What cannot be written ends the process: nothing more may be acknowledged.
+/// Opened before the loops start and stopped after they have exited. Results reach the loops
+/// through `CompletionQueue`. A failed write exits the process, because nothing more may be
+/// acknowledged.
 package final class NodeStore: RangeSource, Sendable {
     package let directory: DataDirectory
-    /// Ranges as they lie in the state store; empty at the first start.
+    /// The ranges in the state store when it was opened.
     package let states: [AppliedState]
-    /// What the log holds behind them.
+    /// The contents of the log beyond those states.
     package let recovery: LogRecovery
     package let log: LogWriter
     private let state: RocksStateStore
     private let reader: StateReader
-    /// One thread: checkpoints are written one after the other, and freed there.
+    /// A single thread that writes checkpoints one at a time and also frees them.
     private let checkpoints: StateReader
-    /// Ranges that come from other nodes, or go there.
+    /// The thread that reads and writes snapshots transferred between nodes.
     let snapshots: SnapshotThread
     private let options: NodeStoreOptions
     /// The loops that have ranges: all but the cluster loop.
     private let workerCount: Int
     let responses: CompletionQueue<StateStoreClient.Response>
-    /// Batches of the log that are as safe as they were to be, for the cluster loop.
+    /// Log batches that have reached their required durability, for the cluster loop.
     package let written: CompletionQueue<LogBatch>
     let snapshotResponses: CompletionQueue<SnapshotResponse>
-    /// Where the nodes of the cluster are, while a job waits that writes it down.
+    /// The newest node addresses, while the job that saves them is queued.
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
-    /// Counts the calls of `makeRoom` that asked a worker.
+    /// Counts the calls of `makeRoom` that requested a checkpoint.
     private let requests = AtomicCells(count: 1)
 
-    /// `loops`: all of the node's, the cluster loop, which is the last, included. `initial` says
-    /// which ranges a new node begins with; they are on disk before this returns.
+    /// `loops` is the number of loops on the node, including the cluster loop, which is the last.
+    /// `initial` provides the ranges that a new node starts with. They are on disk before this
+    /// returns.
     package init(
         _ options: NodeStoreOptions, loops: Int, initial: (NodeID) -> [RangeDescriptor]
     ) throws(StoreError) {
@@ -70,7 +73,7 @@ package final class NodeStore: RangeSource, Sendable {
         state = try RocksStateStore(directory.statePath, options.rocks)
         let disk = FileDisk(folder: directory.logPath)
         let isMarked = try AppliedState.isMarked(state)
-        // There was a log before the state was marked, and there is always one since.
+        // The log is created before the state is marked, so a marked state always has a log.
         if isMarked, try disk.segments().isEmpty {
             throw StoreError(
                 .corruption, directory.logPath,
@@ -98,7 +101,7 @@ package final class NodeStore: RangeSource, Sendable {
             throw StoreError(
                 .corruption, damage.path, "at byte \(damage.offset): \(damage.problem)")
         }
-        // A node that had ranges and has given them up does not begin anew.
+        // A node whose replicas have all been removed must not create the initial ranges again.
         if !isMarked, found.isEmpty {
             if let range = opened.recovery.ranges.first {
                 throw StoreError(
@@ -119,7 +122,7 @@ package final class NodeStore: RangeSource, Sendable {
         }
     }
 
-    /// The loops' handles, once they run.
+    /// Supplies the loops' handles once the loops are running.
     package func connect(_ loops: [LoopHandle]) {
         responses.connect(loops)
         written.connect(loops)
@@ -130,8 +133,8 @@ package final class NodeStore: RangeSource, Sendable {
         StateStoreClient(store: self, worker: worker)
     }
 
-    /// Gives a machine what the state store has of its range. Waits for the disk: only before the
-    /// loop has anybody to serve.
+    /// Loads a range's stored state into its machine. This blocks on the disk, so call it only
+    /// before the loop serves clients.
     package func load(_ applied: AppliedState, into machine: any RangeMachine) {
         applied.summary.withRawSpan { machine.load(summary: $0) }
         let store = applied.descriptor.id.store.rawValue
@@ -152,14 +155,14 @@ package final class NodeStore: RangeSource, Sendable {
         }
     }
 
-    // MARK: For the doors
+    // MARK: Requests from workers
 
-    /// False if too much waits.
+    /// Queues a read. Returns false if the queue is full.
     func read(_ keys: [[UInt8]], for worker: WorkerIndex, ticket: UInt64) -> Bool {
         reader.get(keys) { [responses] result in
             switch result {
             case .success(let values): responses.put(.values(values), worker: worker, token: ticket)
-            // To answer that nothing is there would lose it.
+            // Reporting the value as absent would lose data.
             case .failure(let error): endProcess(because: "stored state cannot be read: \(error)")
             }
         }
@@ -186,13 +189,14 @@ package final class NodeStore: RangeSource, Sendable {
     }
 
     func release(_ checkpoint: Checkpoint) {
-        // Whoever lets go last frees; the loop has done so when the job runs.
+        // The last reference frees the checkpoint. The loop has released its own by the time the
+        // job runs.
         _ = checkpoints.run { _ in withExtendedLifetime(checkpoint) {} }
     }
 
-    /// Keeps where the nodes of the cluster are, for the next start. However often they move, one
-    /// job waits at most, and writes the newest list. If it cannot, the older one stays: a start
-    /// only looks there first.
+    /// Saves the addresses of the cluster's nodes for the next start. However often they change, at
+    /// most one job is queued, and it writes the newest list. If the write fails, the older list
+    /// stays, which is harmless because startup uses it only as a first guess.
     package func remember(_ nodes: [NodeID: ListenAddress]) {
         let isWaiting = newestNodes.withLock { newest in
             defer { newest = nodes }
@@ -209,9 +213,9 @@ package final class NodeStore: RangeSource, Sendable {
         invariant(isTaken, "the checkpoint queue is full")
     }
 
-    /// Asks every worker for a checkpoint where more log has gathered than `logBytesMax`: messages
-    /// that are soon consumed fill the log and leave next to nothing in the ranges, and a quiet
-    /// range holds on to old parts of it. Any thread; to be called about once a second.
+    /// Asks every worker for a checkpoint if the log is larger than `logBytesMax`. Messages that
+    /// are consumed quickly fill the log while barely changing the ranges, and an idle range pins
+    /// old segments. Call it about once a second, from any thread.
     package func limitLog() {
         guard excessLog != nil else { return }
         for worker in 0..<workerCount {
@@ -219,22 +223,23 @@ package final class NodeStore: RangeSource, Sendable {
         }
     }
 
-    /// Asks one worker after the other for a checkpoint, as long as one fits into what is free: for
-    /// a full disk. What clients have taken leaves it only then, and little more changes where
-    /// publishes are refused. A worker whose ranges have not changed makes none. Any thread.
+    /// Frees space on a full disk by asking the workers for a checkpoint in turn, as long as one
+    /// fits in the free space. Consumed messages leave the disk only with a checkpoint, and little
+    /// else would trigger one while publishes are rejected. A worker whose ranges are unchanged
+    /// writes none. Any thread may call this.
     package func makeRoom(free: UInt64) {
         guard free > UInt64(RangeLimits.layerBytesMax) else { return }
         let worker = requests.add(0, 1) % UInt64(workerCount)
         responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
     }
 
-    /// What there is of the log, where that is more than `logBytesMax`. Any thread.
+    /// The log's status if it is larger than `logBytesMax`, or else nil. Any thread may read this.
     package var excessLog: LogWriter.Status? {
         let status = log.status
         return status.byteCount > options.logBytesMax ? status : nil
     }
 
-    /// Writes what waits and lets go of the directory. After the loops have ended.
+    /// Flushes the queued writes and releases the directory. Call it after the loops have exited.
     package func stop() {
         log.stop()
         snapshots.stop()

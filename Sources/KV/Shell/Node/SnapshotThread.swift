@@ -1,10 +1,11 @@
 import Base
 
-/// The thread that reads and writes ranges on their way between nodes, and what it works on.
+/// The thread that reads and writes snapshots transferred between nodes, together with its
+/// `SnapshotStage`.
 ///
-/// Owned by the node's store. Bounded by `SnapshotLimits` and the number of workers: each of them
-/// has at most one job under way. What cannot be read or written ends the process, as for all that
-/// is stored.
+/// Owned by the node's store. Its queue is bounded by `SnapshotLimits` and the number of workers,
+/// since each transfer and each worker has at most one job pending. A failed read or write exits
+/// the process, as for all stored data.
 final class SnapshotThread: @unchecked Sendable {
     // Safe to share: only the one thread touches the stage.
     private let stage: SnapshotStage

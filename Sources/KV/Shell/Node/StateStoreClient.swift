@@ -1,18 +1,19 @@
 import Base
 import EventLoops
 
-/// A worker's way to the state store: hands its reads and checkpoints to the store's threads, and
-/// their answers back to the host in a later turn.
+/// A worker's client for the state store. It passes reads and checkpoints to the store's threads,
+/// and returns their results to the host in a later turn.
 ///
-/// One for each worker, confined to its loop; what comes back crosses by `CompletionQueue`. Reads
-/// that the store's threads have no room for wait here, at most as many as the host has open.
+/// There is one per worker, confined to its loop. Results cross threads through `CompletionQueue`.
+/// Reads that the store's threads have no room for are queued here, bounded by the host's pending
+/// reads.
 package final class StateStoreClient: StateStorePort {
-    /// What the store's threads say.
+    /// A message from the store's threads.
     enum Response: Sendable {
         case values([[UInt8]?])
         case checkpointWritten
-        /// The log has become too long, or the disk is full, whatever little has changed in the
-        /// ranges.
+        /// Requests a checkpoint however little has changed, because the log is too long or the
+        /// disk is full.
         case checkpointWanted
         /// See `SnapshotStage.install`.
         case installed(RangeID, AppliedState?)
@@ -20,7 +21,7 @@ package final class StateStoreClient: StateStorePort {
         case removed(RangeID)
     }
 
-    /// A read that found no room.
+    /// A read that is waiting for room in the store's queue.
     private struct Waiting {
         var keys: [[UInt8]]
         var ticket: UInt64
@@ -56,7 +57,7 @@ package final class StateStoreClient: StateStorePort {
         store.remove(range, bounds, for: worker)
     }
 
-    /// Hands over what has been answered since the last call.
+    /// Delivers the results that have arrived since the last call.
     package func deliver(to host: RangeHost) {
         store.responses.take(worker) { ticket, response in
             switch response {

@@ -1,26 +1,27 @@
 /// The limits of a node's RocksDB. Its memory is the cache, two small write buffers, and about a
 /// megabyte for each checkpoint that is being written.
 package struct RocksOptions: Equatable, Sendable {
-    /// Blocks, indexes and filters of all files, read before.
+    /// The size of the block cache, which holds data blocks, indexes and filters of all files.
     package var cacheBytes = 64 << 20
     /// Files kept open; each costs a descriptor.
     package var openFilesMax = 512
-    /// Threads that compact: at most so many processors are busy with it.
+    /// The number of compaction threads, which bounds the CPUs that compaction uses.
     package var backgroundThreads = 2
-    /// Bits of a filter for each key: 10 spare 99 of 100 reads of files without the key.
+    /// Bloom filter bits per key. 10 bits avoid 99 % of the reads of files that lack the key.
     package var filterBits = 10.0
-    /// Bytes of one block: the least that is read and checked.
+    /// The block size: the smallest unit that is read and checksummed.
     package var blockBytes = 8 << 10
-    /// Checkpoints that lie side by side before they are merged. Reads look into each.
+    /// The number of level-0 files (checkpoints) that triggers a compaction. A read checks each of
+    /// them.
     package var unmergedFiles = 8
-    /// Size of the first level that they are merged into: the larger, the fewer times a row that
-    /// stays is written again.
+    /// The size of the first level that they are compacted into. A larger level rewrites long-lived
+    /// rows less often.
     package var levelBytes = 512 << 20
-    /// Size of the files that merging makes.
+    /// The target size of the files that compaction produces.
     package var fileBytes = 32 << 20
     package var compression = Compression.lz4
 
-    /// How blocks are packed.
+    /// The block compression algorithm.
     package enum Compression: Int32, Sendable {
         case none = 0
         case lz4 = 4

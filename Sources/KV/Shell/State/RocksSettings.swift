@@ -17,13 +17,13 @@ struct RocksSettings: ~Copyable {
         setMerging(limits)
         rocksdb_options_set_create_if_missing(options, 1)
         rocksdb_options_set_max_open_files(options, Int32(limits.openFilesMax))
-        // Never written to: see `RocksStateStore`.
+        // The memtable is never written to: see `RocksStateStore`.
         rocksdb_options_set_write_buffer_size(options, 64 << 10)
         rocksdb_options_set_paranoid_checks(options, 1)
         rocksdb_options_set_info_log_level(options, 3)
         rocksdb_options_set_stats_dump_period_sec(options, 0)
         rocksdb_options_set_max_manifest_file_size(options, 4 << 20)
-        // The checkpoint's file becomes the database's by its name alone.
+        // Move a checkpoint's file into the database instead of copying it.
         rocksdb_ingestexternalfileoptions_set_move_files(ingesting, 1)
     }
 
@@ -39,8 +39,8 @@ struct RocksSettings: ~Copyable {
         rocksdb_block_based_options_set_block_cache(tables, cache)
         // RocksDB 9 would write version 6, which 7.8 reports as corruption after a rollback.
         rocksdb_block_based_options_set_format_version(tables, 5)
-        // In parts: a whole filter may be larger than its part of the cache, and then is read and
-        // checked anew for every key.
+        // Partition the filters. A whole filter may be larger than its cache shard, and would then
+        // be read and checksummed again for every key.
         rocksdb_block_based_options_set_cache_index_and_filter_blocks(tables, 1)
         rocksdb_block_based_options_set_index_type(
             tables, Int32(rocksdb_block_based_table_index_type_two_level_index_search))
@@ -73,8 +73,9 @@ struct RocksSettings: ~Copyable {
         return database
     }
 
-    /// RocksDB keeps a log for people, and some builds end the process when the disk has no room
-    /// for it. So it lies in memory, without a name, and nobody reads it: errors are returned.
+    /// RocksDB writes an info log, and some builds abort when the disk has no room for it. The log
+    /// is therefore placed in memory and unlinked. Nothing reads it, since errors are returned to
+    /// the caller.
     private static let memoryFolder = "/dev/shm"
 
     private static func forget(_ logs: String) {
@@ -85,11 +86,11 @@ struct RocksSettings: ~Copyable {
     }
 }
 
-/// What RocksDB says went wrong: a text that begins with a kind.
+/// Converts RocksDB's error strings, which begin with the kind of error.
 enum RocksProblem {
     typealias ErrorPointer = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>
 
-    /// Runs a call that reports through a text, and throws what it reports.
+    /// Runs a call that reports failure through an error string, and throws that error.
     @discardableResult
     static func check<R>(_ path: String, _ body: (ErrorPointer) -> R) throws(StoreError) -> R {
         var problem: UnsafeMutablePointer<CChar>?
@@ -112,7 +113,8 @@ enum RocksProblem {
 }
 
 extension UnsafeRawBufferPointer {
-    /// As C functions want text. Never nil, since RocksDB compares with what it points to.
+    /// The bytes as a C character pointer. Must not be nil, since RocksDB compares the bytes that
+    /// it points to.
     var characters: UnsafePointer<CChar>? {
         baseAddress?.assumingMemoryBound(to: CChar.self)
     }

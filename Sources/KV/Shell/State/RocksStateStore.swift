@@ -3,9 +3,9 @@ import CRocksDB
 
 /// Applied state on disk: one RocksDB of one column family, without a write-ahead log.
 ///
-/// A checkpoint becomes a sorted file that is synced and then taken into the database by one entry
-/// of its manifest: all of it or nothing. Nothing is ever written by key, so memory tables stay
-/// empty. Blocks carry checksums, which every read checks.
+/// A checkpoint is written as a sorted (SST) file, fsynced, and then ingested atomically by one
+/// manifest entry. Nothing is ever written by key, so the memtables stay empty. Every read verifies
+/// the block checksums.
 package final class RocksStateStore: StateStore, @unchecked Sendable {
     // Safe to share: RocksDB takes calls from any thread, and nothing here changes after `init`.
     private let database: OpaquePointer
@@ -15,7 +15,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     /// Numbers the files of checkpoints.
     private let counter = AtomicCells(count: 1)
 
-    /// Opens or makes the database in a folder of its own.
+    /// Opens or creates the database in its own directory.
     package init(_ path: String, _ options: RocksOptions = RocksOptions()) throws(StoreError) {
         self.path = path
         try Self.makeFolders(path)
@@ -41,8 +41,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
     }
 
-    /// Removes what a crash left behind: checkpoints and snapshots that were never taken in. Not
-    /// while a store is open there.
+    /// Removes the files of checkpoints and snapshots that a crash left uningested. Must not be
+    /// called while a store is open at `path`.
     static func clearIncoming(_ path: String) throws(StoreError) {
         let folder = incoming(path)
         guard FileBytes.exists(folder) else { return }
@@ -109,7 +109,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         return values
     }
 
-    /// Whether keys differ in their last number alone and rise, as those of one queue do.
+    /// Whether the keys are ascending and differ only in their last eight bytes, as the keys of one
+    /// queue do.
     private static func areAdjacent(_ keys: [[UInt8]]) -> Bool {
         guard keys.count >= 8, let first = keys.first, let last = keys.last,
             first.count == last.count, first.count > 8, first.dropLast(8) == last.dropLast(8)
@@ -117,7 +118,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         return zip(keys, keys.dropFirst()).allSatisfy { KeyOrder.compare($0, $1) < 0 }
     }
 
-    /// Keys that lie side by side, by one walk: a sixth of the time that a look-up for each takes.
+    /// Reads adjacent keys with one iterator pass, which takes a sixth of the time of separate
+    /// lookups.
     private func walk(
         _ keys: [[UInt8]], _ reading: OpaquePointer
     ) throws(StoreError) -> [[UInt8]?] {
@@ -151,7 +153,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         guard !bounds.isEmpty else { return StateRows(bytes: [], count: 0, next: nil) }
         let reading: OpaquePointer = rocksdb_readoptions_create()
         defer { rocksdb_readoptions_destroy(reading) }
-        // What is read in one go must not drive out what is read by key.
+        // A scan must not evict the blocks that point lookups use from the cache.
         rocksdb_readoptions_set_fill_cache(reading, 0)
         if let snapshot { rocksdb_readoptions_set_snapshot(reading, snapshot) }
         let end = bounds.end ?? []
@@ -198,7 +200,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
     }
 
-    /// A view of one moment. Holds the store.
+    /// A point-in-time view. It keeps the store alive.
     private final class RocksSnapshot: StateView, @unchecked Sendable {
         // Safe to share, like the store.
         private let store: RocksStateStore
@@ -247,7 +249,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
     }
 
-    /// Bounds with an end: the first key behind the last one, if there was none.
+    /// Returns bounds with an end. If `bounds` has none, the end is the first key after the store's
+    /// last key.
     fileprivate func closed(
         _ bounds: KeyBounds
     ) throws(StoreError) -> (start: [UInt8], end: [UInt8]) {
@@ -268,7 +271,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         private let writer: OpaquePointer
         private let file: String
         private var isEmpty = true
-        /// The first thing that went wrong; nothing is written after it.
+        /// The first error. Nothing is written after it.
         private var error: StoreError?
 
         init(
@@ -283,7 +286,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
 
         deinit {
             rocksdb_sstfilewriter_destroy(writer)
-            // Taken in by its name; what was not must not fill the disk.
+            // Ingestion moves the file away. Delete a file that was not ingested, so that it does
+            // not fill the disk.
             if FileBytes.exists(file) { try? Directory.remove(file: file) }
         }
 

@@ -1,11 +1,11 @@
 import Base
 
-/// The keys of the HTTP API: one `NAME:sha256:HEX` per line, where HEX is the digest of a key. A
-/// reload makes a new table or keeps the old one.
+/// The keys of the HTTP API: one `NAME:sha256:HEX` per line, where HEX is the digest of a key. The
+/// table is immutable: a reload either builds a new table or keeps the old one.
 ///
-/// `apus apikey` makes long random keys, so one round of a fast hash is enough.
+/// `apus apikey` generates long random keys, so one round of a fast hash is enough.
 package struct APIKeyTable: Equatable, Sendable {
-    /// Keys in one file.
+    /// The maximum number of keys in one file.
     package static let keysMax = 10_000
 
     /// A name and the digest of its key.
@@ -18,14 +18,14 @@ package struct APIKeyTable: Equatable, Sendable {
     private var entries: [Entry]?
     package private(set) var warnings = FileWarnings()
 
-    /// The table of a node without a key file.
+    /// Creates the table of a node that has no key file.
     package init() {}
 
     /// True only if no key file is configured. A file without keys still requires a key, so that
     /// removing the last key closes the API instead of opening it.
     package var isEmpty: Bool { entries == nil }
 
-    /// Reads a whole file. `path` is for error messages.
+    /// Parses a whole file. `path` is used in error messages.
     package init(_ text: [UInt8], path: String) throws(PolicyFileError) {
         let remedy = "create a key with: apus apikey \(path) NAME"
         var entries: [Entry] = []
@@ -53,7 +53,8 @@ package struct APIKeyTable: Equatable, Sendable {
         }
     }
 
-    /// Whose key it is; nil for a stranger's. The time it takes does not tell how near a guess is.
+    /// Returns the name of `key`, or nil if the key is unknown. The comparison takes constant time,
+    /// so timing does not reveal how close a guess was.
     package func name(of key: String) -> String? {
         let digest = Digest.sha256(Array(key.utf8))
         var found: String?
@@ -63,7 +64,7 @@ package struct APIKeyTable: Equatable, Sendable {
         return found
     }
 
-    /// The line of a key. Nil for a name that cannot stand in the file.
+    /// Returns the file line for a key, or nil if `name` is not a valid key name.
     package static func line(name: String, key: String) -> String? {
         guard isName(name[...]) else { return nil }
         let digits = Digest.sha256(Array(key.utf8)).map { byte in

@@ -1,6 +1,6 @@
 import Base
 
-/// What is known of a client that asks to be let in.
+/// The credentials and connection details of a client that is being authenticated.
 public struct AuthenticationRequest: Sendable {
     /// 3 for MQTT 3.1, 4 for 3.1.1, 5 for 5.0.
     public var protocolVersion: UInt8 = 5
@@ -9,45 +9,46 @@ public struct AuthenticationRequest: Sendable {
     public var password: [UInt8]?
     /// The client's address; nil for a Unix socket.
     package var address: IPAddress?
-    /// The same as text, made when somebody reads it; empty for a Unix socket.
+    /// The client's address as text, formatted on demand. Empty for a Unix socket.
     public var peerAddress: String {
         get { address.map { $0.description } ?? "" }
         set { address = IPAddress(peerAddress: newValue) }
     }
-    /// The name of the listener that accepted it.
+    /// The name of the listener that accepted the connection.
     public var listener = ""
-    /// The tenant that the listener's configuration names.
+    /// The tenant configured for the listener, if any.
     public var listenerTenant: TenantName?
-    /// The certificate that the client proved to own, if TLS asked for one.
+    /// The verified client certificate, if TLS requested one.
     public var certificate: PeerCertificate?
     public var userProperties: [(name: String, value: String)] = []
-    /// Authentication method and data of MQTT 5, if the client named one.
+    /// The MQTT 5 Authentication Method, if the client sent one. `data` is the Authentication Data.
     public var method: String?
     public var data: [UInt8] = []
-    /// Why the client does not count as local although its socket is: a proxy or a web page.
+    /// The reason why the client is not treated as local although its socket is: it connects
+    /// through a proxy or from a web page.
     package var notLocalReason: String?
 
     public init() {}
 
-    /// Connected directly from this machine, over loopback or a Unix socket.
+    /// True if the client is connected directly from this host, over loopback or a Unix socket.
     package var isLocal: Bool { notLocalReason == nil && (address?.isLoopback ?? true) }
 }
 
 extension IPAddress {
-    /// Nil for a Unix socket, which has an empty text. What cannot be read is nobody's address, and
-    /// above all none of this machine.
+    /// Returns nil for empty text, which stands for a Unix socket. Text that cannot be parsed
+    /// becomes the unspecified address, so that it is never mistaken for a local address.
     init?(peerAddress text: String) {
         if text.isEmpty { return nil }
         self = IPAddress(text) ?? IPAddress(high: 0, low: 0)
     }
 }
 
-/// What a client certificate says, checked by TLS before.
+/// The fields of a client certificate that TLS has already verified.
 public struct PeerCertificate: Equatable, Sendable {
     public var commonName = ""
     public var organization = ""
     public var organizationalUnit = ""
-    /// DNS names, addresses of mail and URIs of the subject alternative name, in order.
+    /// The DNS names, email addresses and URIs of the subject alternative name, in order.
     public var alternativeNames: [String] = []
     /// SHA-256 of the certificate.
     public var fingerprint: [UInt8] = []
@@ -55,14 +56,14 @@ public struct PeerCertificate: Equatable, Sendable {
     public init() {}
 }
 
-/// Who a client is once it is let in.
+/// The identity of an authenticated client.
 public struct Principal: Hashable, Sendable {
     public var tenant: TenantName
-    /// Empty for a client without a name.
+    /// The user name. Empty for an anonymous client.
     public var user: String
-    /// Passes every rule of the authoriser.
+    /// If true, the client bypasses all authorization rules.
     public var isSuperuser: Bool
-    /// What the authenticator wants to hand on, for example to the authoriser.
+    /// Extra values that the authenticator passes on, for example to the authorizer.
     public var attributes: [String: String]
     /// Nil if no built-in authenticator identified the client. Not compared by `==`.
     package var login: Login?
@@ -88,9 +89,9 @@ public struct Principal: Hashable, Sendable {
     }
 }
 
-/// Why a client is not let in. The text is for the log, never for the client.
+/// The reason why authentication failed. `text` is logged and is never sent to the client.
 public struct AuthenticationRefusal: Equatable, Sendable {
-    /// An MQTT 5 reason code; 3.x clients get the nearest return code.
+    /// An MQTT 5 reason code. MQTT 3.x clients receive the closest return code.
     public var reasonCode: UInt8
     public var text: String
 
@@ -114,28 +115,32 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     public static func badMethod(_ text: String) -> Self { Self(reasonCode: 0x8C, text: text) }
 }
 
-/// What an authenticator answers.
+/// The result of an authentication step.
 public enum AuthenticationResult: Sendable {
-    /// `data` goes into CONNACK (or the last AUTH) of enhanced authentication.
+    /// The client is authenticated. In enhanced authentication, `data` is sent in CONNACK (or in
+    /// the final AUTH).
     case accepted(Principal, data: [UInt8] = [])
     case refused(AuthenticationRefusal)
-    /// Enhanced authentication goes on: `data` goes to the client, its answer to the exchange.
+    /// Enhanced authentication continues: `data` is sent to the client, and the client's response
+    /// is passed to the exchange.
     case challenge(data: [UInt8], any AuthenticationExchange)
-    /// The request has nothing that this authenticator judges by: the next one is asked.
+    /// The request carries no credentials that this authenticator handles. The next authenticator
+    /// is tried.
     case notMine
 }
 
 /// Called once with the result, from any thread.
 public typealias AuthenticationCompletion = @Sendable (AuthenticationResult) -> Void
 
-/// Decides who may connect, and as whom.
+/// Decides whether a client may connect, and with which identity.
 ///
-/// Called on a loop, so it answers at once or not at all: what takes time happens elsewhere.
+/// Methods are called on an event loop and must not block. Slow work must run elsewhere and report
+/// through the completion.
 public protocol Authenticator: Sendable {
-    /// Enhanced authentication methods that it speaks.
+    /// The enhanced authentication methods that this authenticator supports.
     var methods: [String] { get }
 
-    /// Answers at once, or returns nil and calls `completion` exactly once later.
+    /// Returns the result immediately, or returns nil and later calls `completion` exactly once.
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult?
@@ -145,9 +150,11 @@ extension Authenticator {
     public var methods: [String] { [] }
 }
 
-/// The next step of an enhanced authentication; held by the connection, ended with it.
+/// An enhanced authentication in progress. The connection holds the exchange and releases it on
+/// close.
 public protocol AuthenticationExchange: Sendable {
-    /// As `Authenticator.authenticate`, with the data of the client's AUTH packet.
+    /// Handles the data of the client's AUTH packet. Follows the same contract as
+    /// `Authenticator.authenticate`.
     func receive(
         _ data: [UInt8], _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult?

@@ -1,7 +1,7 @@
 /// How a built-in authenticator identified a client. The connection keeps it, so that a reload can
 /// tell whether the same credentials would still be accepted.
 package struct Login: Equatable, Sendable {
-    /// What the client proved.
+    /// The kind of credential that the client presented.
     package enum Method: Equatable, Sendable {
         case anonymous
         case certificate
@@ -25,7 +25,7 @@ extension ClientIdentity {
         return loginName == user || loginName == qualified ? [qualified] : [qualified, loginName]
     }
 
-    /// True if tenant, user, client id and address are all there is to know about the client.
+    /// True if tenant, user, client ID and address describe the client completely.
     package var isPlain: Bool {
         !isSuperuser && attributes.isEmpty && loginName == user
             && (login?.method ?? .anonymous) == .anonymous

@@ -1,14 +1,14 @@
 import Base
 
-/// One hashed password, in one of the forms that a password file may hold.
+/// One hashed password, in one of the formats that a password file supports.
 ///
 /// ```
-///  $scrypt$ln=14,r=8,p=1$salt$hash           our own; base64 without padding
-///  $pbkdf2-sha512$i=210000$salt$hash         the same, where memory is short
-///  $scram-sha-256$4096$salt$stored$server    also serves enhanced authentication (RFC 7677)
-///  $7$101$salt$hash                          mosquitto (PBKDF2-HMAC-SHA512; base64 with padding)
-///  $6$salt$hash                              mosquitto 1.x (one round of SHA-512)
-///  $argon2id$v=19$m=47104,t=1,p=1$salt$hash  mosquitto 2.1 and the argon2 program (RFC 9106)
+///   $scrypt$ln=14,r=8,p=1$salt$hash           the default; base64 without padding
+///   $pbkdf2-sha512$i=210000$salt$hash         same encoding, for hosts with little memory
+///   $scram-sha-256$4096$salt$stored$server    also for enhanced authentication (RFC 7677)
+///   $7$101$salt$hash                          mosquitto (PBKDF2-HMAC-SHA512; padded base64)
+///   $6$salt$hash                              mosquitto 1.x (one round of SHA-512)
+///   $argon2id$v=19$m=47104,t=1,p=1$salt$hash  mosquitto 2.1, the argon2 program (RFC 9106)
 /// ```
 package enum PasswordEntry: Equatable, Sendable {
     case scrypt(logCost: Int, blockSize: Int, parallelism: Int, salt: [UInt8], hash: [UInt8])
@@ -18,27 +18,29 @@ package enum PasswordEntry: Equatable, Sendable {
     case sha512(salt: [UInt8], hash: [UInt8])
     case argon2id(memoryKiB: UInt32, passes: UInt32, lanes: UInt32, salt: [UInt8], hash: [UInt8])
 
-    /// Which form a new entry gets.
+    /// The hash algorithm for a new entry.
     package enum Algorithm: String, CaseIterable, Sendable {
         case scrypt
         case pbkdf2
         case scram
     }
 
-    /// 16 MiB and some 30 ms for a guess (RFC 7914 and the usual advice for interactive use).
+    /// The scrypt cost: each guess takes 16 MiB and about 30 ms (RFC 7914, and the usual advice for
+    /// interactive logins).
     static let logCost = 14
     static let saltCount = 16
     static let pbkdf2Iterations = 210_000
-    /// The least that RFC 7677 allows, and what most clients expect.
+    /// The minimum that RFC 7677 allows, and the value that most clients expect.
     static let scramIterations = 4_096
-    /// A wrong digit in a file must not take a machine's memory: 2^18 with r=8 is 256 MiB.
+    /// Limits the scrypt cost, so that a typo in a file cannot exhaust memory. 2^18 with r=8 takes
+    /// 256 MiB.
     static let logCostMax = 18
-    /// The same limit for Argon2: 1 GiB.
+    /// The corresponding memory limit for Argon2: 1 GiB.
     static let argon2MemoryKiBMax: UInt32 = 1 << 20
     /// PBKDF2 with fewer iterations is reported as weak. `mosquitto_passwd` 2.0 uses 101.
     static let pbkdf2IterationsSafe = 10_000
 
-    /// Hashes a new password. Slow by intention. `salt` are 16 unpredictable bytes.
+    /// Hashes a new password. Deliberately slow. `salt` must be 16 unpredictable bytes.
     package static func make(
         _ algorithm: Algorithm, password: [UInt8], salt: [UInt8]
     ) -> PasswordEntry? {
@@ -63,7 +65,8 @@ package enum PasswordEntry: Equatable, Sendable {
         }
     }
 
-    /// Whether the password is right. Slow by intention: not on a loop.
+    /// Returns whether the password is correct. Deliberately slow, so never call it on an event
+    /// loop.
     package func verify(_ password: [UInt8]) -> Bool {
         switch self {
         case .scrypt(let logCost, let blockSize, let parallelism, let salt, let hash):
@@ -111,7 +114,7 @@ package enum PasswordEntry: Equatable, Sendable {
 }
 
 extension PasswordEntry {
-    /// The text of the entry, as `init(text:)` reads it.
+    /// The entry in the text format that `init(text:)` parses.
     package var text: String {
         switch self {
         case .scrypt(let logCost, let blockSize, let parallelism, let salt, let hash):
@@ -131,7 +134,7 @@ extension PasswordEntry {
         }
     }
 
-    /// Nil if it is none of the forms, or has a parameter out of range.
+    /// Parses an entry. Returns nil if the format is unknown or a parameter is out of range.
     package init?(text: String) {
         let parts = text.split(separator: "$", omittingEmptySubsequences: false).map(String.init)
         guard parts.count >= 4, parts[0].isEmpty else { return nil }
@@ -216,7 +219,7 @@ extension PasswordEntry {
         String(decoding: Base64.encode(bytes).filter { $0 != UInt8(ascii: "=") }, as: UTF8.self)
     }
 
-    /// With or without padding.
+    /// Decodes base64, with or without padding.
     private static func bytes(_ text: String) -> [UInt8]? {
         var text = Array(text.utf8)
         while text.count % 4 != 0 { text.append(UInt8(ascii: "=")) }

@@ -1,11 +1,11 @@
 import Base
 
-/// The users of a password file. A reload makes a new table or keeps the old one.
+/// The users of a password file. A reload either builds a new table or keeps the old one.
 ///
-/// Each line is `user:entry`. A user of a tenant is written as it logs in (`tenant/user`). A file
-/// without users is valid and admits nobody. A second entry for the same user is an error.
+/// Each line is `user:entry`. A tenant's user is listed under its login name (`tenant/user`). A
+/// file without users is valid and accepts no client. A second entry for the same user is an error.
 package struct PasswordTable: Equatable, Sendable {
-    /// Users in one file.
+    /// The maximum number of users in one file.
     package static let usersMax = 1_000_000
 
     package private(set) var entries: [String: PasswordEntry] = [:]
@@ -15,7 +15,7 @@ package struct PasswordTable: Equatable, Sendable {
 
     package init() {}
 
-    /// Reads a whole file. `path` is for error messages.
+    /// Parses a whole file. `path` is used in error messages.
     package init(_ text: [UInt8], path: String) throws(PolicyFileError) {
         var weak: [(line: TextLine, user: String)] = []
         for line in try TextFile.entries(text, path: path) {
@@ -67,7 +67,7 @@ package struct PasswordTable: Equatable, Sendable {
         ordered.isEmpty ? nil : ordered[Int(number % UInt64(ordered.count))]
     }
 
-    /// The users of both tables, with their entries from `other`.
+    /// Returns a table of the users that are in both tables, with their entries from `other`.
     func restricted(toUsersOf other: PasswordTable) -> PasswordTable {
         var table = self
         table.entries = other.entries.filter { entries[$0.key] != nil }
@@ -81,7 +81,8 @@ package struct PasswordTable: Equatable, Sendable {
         try EntryLines.edit(bytes, path: path, name: user, line: entry.map { "\(user):\($0.text)" })
     }
 
-    /// Why a name cannot be stored in a password file, or nil if it can.
+    /// Returns the reason why a name cannot be stored in a password file, or nil if the name is
+    /// valid.
     package static func problem(withUser user: String) -> String? {
         if user.isEmpty { return "a user name cannot be empty" }
         if user.hasPrefix("#") { return "a user name cannot begin with '#'" }

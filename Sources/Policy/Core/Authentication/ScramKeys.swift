@@ -1,13 +1,13 @@
 import Base
 
-/// The two keys that a server keeps of a password for SCRAM-SHA-256 (RFC 5802, section 3).
+/// The two keys that a SCRAM-SHA-256 server stores for a password (RFC 5802, section 3).
 package struct ScramKeys: Equatable, Sendable {
-    /// H(ClientKey): proves that the client knows the password.
+    /// StoredKey, which is H(ClientKey). Used to verify that the client knows the password.
     package var stored: [UInt8]
-    /// Proves to the client that the server knows it.
+    /// ServerKey. Used to prove to the client that the server knows the password.
     package var server: [UInt8]
 
-    /// Slow by intention. Nil if the parameters are out of range.
+    /// Derives the keys. Deliberately slow. Returns nil if the parameters are out of range.
     package init?(password: [UInt8], salt: [UInt8], iterations: Int) {
         guard
             let salted = KeyedDigest.pbkdf2SHA256(

@@ -1,39 +1,40 @@
 import Base
 
-/// The server's side of SCRAM-SHA-256 (RFC 5802, RFC 7677), without channel binding.
+/// The server side of SCRAM-SHA-256 (RFC 5802, RFC 7677), without channel binding.
 ///
 /// ```
-///  client                                     server
-///    n,,n=user,r=cnonce              ->
-///                                    <-       r=cnonce+snonce,s=salt,i=iterations
-///    c=biws,r=cnonce+snonce,p=proof  ->
-///                                    <-       v=signature
+///   client                                     server
+///     n,,n=user,r=cnonce              ->
+///                                     <-       r=cnonce+snonce,s=salt,i=iterations
+///     c=biws,r=cnonce+snonce,p=proof  ->
+///                                     <-       v=signature
 /// ```
-/// Pure; costs two keyed hashes, so it runs on a loop. An unknown user gets a salt that is made
-/// from its name and fails at the end like a wrong password.
+/// The state machine does no I/O and costs only two HMACs, so it runs on an event loop. An unknown
+/// user gets a salt derived from the user name and fails in the last step, exactly like a wrong
+/// password.
 package struct ScramMachine: Sendable {
     package static let method = "SCRAM-SHA-256"
-    /// Longest message of a client.
+    /// The maximum size of a client message.
     static let messageBytesMax = 4_096
 
-    /// The user, once the first message was read.
+    /// The user name. Set after the first message is parsed.
     package private(set) var user = ""
     private let serverNonce: [UInt8]
     private let decoyKey: [UInt8]
     private var storedKey: [UInt8] = []
     private var serverKey: [UInt8] = []
-    /// The client's first message without its header, a comma, and our reply.
+    /// The client's first message without its header, then a comma, then the server's reply.
     private var transcript: [UInt8] = []
     private var header: [UInt8] = []
     private var nonce: [UInt8] = []
 
-    /// `serverNonce` is unpredictable printable text, `decoyKey` a secret of this process.
+    /// `serverNonce` must be unpredictable printable text. `decoyKey` is a secret of this process.
     package init(serverNonce: [UInt8], decoyKey: [UInt8]) {
         self.serverNonce = serverNonce
         self.decoyKey = decoyKey
     }
 
-    /// The reply to the client's first message.
+    /// Handles the client's first message and returns the reply.
     package mutating func receiveFirst(
         _ data: [UInt8], _ entry: (String) -> PasswordEntry?
     ) -> Result<[UInt8], AuthenticationRefusal> {
@@ -60,7 +61,7 @@ package struct ScramMachine: Sendable {
         return .success(reply)
     }
 
-    /// The reply to the client's second message, if its proof is right.
+    /// Verifies the proof in the client's final message and returns the reply.
     package func receiveFinal(_ data: [UInt8]) -> Result<[UInt8], AuthenticationRefusal> {
         guard data.count <= Self.messageBytesMax, let fields = Self.fields(data[...]),
             fields.count >= 3, fields[0].name == "c", fields[1].name == "r",
@@ -87,13 +88,13 @@ package struct ScramMachine: Sendable {
             self.serverKey = serverKey
             return (salt, iterations)
         }
-        // Keys that nobody knows: the proof cannot be right, whatever its form.
+        // Use a decoy key that no client knows, so that every proof fails.
         let decoy = KeyedDigest.hmacSHA256(key: decoyKey, Array(user.utf8))
         storedKey = decoy
         return (Array(decoy.prefix(PasswordEntry.saltCount)), PasswordEntry.scramIterations)
     }
 
-    /// `a=x,b=y` as pairs; nil if one of them has no name.
+    /// Parses `a=x,b=y` into pairs. Returns nil if a pair has no name.
     private static func fields(_ text: ArraySlice<UInt8>) -> [(name: String, value: [UInt8])]? {
         var fields: [(name: String, value: [UInt8])] = []
         for part in text.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false) {
@@ -106,7 +107,7 @@ package struct ScramMachine: Sendable {
         return fields
     }
 
-    /// A user's name with `=2C` and `=3D` for comma and equals sign.
+    /// Decodes a user name, in which `=2C` stands for a comma and `=3D` for an equals sign.
     private static func userName(_ text: [UInt8]) -> String? {
         guard let text = String(validating: text, as: UTF8.self), !text.isEmpty else { return nil }
         var name = ""

@@ -1,9 +1,10 @@
-/// Which tenant and user a client belongs to, when its authenticator does not say.
+/// Derives a client's tenant and user when its authenticator does not supply them.
 ///
-/// In this order: the certificate's field, `tenant/` before the user name, the listener's tenant,
-/// `default`. A prefix that is no valid tenant name is part of the user name.
+/// The tenant is taken from the first of these that applies: the configured certificate field, a
+/// `tenant/` prefix of the user name, the listener's tenant, `default`. A prefix that is not a
+/// valid tenant name remains part of the user name.
 package struct TenantRule: Equatable, Sendable {
-    /// Where a certificate names the tenant.
+    /// The certificate field that holds the tenant name.
     package enum CertificateField: String, CaseIterable, Sendable {
         case none
         case organization
@@ -15,7 +16,7 @@ package struct TenantRule: Equatable, Sendable {
 
     package init() {}
 
-    /// The tenant and the user of a request whose user is known by `username`.
+    /// Returns the tenant and user of a client that authenticated as `username`.
     package func principal(
         _ username: String, _ request: AuthenticationRequest, isSuperuser: Bool = false,
         method: Login.Method = .anonymous
@@ -45,7 +46,7 @@ package struct TenantRule: Equatable, Sendable {
     }
 }
 
-/// Which field of a certificate names the user.
+/// The certificate field that holds the user name.
 package enum CertificateUserField: String, CaseIterable, Sendable {
     case commonName
     case alternativeName

@@ -1,6 +1,6 @@
 import Base
 
-/// Reads a rule file in Apus's own format.
+/// Parses a rule file in Apus's own format.
 ///
 /// ```
 ///  # The first rule that matches decides.
@@ -28,7 +28,8 @@ package struct AccessFileDecoder {
 
     private init() {}
 
-    /// Reads a whole file. `path` is for error messages. A file without entries denies everything.
+    /// Parses a whole file. `path` is used in error messages. A file without entries denies
+    /// everything.
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> AccessTable {

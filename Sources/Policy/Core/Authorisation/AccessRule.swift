@@ -1,8 +1,8 @@
 import Base
 
-/// One line of an access file: for whom, what, on which topics, allowed or denied.
+/// One line of a rule file: it allows or denies actions on topics for a set of clients.
 package struct AccessRule: Equatable, Sendable {
-    /// What a rule speaks of.
+    /// The actions that a rule applies to.
     package struct Actions: OptionSet, Sendable {
         package let rawValue: UInt8
         package init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -11,7 +11,7 @@ package struct AccessRule: Equatable, Sendable {
         package static let subscribe = Actions(rawValue: 4)
     }
 
-    /// A name in a rule: exact, or all that begin like it (`dev-*`).
+    /// A name in a rule: either an exact name or a prefix (`dev-*`).
     package enum NamePattern: Equatable, Sendable {
         case exact(String)
         case prefix(String)
@@ -27,7 +27,7 @@ package struct AccessRule: Equatable, Sendable {
             }
         }
 
-        /// Whether the pattern may name a tenant too: `acme/bob`, `acme/*`.
+        /// Whether the pattern may include a tenant, as in `acme/bob` or `acme/*`.
         var hasSlash: Bool {
             switch self {
             case .exact(let text), .prefix(let text): text.utf8.contains(UInt8(ascii: "/"))
@@ -39,20 +39,20 @@ package struct AccessRule: Equatable, Sendable {
 
     package var isAllowing: Bool
     package var actions: Actions
-    /// Any of them; empty only for rules about connecting alone.
+    /// The rule matches if any of these filters does. Empty only in `connect` rules.
     package var filters: [FilterPattern] = []
-    // For whom; an empty list is everyone.
+    // The clients that the rule applies to. An empty list matches every client.
     package var users: [NamePattern] = []
     package var clients: [NamePattern] = []
     package var tenants: [NamePattern] = []
     package var networks: [IPNetwork] = []
-    /// Bit n: QoS n.
+    /// Bit n is set if the rule applies to QoS n.
     package var qosMask = AccessRule.everyQoS
-    /// Nil for both.
+    /// The retain flag that the rule applies to, or nil if it applies to both values.
     package var retain: Bool?
-    /// The rule is a `pattern` line of a mosquitto file.
+    /// True if the rule is a `pattern` line of a mosquitto file.
     var isMosquittoPattern = false
-    /// Line in the file, for the answer to "why".
+    /// The rule's line number in the file, used to explain a decision.
     package var line: Int
 
     package init(isAllowing: Bool, actions: Actions, line: Int) {
@@ -95,18 +95,18 @@ package struct AccessRule: Equatable, Sendable {
         return !isAllowing || leadingName.utf8.first != UInt8(ascii: "$")
     }
 
-    /// The one user that the rule is for, if it is for one alone: the key of an index.
+    /// The user name, if the rule applies to exactly one user. `AccessTable` indexes rules by it.
     var onlyUser: String? { Self.onlyName(users) }
 
-    /// The same of clients.
+    /// The client ID, if the rule applies to exactly one client.
     var onlyClient: String? { Self.onlyName(clients) }
 
     private static func onlyName(_ patterns: [NamePattern]) -> String? {
         if patterns.count == 1, case .exact(let name) = patterns[0] { name } else { nil }
     }
 
-    /// The rule about subscribing as it judges deliveries: who may subscribe with a QoS gets
-    /// messages of every lower one by it, too.
+    /// This subscribe rule, adapted for checking deliveries. A client that may subscribe with a
+    /// given QoS may also receive messages with any lower QoS.
     var forDeliveries: AccessRule {
         guard isAllowing else { return self }
         var rule = self

@@ -1,8 +1,8 @@
 import Base
 
-/// All rules of a rule file. A reload makes a new table or keeps the old one.
+/// All rules of a rule file. A reload either builds a new table or keeps the old one.
 package struct AccessTable: Equatable, Sendable {
-    /// Rules in one file.
+    /// The maximum number of rules in one file.
     package static let rulesMax = 100_000
 
     package private(set) var rules: [AccessRule]
@@ -59,7 +59,7 @@ package struct AccessTable: Equatable, Sendable {
     }
 }
 
-/// The syntax and meaning of a rule file.
+/// The syntax and semantics of a rule file.
 package enum AccessFormat: String, CaseIterable, Sendable {
     case apus
     case mosquitto

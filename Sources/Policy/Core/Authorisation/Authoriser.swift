@@ -1,20 +1,20 @@
 import Base
 
-/// Who asks: a client as the rules see it.
+/// The identity of a client, as authorization sees it.
 public struct ClientIdentity: Equatable, Sendable {
     public var tenant: TenantName
-    /// Empty for a client without a name.
+    /// The user name. Empty for an anonymous client.
     public var user: String
     public var clientID: String
-    /// Nil for a Unix socket.
+    /// The client's address, or nil for a Unix socket.
     package var address: IPAddress?
-    /// The same as text, made when somebody reads it; empty for a Unix socket.
+    /// The client's address as text, formatted on demand. Empty for a Unix socket.
     public var peerAddress: String {
         get { address.map { $0.description } ?? "" }
         set { address = IPAddress(peerAddress: newValue) }
     }
     public var isSuperuser: Bool
-    /// What the authenticator handed on.
+    /// The attributes that the authenticator passed on.
     public var attributes: [String: String]
     /// Nil if no built-in authenticator identified the client. Not compared by `==`.
     package var login: Login?
@@ -40,52 +40,55 @@ public struct ClientIdentity: Equatable, Sendable {
     }
 }
 
-/// What a client wants to do.
+/// An action that needs authorization.
 public enum AccessAction: Equatable, Sendable {
     case connect
     case publish(topic: String, qos: UInt8, retain: Bool)
-    /// The filter is without `$share` and group.
+    /// The filter excludes the `$share` prefix and the group name.
     case subscribe(filter: String, qos: UInt8)
     case unsubscribe(filter: String)
-    /// Get a message on a topic of one of its subscriptions.
+    /// Receive a message that matches one of the client's subscriptions.
     case receive(topic: String, qos: UInt8)
 }
 
-/// Whether it may.
+/// The result of authorizing an action.
 public enum AccessVerdict: Equatable, Sendable {
-    /// With `needsDeliveryCheck` some topics of the filter are denied: each delivery is checked.
+    /// The action is allowed. If `needsDeliveryCheck` is true, some topics of the filter are
+    /// denied, so each delivery must be checked.
     case allowed(needsDeliveryCheck: Bool)
     case denied(reason: String)
-    /// The rules could not be asked. Counts as denied, unless the tenant says otherwise.
+    /// The rules could not be evaluated. Treated as denied, unless the tenant's settings say
+    /// otherwise.
     case failed(reason: String)
 }
 
 /// Called once with the verdict, from any thread.
 public typealias AccessCompletion = @Sendable (AccessVerdict) -> Void
 
-/// What a client may do, decided once per connection where that is possible.
+/// A client's permissions, computed once per connection where possible.
 public enum Permissions: Sendable {
-    /// Everything: no check per packet.
+    /// Everything is allowed, so packets are not checked.
     case everything
-    /// Rules that the loop evaluates by itself, shared by all clients under the same rules.
+    /// Rules that the event loop evaluates itself. Clients with the same rules share one instance.
     case compiled(CompiledPermissions)
-    /// Every single action is asked: to connect, to publish, to subscribe and unsubscribe. A
-    /// delivery is asked only where SUBSCRIBE was allowed with `needsDeliveryCheck`; it is not
-    /// waited for, so an answer that does not come at once is a refusal.
+    /// The authorizer is called for every connect, publish, subscribe and unsubscribe. It is called
+    /// for a delivery only if the SUBSCRIBE was allowed with `needsDeliveryCheck`. A delivery does
+    /// not wait: if the verdict is not returned immediately, the delivery is denied.
     case ask
 }
 
 /// Decides what clients may do.
 public protocol Authoriser: Sendable {
-    /// Rises when rules change; loops then fetch permissions anew and judge live subscriptions,
-    /// queued messages and wills again.
+    /// Increases whenever the rules change. The event loops then fetch permissions again and
+    /// re-authorize active subscriptions, queued messages and wills.
     var epoch: UInt64 { get }
 
-    /// What a client may do; called on a loop at CONNECT and after a change.
+    /// Returns a client's permissions. Called on an event loop at CONNECT and after the rules
+    /// change.
     func permissions(for client: ClientIdentity) -> Permissions
 
-    /// Judges one action where permissions are `ask`: answers at once, or returns nil and calls
-    /// `completion` exactly once later.
+    /// Authorizes one action of a client whose permissions are `ask`. Returns the verdict
+    /// immediately, or returns nil and later calls `completion` exactly once.
     func judge(
         _ action: AccessAction, of client: ClientIdentity,
         _ completion: @escaping AccessCompletion

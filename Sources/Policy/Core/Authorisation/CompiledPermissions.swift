@@ -1,24 +1,25 @@
 import Base
 import MQTT
 
-/// The rules that concern a client, in their order, ready to be asked for every packet.
+/// The rules that apply to a client, in file order, compiled for evaluation on every packet.
 ///
-/// Immutable and shared by all clients whom the same rules concern. The first rule that matches
-/// decides; if none does, the file's default. A publish is matched against filters by bytes,
-/// without allocation; loops keep the verdict of a topic beside its match.
+/// Immutable, and shared by all clients to which the same rules apply. The first matching rule
+/// decides. If no rule matches, the file's default applies. A publish is matched against the
+/// filters bytewise, without allocation. Event loops cache a topic's verdict together with its
+/// match result.
 public final class CompiledPermissions: Sendable {
     private let publishRows: AccessRows
     private let receiveRows: AccessRows
     let subscribeRules: [AccessRule]
     let isDefaultAllow: Bool
-    /// May the client connect? Yes, unless the first rule about connecting says no.
+    /// Whether the client may connect. True unless the first `connect` rule denies it.
     package let allowsConnect: Bool
-    /// True if no publish can be refused: the loop need not ask.
+    /// True if no publish can be denied, so the event loop can skip the check.
     package let allowsEveryPublish: Bool
-    /// True if no delivery can be refused.
+    /// True if no delivery can be denied.
     package let allowsEveryReceive: Bool
     package let format: AccessFormat
-    /// What is logged when a connected client loses the permission to connect.
+    /// The cause that is logged when a connected client loses the permission to connect.
     package let disconnectCause: EventCause
 
     package static let deniedByRule = EventCause(
@@ -40,7 +41,7 @@ public final class CompiledPermissions: Sendable {
         allowsEveryReceive = isDefaultAllow && subscribeRules.allSatisfy(\.isAllowing)
     }
 
-    /// May the client publish to this topic?
+    /// Returns whether the client may publish to this topic.
     package func allowsPublish(
         _ topic: RawSpan, qos: UInt8, retain: Bool, _ client: borrowing AccessIdentity
     ) -> Bool {
@@ -49,15 +50,15 @@ public final class CompiledPermissions: Sendable {
         return publishRows.verdict(topic, kind: kind, client) ?? isDefaultAllow
     }
 
-    /// May the client get a message on this topic? Asked where a subscription was granted with
-    /// `needsDeliveryCheck`.
+    /// Returns whether the client may receive a message on this topic. Called for subscriptions
+    /// that were granted with `needsDeliveryCheck`.
     package func allowsReceive(
         _ topic: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> Bool {
         receiveRows.verdict(topic, kind: 1 << qos, client) ?? isDefaultAllow
     }
 
-    /// May the client subscribe to this filter, given without `$share` and group?
+    /// Authorizes a subscription. `filter` excludes the `$share` prefix and the group name.
     ///
     /// mosquitto's format grants every subscription and checks each delivery. The exception is a
     /// shared subscription that can deliver nothing: its member would only take messages away from
@@ -86,8 +87,9 @@ public final class CompiledPermissions: Sendable {
         return false
     }
 
-    /// Allows the filter only if one allowing rule covers all of it. An earlier denying rule that
-    /// covers all of it refuses; one that covers a part makes every delivery be checked.
+    /// Allows the filter only if a single allow rule covers all of it. An earlier deny rule that
+    /// covers the whole filter denies the subscription. An earlier deny rule that covers part of
+    /// the filter requires a check of every delivery.
     private func authorizeWholeFilter(
         _ filter: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
@@ -110,7 +112,7 @@ public final class CompiledPermissions: Sendable {
             : .denied(reason: "no rule allows it")
     }
 
-    /// The verdict of an action given as text, for queries and for `why`.
+    /// Authorizes an action whose topic or filter is given as text. Used by queries and by `why`.
     package func judge(_ action: AccessAction, of client: ClientIdentity) -> AccessVerdict {
         client.withAccessIdentity(format: format) { identity in
             func verdict(_ isAllowed: Bool) -> AccessVerdict {
@@ -124,7 +126,7 @@ public final class CompiledPermissions: Sendable {
                 return Array(topic.utf8).withRawSpan {
                     verdict(allowsPublish($0, qos: qos, retain: retain, identity))
                 }
-            // Rules say nothing about it: what one has, one may give up.
+            // Rules do not cover unsubscribing: a client may always remove its own subscription.
             case .unsubscribe: return verdict(true)
             case .receive(let topic, let qos):
                 return Array(topic.utf8).withRawSpan {
@@ -139,8 +141,8 @@ public final class CompiledPermissions: Sendable {
     }
 }
 
-/// The filters of rules as plain rows over one block of bytes: walked without touching a count of
-/// references.
+/// The filters of a list of rules, stored as plain rows over one block of bytes, so that matching
+/// causes no reference counting.
 ///
 /// ```
 ///  rows:   | offset, count, kinds, isAllowing | offset, count, ... |
@@ -150,7 +152,7 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
     private struct Row {
         var offset: Int32
         var count: Int32
-        /// Bit qos, and bit 3 + qos for retained publishes.
+        /// Bit `qos` applies to ordinary publishes, and bit `3 + qos` to retained publishes.
         var kinds: UInt8
         var isAllowing: Bool
         /// A leading wildcard matches topics that begin with `$` too.
@@ -160,7 +162,7 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
     private let rows: UnsafeMutableBufferPointer<Row>
     private let bytes: UnsafeMutableRawBufferPointer
 
-    /// With `deniesDollarTopics`, a denial of `#` has no gap for topics such as `$app/x`.
+    /// If `deniesDollarTopics` is true, a deny rule for `#` also covers topics such as `$app/x`.
     init(_ rules: [AccessRule], deniesDollarTopics: Bool = false) {
         let filters = rules.flatMap(\.filters)
         rows = .allocate(capacity: filters.count)
@@ -192,7 +194,7 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
         bytes.deallocate()
     }
 
-    /// What the first matching row says.
+    /// Returns whether the first matching row allows the topic, or nil if no row matches.
     func verdict(
         _ topic: RawSpan, kind: UInt8, _ client: borrowing AccessIdentity
     ) -> Bool? {

@@ -1,9 +1,9 @@
 import Base
 import MQTT
 
-/// Whether some topic name (the empty one counted) is matched by both of two filters.
+/// Tests whether two filters both match at least one topic name, including the empty name.
 package enum FilterOverlap {
-    /// Both are valid filters without a `$share` prefix.
+    /// Both arguments must be valid filters without a `$share` prefix.
     package static func overlaps(_ left: RawSpan, _ right: RawSpan) -> Bool {
         var leftLevels = TopicLevels(ByteRange(whole: left))
         var rightLevels = TopicLevels(ByteRange(whole: right))
@@ -11,7 +11,7 @@ package enum FilterOverlap {
         while true {
             let one = leftLevels.next(left)
             let other = rightLevels.next(right)
-            // `a/#` also matches `a`, so an end meets a last `#`.
+            // `a/#` also matches `a`, so the end of one filter overlaps a final `#` in the other.
             guard let one else { return other.map { isMulti(right, $0) } ?? true }
             guard let other else { return isMulti(left, one) }
             let isOneWild = isWild(left, one)

@@ -1,33 +1,35 @@
 import Base
 import MQTT
 
-/// A topic filter of a rule, which may name the client: `devices/%c/#`.
+/// The topic filter of a rule. It may contain placeholders for the client's identity, as in
+/// `devices/%c/#`.
 ///
 /// ```
-///  devices/%c/+/#      bytes:  d e v i c e s / <1> / + / #
-///  <1> client id    <2> user    <3> tenant    (control characters, which filters cannot contain)
+///   devices/%c/+/#      bytes:  d e v i c e s / <1> / + / #
+///   <1> client ID    <2> user    <3> tenant
 /// ```
-/// The identity is put in while matching, so clients under the same rules share the pattern. An
-/// identity with `+`, `#` or `/` in it, one that begins with `$`, or an empty one, is never put
-/// in: see `Gap`.
+/// Placeholders are stored as marks: control characters, which filters cannot contain. The identity
+/// is substituted during matching, so clients with the same rules share the pattern. A name that
+/// contains `+`, `#` or `/`, begins with `$`, or is empty is never substituted; see `Gap`.
 package struct FilterPattern: Equatable, Sendable {
-    /// The bytes with their marks.
+    /// The filter's bytes, with a mark for each placeholder.
     let bytes: [UInt8]
-    /// Whether there is a mark in it.
+    /// Whether the filter contains a placeholder.
     let hasMark: Bool
 
     static let clientMark: UInt8 = 1
     static let userMark: UInt8 = 2
     static let tenantMark: UInt8 = 3
 
-    /// What a pattern means for an identity that cannot be put in. An allowing rule then matches
-    /// nothing; a denying one matches everything below the level of the mark, to be safe.
+    /// How a pattern matches when a name cannot be substituted safely. An allow rule matches
+    /// nothing. A deny rule fails closed: it matches everything from the placeholder's level down.
     package enum Gap: Sendable {
         case nothing
         case everythingBelow
     }
 
-    /// Nil if it is no valid topic filter, whatever stands for the marks. `%%` is a per cent sign.
+    /// Returns nil unless `text` is a valid topic filter after placeholder substitution. `%%` is a
+    /// literal percent sign.
     package init?(_ text: String) {
         var bytes: [UInt8] = []
         var sample: [UInt8] = []
@@ -71,7 +73,7 @@ package struct FilterPattern: Equatable, Sendable {
         }
     }
 
-    /// Whether the topic lies in a pattern, given as its bytes, as it reads for this client.
+    /// Returns whether `topic` matches the pattern bytes after substituting this client's names.
     static func matches(
         _ pattern: RawSpan, _ topic: RawSpan, _ client: borrowing AccessIdentity, gap: Gap,
         coversDollarTopics: Bool
@@ -117,7 +119,8 @@ package struct FilterPattern: Equatable, Sendable {
         bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
     }
 
-    /// The filter as it reads for this client, or nil if it means nothing for it.
+    /// Returns the filter with this client's names substituted, or nil if the pattern matches
+    /// nothing for this client.
     package func filter(_ client: borrowing AccessIdentity, gap: Gap) -> [UInt8]? {
         if !hasMark { return bytes }
         var filter: [UInt8] = []
@@ -138,17 +141,17 @@ package struct FilterPattern: Equatable, Sendable {
     }
 }
 
-/// The names of a client as bytes, for rules that put them into filters.
+/// A client's ID, user name and tenant as bytes, for substitution into filter patterns.
 ///
-/// Points into memory of the caller: made for a call, never stored.
+/// Points into the caller's memory, so it is valid for one call and must never be stored.
 package struct AccessIdentity: ~Copyable {
     let client: UnsafeRawBufferPointer
     let user: UnsafeRawBufferPointer
     let tenant: UnsafeRawBufferPointer
-    /// Bit n: the name of mark n can be put into a filter.
+    /// Bit n is set if the name for mark n can safely be substituted into a filter.
     let safe: UInt8
 
-    /// `safe` is what `safeMask` said of the same names; a connection keeps it.
+    /// `safe` must be the result of `safeMask` for the same names. A connection caches that value.
     package init(
         client: UnsafeRawBufferPointer, user: UnsafeRawBufferPointer,
         tenant: UnsafeRawBufferPointer, safe: UInt8
@@ -159,8 +162,9 @@ package struct AccessIdentity: ~Copyable {
         self.safe = safe
     }
 
-    /// Which of the names can be put into a filter. In mosquitto's format all can, because
-    /// `AccessRule.applies` has already excluded the patterns that are unsafe for the client.
+    /// Returns a mask of the names that can safely be substituted into a filter. In mosquitto's
+    /// format all can, because `AccessRule.applies` has already excluded the patterns that are
+    /// unsafe for the client.
     package static func safeMask(
         client: UnsafeRawBufferPointer, user: UnsafeRawBufferPointer,
         tenant: UnsafeRawBufferPointer, format: AccessFormat
@@ -178,7 +182,7 @@ package struct AccessIdentity: ~Copyable {
             default: continue
             }
         }
-        // A name that begins with $ could open the server's own topics.
+        // A name that begins with $ could grant access to the server's own topics.
         return !name.isEmpty && name[0] != UInt8(ascii: "$")
     }
 
@@ -189,7 +193,8 @@ package struct AccessIdentity: ~Copyable {
             ? client : mark == FilterPattern.userMark ? user : tenant
     }
 
-    /// Whether the name stands in the topic at this place; moves behind it.
+    /// Returns whether the name for `mark` occurs in `topic` at `offset`. If so, advances `offset`
+    /// past the name.
     func isPrefix(_ mark: UInt8, of topic: RawSpan, at offset: inout Int) -> Bool {
         let name = bytes(mark)
         guard topic.byteCount &- offset >= name.count else { return false }
@@ -204,7 +209,7 @@ package struct AccessIdentity: ~Copyable {
 }
 
 extension ClientIdentity {
-    /// Calls `body` with the names as bytes.
+    /// Calls `body` with the client's names as bytes.
     package func withAccessIdentity<R>(
         format: AccessFormat = .apus, _ body: (borrowing AccessIdentity) -> R
     ) -> R {

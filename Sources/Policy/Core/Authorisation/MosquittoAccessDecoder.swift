@@ -1,6 +1,6 @@
 import Base
 
-/// Reads a mosquitto ACL file, which has `user`, `topic` and `pattern` lines.
+/// Parses a mosquitto ACL file, which has `user`, `topic` and `pattern` lines.
 ///
 /// mosquitto checks a user's denials, the user's permissions, the pattern denials and then the
 /// pattern permissions, and denies everything else. The decoder puts the rules in that order.
@@ -16,7 +16,8 @@ package struct MosquittoAccessDecoder {
 
     private init() {}
 
-    /// Reads a whole file. `path` is for error messages. A file without rules denies everything.
+    /// Parses a whole file. `path` is used in error messages. A file without rules denies
+    /// everything.
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> AccessTable {

@@ -9,7 +9,7 @@ enum RuleCondition: String, CaseIterable {
     case qos
     case retain
 
-    /// Names from other brokers, and the condition to suggest for each.
+    /// Condition names that other brokers use, each with the Apus condition to suggest instead.
     static let aliases = [
         "username": "user", "user_name": "user", "login": "user", "clientid": "client",
         "client_id": "client", "client-id": "client", "id": "client", "ip": "network",
@@ -39,7 +39,8 @@ enum RuleCondition: String, CaseIterable {
         try condition.apply(value: parsed, to: &rule, line)
     }
 
-    /// The condition that `filter` would be if its `=` was dropped or mistyped: `user:alice`.
+    /// Returns the name of the condition that `filter` resembles if its `=` was dropped or
+    /// mistyped, as in `user:alice`.
     static func resembled(by filter: String, _ line: TextLine) -> String? {
         if let alias = filter.cut(at: ":").flatMap({ aliases[$0.head.lowercased()] }) {
             return alias
@@ -58,7 +59,7 @@ enum RuleCondition: String, CaseIterable {
         }?.rawValue
     }
 
-    /// Whether the value is valid in quotes.
+    /// Returns whether `value` would be valid for this condition if it were quoted.
     private func accepts(_ value: String, _ line: TextLine) -> Bool {
         var rule = AccessRule(isAllowing: true, actions: .publish, line: 0)
         let word = TextLine.Word(text: value, quotedCount: 1, emptyQuotedCount: 1)

@@ -1,17 +1,17 @@
 import Base
 
-/// Reads a ban file.
+/// Parses a ban file.
 ///
 /// ```
-///  client   sensor-7        tenant=acme
-///  client   "my sensor"
-///  user     acme/mallory    until=2026-12-31T12:00:00Z
-///  address  203.0.113.9     until=2027-01-01
-///  network  2001:db8::/32
+///   client   sensor-7        tenant=acme
+///   client   "my sensor"
+///   user     acme/mallory    until=2026-12-31T12:00:00Z
+///   address  203.0.113.9     until=2027-01-01
+///   network  2001:db8::/32
 /// ```
-/// Each line is one ban. `until` is in UTC; a ban without it does not end. An empty file is valid.
+/// Each line is one ban. `until` is in UTC; a ban without it never expires. An empty file is valid.
 package struct BanFileDecoder {
-    /// Bans in one file.
+    /// The maximum number of bans in one file.
     package static let bansMax = 100_000
 
     private static let kinds = ["client", "user", "address", "network"]
@@ -21,7 +21,7 @@ package struct BanFileDecoder {
 
     private init() {}
 
-    /// Reads a whole file. `path` is for error messages.
+    /// Parses a whole file. `path` is used in error messages.
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> BanTable {
@@ -60,7 +60,7 @@ package struct BanFileDecoder {
         }
     }
 
-    /// Catches names that would load and then ban nobody.
+    /// Reports names that would load without error but match no client.
     private mutating func checkUnquoted(_ name: String, _ line: TextLine) throws(PolicyFileError) {
         let hint = "Put a literal name in double quotes."
         if ["=", "tenant=", "until="].contains(where: { name.hasPrefix($0) }) {

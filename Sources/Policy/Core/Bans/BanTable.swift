@@ -1,14 +1,15 @@
 import Base
 
-/// Who may not connect, whatever authenticators and rules say.
+/// The banned client IDs, users and networks. A ban overrides authenticators and access rules.
 ///
-/// A value, replaced as a whole when its file is read anew. Bounded by `BanFileDecoder.bansMax`.
+/// A value type that is replaced as a whole when the ban file is reloaded. Bounded by
+/// `BanFileDecoder.bansMax`.
 package struct BanTable: Equatable, Sendable {
     /// One line of the file.
     package struct Ban: Equatable, Sendable {
-        /// Nil: in every tenant.
+        /// The tenant that the ban applies to, or nil for all tenants.
         package var tenant: TenantName?
-        /// When it ends; `distantFuture` if it does not.
+        /// When the ban expires, or `distantFuture` if it never does.
         package var until: WallTime
 
         func holds(_ tenant: TenantName?, _ now: WallTime) -> Bool {
@@ -33,7 +34,7 @@ package struct BanTable: Equatable, Sendable {
 
     mutating func banNetwork(_ network: IPNetwork, _ ban: Ban) { networks.append((network, ban)) }
 
-    /// The bans of both tables.
+    /// Returns a table with the bans of both tables.
     func merging(_ other: BanTable) -> BanTable {
         var table = self
         table.clients.merge(other.clients, uniquingKeysWith: +)
@@ -42,8 +43,8 @@ package struct BanTable: Equatable, Sendable {
         return table
     }
 
-    /// Whether a client is banned that says who it is and has not been believed yet: only bans
-    /// that hold in every tenant, and not those of users.
+    /// Returns whether a client is banned before it has been authenticated. Its tenant and user are
+    /// not yet verified, so only client ID and address bans that apply to all tenants are checked.
     package func bans(_ request: AuthenticationRequest, _ now: WallTime) -> Bool {
         guard !isEmpty else { return false }
         let everywhere = { (ban: Ban) in ban.tenant == nil && ban.holds(nil, now) }
@@ -51,7 +52,7 @@ package struct BanTable: Equatable, Sendable {
             || bans(request.address, where: everywhere)
     }
 
-    /// Whether a client is banned whose name is known.
+    /// Returns whether an authenticated client is banned.
     package func bans(_ client: ClientIdentity, _ now: WallTime) -> Bool {
         guard !isEmpty else { return false }
         let here = { (ban: Ban) in ban.holds(client.tenant, now) }

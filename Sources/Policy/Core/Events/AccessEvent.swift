@@ -1,4 +1,4 @@
-/// An action that the rules refused, or could not judge.
+/// An action that the access rules denied, or whose authorization check failed.
 public enum AccessEvent: Equatable, Sendable {
     case pubActionDisallow(topic: String, qos: Int, isWill: Bool, isRetain: Bool)
     case subActionDisallow(filter: String, qos: Int)

@@ -1,4 +1,4 @@
-/// Why a connection ended before it had a session.
+/// The reason why a connection closed before it had a session.
 public enum ChannelEvent: Equatable, Sendable {
     case authError(reason: String)
     case enhancedAuthAbortByClient

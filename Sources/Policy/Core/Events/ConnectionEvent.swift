@@ -1,4 +1,4 @@
-/// A client has its session and its CONNACK.
+/// A client has connected: its session is ready and CONNACK was sent.
 public enum ConnectionEvent: Equatable, Sendable {
     case clientConnected(
         sessionID: String, keepAlive: Int, cleanStart: Bool, sessionPresent: Bool, hasWill: Bool)

@@ -1,4 +1,4 @@
-/// Why the connection of a session ended.
+/// The reason why a connection with a session closed.
 public enum DisconnectEvent: Equatable, Sendable {
     case badPacket(cause: String)
     case byClient(withoutDisconnect: Bool)

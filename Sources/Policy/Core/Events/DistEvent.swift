@@ -1,4 +1,4 @@
-/// Matching, fan-out and routes.
+/// Events of matching, fan-out and routes.
 public enum DistEvent: Equatable, Sendable {
     case disted(topic: String, messages: Int, fanout: Int)
     case distError(topic: String, messages: Int, code: String)

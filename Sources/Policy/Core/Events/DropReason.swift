@@ -1,52 +1,58 @@
-/// Why a message was dropped. Everything that Apus drops is counted under one of these, by tenant.
+/// The reason why a message was dropped. Every dropped message is counted under one of these
+/// reasons, per tenant.
 public enum DropReason: UInt8, CaseIterable, Sendable {
     /// The session ended before the message could be sent.
     case sessionClosed
     /// The session's queue was full.
     case overflow
-    /// The receiver may no longer read the topic.
+    /// The subscriber is no longer authorized to read the topic.
     case noSubPermission
-    /// The sender may not publish to the topic.
+    /// The publisher is not authorized to publish to the topic.
     case noPubPermission
-    /// The receiver asked not to get its own messages.
+    /// The subscription has the No Local option, and the subscriber published the message.
     case noLocal
-    /// The connection failed while the message was on its way.
+    /// The connection failed while the message was in flight.
     case channelError
-    /// The message expiry interval ran out.
+    /// The message expiry interval elapsed.
     case expired
-    /// A quota or rate of the tenant was used up.
+    /// The tenant exceeded a quota or a rate limit.
     case resourceExhausted
-    /// Larger than the receiver's maximum packet size.
+    /// The message is larger than the subscriber's maximum packet size.
     case oversize
-    /// QoS 0 for a stored session that is offline.
+    /// A QoS 0 message for a persistent session that is offline.
     case offlineQoS0
-    /// QoS 0 for a client that does not read fast enough.
+    /// A QoS 0 message for a client that does not read fast enough.
     case slowConsumer
-    /// QoS 0, and the mailbox of another loop, or the link to another node, was full.
+    /// A QoS 0 message for which the mailbox of another loop, or the link to another node, had no
+    /// room.
     case mailboxFull
     /// The publish rate of the connection was exceeded.
     case publishRate
-    /// More receivers than the tenant's fan-out limit.
+    /// The message has more receivers than the tenant's fan-out limit allows.
     case fanoutLimit
-    /// No member of the shared group could take it.
+    /// No member of the shared group could accept the message.
     case groupUnavailable
-    /// The will was suppressed: the server stopped in good order and the tenant wants none then.
+    /// A will was suppressed because the server shut down gracefully and the tenant disables wills
+    /// at shutdown.
     case willSuppressed
-    /// The topic is one that clients may not publish to.
+    /// The topic is reserved: clients may not publish to it.
     case invalidTopic
-    /// A retained message was refused: retaining is off, or a limit was reached.
+    /// A retained message was rejected, because retained messages are disabled or a limit was
+    /// reached.
     case retainRefused
-    /// The store answered with an error, or not at all.
+    /// The store returned an error or did not respond.
     case storeError
-    /// The node is short of memory.
+    /// The node is low on memory.
     case memoryPressure
-    /// QoS 0, and the loop was late with its turns or its deliveries.
+    /// A QoS 0 message that was shed because the event loop was lagging in its turns or its
+    /// deliveries.
     case loopLate
-    /// The receiver refused it in PUBACK or PUBREC.
+    /// The subscriber rejected the message in PUBACK or PUBREC.
     case receiverRefused
-    /// QoS 0 for stored sessions, and the disk has no room to spare.
+    /// A QoS 0 message for persistent sessions while disk space is low.
     case diskFull
-    /// The backlog was among the largest while the budget for queued bytes or the disk ran short.
+    /// The queue's backlog was among the largest while the budget for queued bytes or the disk was
+    /// nearly full.
     case queueBudget
 
     /// The name in metrics, logs and the API.

@@ -1,4 +1,5 @@
-/// Standard explanations, for events whose origin gives none and whose fields do not say enough.
+/// Default causes, for events that are reported without a cause and whose fields do not explain
+/// them.
 extension Event {
     package var standardCause: EventCause? {
         switch self {

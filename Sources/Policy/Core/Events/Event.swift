@@ -1,6 +1,7 @@
-/// Something that happened, with what is worth knowing about it.
+/// An event and its payload.
 ///
-/// Built only where someone listens; the counters do not need it (see `EventQueue`).
+/// An `Event` value is built only if a sink wants its kind. Counting does not need one; see
+/// `EventQueue`.
 public enum Event: Equatable, Sendable {
     case channel(ChannelEvent)
     case connection(ConnectionEvent)
@@ -15,7 +16,7 @@ public enum Event: Equatable, Sendable {
     case node(NodeEvent)
 
     public var kind: EventKind { described.kind }
-    /// The payload, for sinks that do not know every kind.
+    /// The payload as named values, for sinks that handle events generically.
     public var fields: [(name: String, value: EventValue)] { described.fields }
 
     var described: EventDescription {
@@ -38,14 +39,14 @@ public enum Event: Equatable, Sendable {
 /// The kind of an event and its payload as named values.
 typealias EventDescription = (kind: EventKind, fields: [(name: String, value: EventValue)])
 
-/// One value of a payload.
+/// The value of one payload field.
 public enum EventValue: Equatable, Sendable {
     case text(String)
     case number(Int)
     case flag(Bool)
     case list([String])
 
-    /// As JSON.
+    /// The value as JSON.
     public var json: String {
         switch self {
         case .text(let text): text.quotedForJSON
@@ -55,7 +56,7 @@ public enum EventValue: Equatable, Sendable {
         }
     }
 
-    /// As it stands in a log line, with nothing that could forge one.
+    /// The value as it appears in a log line, escaped to prevent log injection.
     public var logText: String {
         switch self {
         case .text(let text): text.quotedForLog
@@ -66,11 +67,11 @@ public enum EventValue: Equatable, Sendable {
     }
 }
 
-/// Whom an event concerns.
+/// The client that an event concerns.
 public struct EventSubject: Equatable, Sendable {
     public var user: String
     public var clientID: String
-    /// Address and port, or empty.
+    /// The client's address and port, or empty.
     public var peer: String
     /// The name of the listener that accepted the connection, or empty.
     public var listener = ""
@@ -83,7 +84,8 @@ public struct EventSubject: Equatable, Sendable {
 }
 
 extension String {
-    /// Unicode scalars of one value that a log line shows; a client id may have 65,535.
+    /// The maximum number of Unicode scalars that a log line shows of one value. A client ID can
+    /// have 65,535.
     private static let loggedScalarsMax = 1_024
 
     /// The text in single quotes, escaped so that it cannot end the quotes or the line.

@@ -1,7 +1,7 @@
-/// Why an event happened, in words for an operator, and the options that govern it.
+/// An operator-readable explanation of an event, with the options that control it.
 public struct EventCause: Equatable, Sendable {
     public var text: String
-    /// Names of tenant settings or node options. The worker appends `=value` where it knows one.
+    /// Names of tenant settings or node options. The worker appends `=value` if it knows the value.
     public var options: [String]
 
     public init(_ text: String, _ options: String...) {
@@ -21,7 +21,7 @@ public struct EventCause: Equatable, Sendable {
 }
 
 extension DropReason {
-    /// The explanation of a drop whose origin gives no more precise one.
+    /// The default cause of a drop, used when the reporting code gives no more precise one.
     package var cause: EventCause {
         switch self {
         case .sessionClosed: EventCause("the session ended before the message was delivered")

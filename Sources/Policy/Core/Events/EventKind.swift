@@ -1,6 +1,6 @@
-/// Every kind of event. The number is the index of its counter and is not stored.
+/// Every kind of event. The raw value is the index of the kind's counter and is never persisted.
 ///
-/// The first 84 are those of the reference system, by its names; the rest are ours.
+/// The first 84 kinds are BifroMQ's and have the same names. The rest are specific to Apus.
 public enum EventKind: UInt8, CaseIterable, Sendable {
     // channel
     case authError
@@ -112,7 +112,7 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case overloadStarted
     case overloadEnded
     case rangeRecovered
-    // Added later. Nodes exchange counters by number, so new kinds go at the end.
+    // Nodes exchange counters by raw value, so add new kinds at the end.
     case writeTimeout
     case publishRefused
     case subscribeRefused

@@ -1,12 +1,12 @@
 import Base
 
-/// Counters of one loop: events and drops, by tenant and kind.
+/// One event loop's counters of events and dropped messages, by tenant and kind.
 ///
 /// ```
-///  row of a tenant slot:  | events, one per kind | drops, one per reason |     (UInt64 each)
+///   row of a tenant slot:  | events, one per kind | drops, one per reason |   (UInt64 each)
 /// ```
-/// Owned by one loop and written by it alone; whoever wants totals asks every loop for its
-/// `snapshot` and merges. Bounded by the tenants of the loop (`TenantCache.limit`).
+/// Owned and written by a single loop. To get totals, request a `snapshot` from every loop and
+/// merge them. Bounded by the number of tenants on the loop (`TenantCache.limit`).
 @usableFromInline
 package struct EventMetrics: ~Copyable {
     @usableFromInline static var eventCount: Int { 128 }
@@ -66,7 +66,7 @@ package struct EventMetrics: ~Copyable {
         capacity = larger
     }
 
-    /// A copy of the counters of the first `tenants` slots, with the tenants' names.
+    /// Returns a copy of the counters of every slot in `tenants`, keyed by tenant name.
     package func snapshot(_ tenants: borrowing TenantCache) -> EventTotals {
         var totals = EventTotals()
         for index in 0..<min(capacity, tenants.count) {
@@ -80,9 +80,9 @@ package struct EventMetrics: ~Copyable {
     }
 }
 
-/// Counters of all loops together, by tenant.
+/// The counters of all loops, summed by tenant.
 package struct EventTotals: Equatable, Sendable {
-    /// Events by kind and drops by reason of one tenant.
+    /// One tenant's event counts by kind and drop counts by reason.
     package struct Row: Equatable, Sendable {
         package var events = [UInt64](repeating: 0, count: EventKind.allCases.count)
         package var drops = [UInt64](repeating: 0, count: DropReason.allCases.count)

@@ -1,21 +1,23 @@
 import Base
 
-/// Where a loop reports what happens: counts always, builds the event only if a sink wants it,
-/// and hands the turn's events to the sinks together.
+/// Collects the events of one event loop. Every event is counted, but a record is built only if a
+/// sink wants it. The records of one turn are passed to the sinks as a batch.
 ///
-/// Owned by one loop. At most `limit` events wait between two flushes; more are counted as
-/// `overflowed` and not delivered. After `foldRepeats`, a flood within one turn is instead added to
-/// the counts of a few records, so it is cheap and no count is lost.
+/// Owned by one loop. At most `limit` records are buffered between two flushes. Further records are
+/// counted in `overflowed` and discarded. After `foldRepeats`, a flood of events within one turn is
+/// instead aggregated into a few records, which is cheap and loses no counts.
 @usableFromInline
 package struct EventQueue: ~Copyable {
-    /// Events kept between two flushes.
+    /// The maximum number of records buffered between two flushes.
     package static let limit = 4_096
-    /// While folding: records of one kind per turn before a client's repeats are folded, and
-    /// before the events of all further clients are.
+    /// Folding thresholds, in records of one kind per turn. From `unfoldedMax` on, a client's
+    /// repeated events are folded into one record. From `namedMax` on, the events of all further
+    /// clients share one record.
     static let unfoldedMax = 3
     static let namedMax = 32
 
-    /// Events that may share a record. `client` is 0 for the record of all further clients.
+    /// Identifies events that may share a record. `client` is 0 for the record that all further
+    /// clients share.
     private struct FoldKey: Hashable {
         var kind: EventKind
         var reason: DropReason?
@@ -23,17 +25,18 @@ package struct EventQueue: ~Copyable {
         var client: UInt64
     }
 
-    /// Counters of this loop.
+    /// The counters of this loop.
     @usableFromInline package var metrics = EventMetrics()
-    /// What any sink wants.
+    /// The event kinds that at least one sink wants.
     @usableFromInline var wanted: EventMask
     @usableFromInline var perMessage: EventMask
     private var waiting: [EventRecord] = []
-    /// Events that found the queue full since the start.
+    /// The total number of records discarded because the queue was full.
     package private(set) var overflowed = 0
     private var isFolding = false
     private var keepsRoutine = true
-    /// Positions in `waiting`, and records built of each kind, since the last flush.
+    /// The index in `waiting` of each record that events can be folded into. `builtCounts` is the
+    /// number of records built of each kind. A flush resets both.
     private var foldTargets: [FoldKey: Int] = [:]
     private var builtCounts: [EventKind: Int] = [:]
 
@@ -43,10 +46,11 @@ package struct EventQueue: ~Copyable {
         for row in EventTable.rows where row.isPerMessage { perMessage.insert(row.kind) }
     }
 
-    /// Changes what sinks want, after a reload.
+    /// Updates the event kinds that the sinks want, after a reload.
     package mutating func listen(for wanted: EventMask) { self.wanted = wanted }
 
-    /// For sinks that need totals only. `keepsRoutine`: they want routine records too.
+    /// Enables folding, for sinks that need only totals. `keepsRoutine` is true if the sinks also
+    /// want routine records.
     package mutating func foldRepeats(keepsRoutine: Bool) {
         isFolding = true
         self.keepsRoutine = keepsRoutine
@@ -58,8 +62,8 @@ package struct EventQueue: ~Copyable {
         wanted.contains(kind) && (debugMode || !perMessage.contains(kind))
     }
 
-    /// Counts, and calls `record` only if a sink wants the kind. `client` identifies the client
-    /// for folding; 0 if it is not known.
+    /// Counts an event, and calls `record` only if a sink wants the kind. `client` identifies the
+    /// client for folding, or is 0 if the client is unknown.
     @inlinable
     package mutating func report(
         _ kind: EventKind, _ tenant: TenantSlot, debugMode: Bool = false, client: UInt64 = 0,
@@ -109,7 +113,7 @@ package struct EventQueue: ~Copyable {
         append(record)
     }
 
-    /// Takes an event that was counted before.
+    /// Buffers the record of an event that has already been counted.
     @usableFromInline
     package mutating func append(_ record: EventRecord) {
         guard waiting.count < Self.limit else {
@@ -121,7 +125,8 @@ package struct EventQueue: ~Copyable {
 
     package var isEmpty: Bool { waiting.isEmpty }
 
-    /// The events since the last flush; the loop hands them to every sink at the end of its turn.
+    /// Removes and returns the records buffered since the last flush. The loop passes them to every
+    /// sink at the end of its turn.
     package mutating func flush() -> [EventRecord] {
         defer { waiting.removeAll(keepingCapacity: waiting.capacity <= 256) }
         foldTargets.removeAll(keepingCapacity: foldTargets.capacity <= 256)

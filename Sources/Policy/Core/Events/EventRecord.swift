@@ -1,6 +1,6 @@
-/// An event with its circumstances, as sinks get it.
+/// An event with its context (time, tenant, client and cause), as delivered to sinks.
 public struct EventRecord: Equatable, Sendable {
-    /// Messages that were dropped with an event.
+    /// The messages that were dropped with an event.
     public struct Drop: Equatable, Sendable {
         public var reason: DropReason
         public var count: Int
@@ -13,19 +13,20 @@ public struct EventRecord: Equatable, Sendable {
 
     /// Wall-clock time in milliseconds since 1970.
     public var milliseconds: UInt64
-    /// Empty if it concerns the whole node.
+    /// The tenant's name, or empty if the event concerns the whole node.
     public var tenant: String
-    /// Nil if it concerns no single client.
+    /// The client, or nil if the event does not concern a single client.
     public var subject: EventSubject?
     public var event: Event
     public var cause: EventCause?
     /// Each dropped message is counted in exactly one record.
     public var drop: Drop?
-    /// How many events this record stands for; above 1 after folding.
+    /// The number of events that this record represents. Greater than 1 after folding.
     package var count = 1
-    /// The folded events concern other clients besides `subject`.
+    /// True if the folded events also concern clients other than `subject`.
     package var isOfSeveralClients = false
-    /// Part of normal operation, or reported by another event too: logged at level info.
+    /// True if the event is part of normal operation or is also reported by another event. Routine
+    /// events are logged at level info.
     package var isRoutine = false
 
     public init(
@@ -39,7 +40,7 @@ public struct EventRecord: Equatable, Sendable {
 
     package var level: EventLevel { isRoutine ? .info : event.kind.row.level }
 
-    /// Adds `events` more events, which dropped `dropped` messages together.
+    /// Folds `events` more events into this record. Together they dropped `dropped` messages.
     mutating func fold(events: Int, dropped: Int) {
         count += events
         drop?.count += dropped
@@ -65,7 +66,7 @@ public struct EventRecord: Equatable, Sendable {
         return fields
     }
 
-    /// One line without line breaks or control characters.
+    /// The record as one log line, without line breaks or control characters.
     public var logLine: String {
         var line = event.kind.name
         if !tenant.isEmpty { line += " tenant=" + tenant.escapedForLog }
@@ -79,7 +80,7 @@ public struct EventRecord: Equatable, Sendable {
         return line
     }
 
-    /// One JSON object.
+    /// The record as one JSON object.
     public var json: String {
         var text = "{\"time\":\(milliseconds),\"type\":\"\(event.kind.name)\""
         text += ",\"tenant\":" + tenant.quotedForJSON

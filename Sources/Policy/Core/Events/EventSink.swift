@@ -1,9 +1,10 @@
-/// Receives events: built-in ones write the log and keep the latest for `why`.
+/// Receives events. The built-in sinks write the log and keep the latest events for `why`.
 ///
-/// Called by every loop at the end of a turn that had events. It must return at once: whatever
-/// may wait (a file, a socket) belongs on a thread of the sink's own, behind a bounded queue.
+/// Every event loop calls the sink at the end of each turn that had events. The sink must not
+/// block: do file or socket I/O on a separate thread, behind a bounded queue.
 public protocol EventSink: Sendable {
-    /// The kinds that it wants; the union over all sinks decides which events are built.
+    /// The event kinds that this sink wants. The union over all sinks determines which events are
+    /// built.
     var wanted: EventMask { get }
     func receive(_ records: [EventRecord])
 }

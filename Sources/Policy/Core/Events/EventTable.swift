@@ -1,4 +1,4 @@
-/// How much an event matters to someone who reads logs.
+/// The severity of an event.
 public enum EventLevel: UInt8, Comparable, CaseIterable, Sendable {
     case debug
     case info
@@ -11,12 +11,12 @@ public enum EventLevel: UInt8, Comparable, CaseIterable, Sendable {
     }
 }
 
-/// What an event is about.
+/// The category of an event.
 public enum EventGroup: String, CaseIterable, Sendable {
-    /// The connection ended before there was a session.
+    /// A connection closed before it had a session.
     case channel
     case connection
-    /// The connection of a session ended; the kind says why.
+    /// A connection with a session closed. The event kind gives the reason.
     case disconnect
     case packet
     case publish
@@ -28,18 +28,18 @@ public enum EventGroup: String, CaseIterable, Sendable {
     case node
 }
 
-/// One kind of event: its name outside, its group and level.
+/// Describes one kind of event: its external name, group and level.
 package struct EventRow: Sendable {
     package let kind: EventKind
     package let name: String
     package let group: EventGroup
     package let level: EventLevel
-    /// Happens for every message: reported only where the tenant's debug mode is on, always
-    /// counted.
+    /// True if the event occurs for every message. Such events are always counted, but are reported
+    /// only if the tenant's debug mode is on.
     package let isPerMessage: Bool
 }
 
-/// All kinds of events, in the order of their numbers.
+/// All kinds of events, ordered by raw value.
 @usableFromInline
 package enum EventTable {
     package static let rows: [EventRow] = [
@@ -168,14 +168,14 @@ extension EventKind {
     package var row: EventRow { EventTable.rows[Int(rawValue)] }
 }
 
-/// A set of kinds, as a bit each.
+/// A set of event kinds, with one bit per kind.
 public struct EventMask: Equatable, Sendable {
     @usableFromInline var low: UInt64 = 0
     @usableFromInline var high: UInt64 = 0
 
     public init() {}
 
-    /// All kinds of at least this level.
+    /// Creates the set of all kinds with this level or higher.
     public init(atLeast level: EventLevel) {
         for row in EventTable.rows where row.level >= level { insert(row.kind) }
     }

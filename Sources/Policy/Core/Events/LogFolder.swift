@@ -1,23 +1,24 @@
 import Base
 
-/// Decides which events get a log line now, and sums up the rest for later lines.
+/// Rate-limits the event log. Decides which events are logged immediately, and aggregates the rest
+/// into summary lines that are written later.
 ///
 /// ```
-///  record -> first `linesInFull` of this client and cause -> a line now
-///         -> further ones -> the client's sum ------------> a line after 1, 2, 4, 8, 8 ... s
-///         -> no line left this second -> the tenant's sum -> the same, for several clients
+///   record -> first `linesInFull` per client and cause -> logged immediately
+///          -> further ones -> the client's summary -----> logged after 1, 2, 4, 8, 8 ... s
+///          -> rate limit hit -> the tenant's summary ---> likewise, for several clients
 /// ```
-/// Invariant: every event, and every dropped message, is accounted for in exactly one line once
-/// `takeDue` or `takeAll` has run. Holds at most `2 * floodsMax` sums, plus one per kind and drop
-/// reason. Not thread-safe: `LogEventSink` guards it.
+/// Invariant: every event and every dropped message is accounted for in exactly one line once
+/// `takeDue` or `takeAll` has run. Holds at most `2 * floodsMax` summaries, plus one per kind and
+/// drop reason. Not thread-safe: `LogEventSink` serializes access.
 package struct LogFolder: Sendable {
-    /// Lines per second that name a client, for each kind and drop reason.
+    /// The maximum number of lines per second that name a client, for each kind and drop reason.
     package static let linesPerSecond = 20
-    /// Repeats of one client and cause that get a line each.
+    /// The number of events with the same client and cause that are logged individually.
     package static let linesInFull = 3
     static let floodsMax = 4_096
     static let intervalMax = Duration.seconds(8)
-    /// A flood that has been quiet for this long is over.
+    /// A flood is forgotten after this long without a new event.
     static let quietTime = Duration.seconds(10)
 
     /// One line of the log.
@@ -34,12 +35,12 @@ package struct LogFolder: Sendable {
     private struct Key: Hashable {
         var category: Category
         var tenant: String
-        /// Client id and cause; nil for the sum of several clients.
+        /// The client ID and the cause, or nil for a summary of several clients.
         var source: String?
     }
 
     private struct Flood {
-        /// The latest record, with the counts of all that no line has reported yet.
+        /// The latest record, carrying the counts of all events that have not been logged yet.
         var pending: EventRecord?
         var linesWritten = 0
         var lastSeen: Instant
@@ -63,9 +64,10 @@ package struct LogFolder: Sendable {
 
     package init() {}
 
-    /// The line to write for a record now; nil if the record was added to a sum.
+    /// Returns the line to log now, or nil if the record was added to a summary.
     package mutating func receive(_ record: EventRecord, now: Instant) -> Line? {
-        // There is at most one per range, and it is the only trace of what was given up.
+        // Never fold this event: it occurs at most once per range and is the only record of the
+        // data that was lost.
         if record.event.kind == .rangeRecovered { return Self.line(record) }
         let key = Self.key(of: record)
         if record.isOfSeveralClients { return addToTenant(record, key, now) }
@@ -74,7 +76,8 @@ package struct LogFolder: Sendable {
             return nil
         }
         guard takeLine(key.category, now) else { return addToTenant(record, key, now) }
-        // The state of the node changes rarely, and the order of its lines matters.
+        // Node events are not tracked as floods: they are rare, and the order of their lines
+        // matters.
         if record.event.kind.row.group != .node, floods.count < Self.floodsMax {
             floods[key, default: Flood(lastSeen: now)].linesWritten += 1
             floods[key]?.lastSeen = now
@@ -82,7 +85,7 @@ package struct LogFolder: Sendable {
         return Self.line(record)
     }
 
-    /// The sums whose time has come. To be called about once a second.
+    /// Returns the summaries that are due. Call about once per second.
     package mutating func takeDue(now: Instant) -> [Line] {
         var lines: [Line] = []
         for (key, flood) in floods {
@@ -95,7 +98,7 @@ package struct LogFolder: Sendable {
         return lines.sorted { $0.text < $1.text }
     }
 
-    /// All sums, at shutdown.
+    /// Returns all pending summaries. Called at shutdown.
     package mutating func takeAll() -> [Line] {
         defer { floods = [:] }
         return floods.values.compactMap(\.pending).map(Self.line).sorted { $0.text < $1.text }
@@ -117,7 +120,8 @@ package struct LogFolder: Sendable {
             .take(1, TokenRate(perSecond: Self.linesPerSecond), now: now)
     }
 
-    /// Adds a record to the sum of its tenant, or of all tenants if the table is full.
+    /// Adds a record to its tenant's summary, or to the summary of all tenants if the table is
+    /// full.
     private mutating func addToTenant(_ record: EventRecord, _ own: Key, _ now: Instant) -> Line? {
         var key = Key(category: own.category, tenant: own.tenant, source: nil)
         var record = record
@@ -132,7 +136,8 @@ package struct LogFolder: Sendable {
 
     private static func key(of record: EventRecord) -> Key {
         var client = record.subject?.clientID ?? ""
-        // Without a client id the address identifies the source; its port changes every time.
+        // Without a client ID, identify the source by its address. The port is left out because it
+        // changes with every connection.
         if client.isEmpty, let peer = record.subject?.peer {
             client = String(peer[..<(peer.lastIndex(of: ":") ?? peer.endIndex)])
         }

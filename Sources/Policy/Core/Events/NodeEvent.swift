@@ -1,4 +1,4 @@
-/// Something that concerns the node, not one client.
+/// An event that concerns the node rather than a single client.
 public enum NodeEvent: Equatable, Sendable {
     case staleServed(topic: String)
     case settingsChanged(settings: [String])
@@ -9,8 +9,9 @@ public enum NodeEvent: Equatable, Sendable {
     case acceptResumed(listener: String)
     case overloadStarted(resource: String, value: Int, limit: Int)
     case overloadEnded(resource: String)
-    /// A range without a majority goes on from this node's replica: later entries are lost.
-    /// With index 0 no replica had survived, and the range begins empty.
+    /// A range that lost its quorum was recovered from this node's replica. Entries after
+    /// `lastIndex` are lost. An index of 0 means that no replica survived and the range restarts
+    /// empty.
     case rangeRecovered(range: String, lastIndex: Int)
 
     var described: EventDescription {

@@ -1,4 +1,4 @@
-/// What became of a message that a client sent.
+/// The outcome of a message that a client published.
 public enum PublishEvent: Equatable, Sendable {
     case discard(rateLimit: Int, topic: String, qos: Int)
     case willDisted(topic: String, qos: Int, size: Int)

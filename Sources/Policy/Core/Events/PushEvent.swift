@@ -1,4 +1,4 @@
-/// What became of a message on its way to a client.
+/// The outcome of delivering a message to a client.
 public enum PushEvent: Equatable, Sendable {
     case qos0Pushed(topic: String, filter: String, size: Int)
     case qos0Dropped(topic: String, filter: String, size: Int, reason: DropReason)

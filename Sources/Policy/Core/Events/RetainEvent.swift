@@ -1,4 +1,4 @@
-/// What became of a retained message.
+/// The outcome of storing, clearing or matching a retained message.
 public enum RetainEvent: Equatable, Sendable {
     case msgRetained(topic: String, isWill: Bool, qos: Int, size: Int)
     case retainMsgCleared(topic: String, isWill: Bool)

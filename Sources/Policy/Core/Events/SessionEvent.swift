@@ -1,4 +1,4 @@
-/// The life of a session, and what its limits cost.
+/// Events of a session's life cycle, and of the limits that it hits.
 public enum SessionEvent: Equatable, Sendable {
     case overflowed(isOldest: Bool, dropCount: Int)
     case outOfTenantResource(resource: ResourceType)

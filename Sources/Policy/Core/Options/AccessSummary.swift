@@ -2,7 +2,7 @@ import Base
 
 /// Describes who may connect and what they may do, for the start-up log and `apus check`.
 package enum AccessSummary {
-    /// One line on authentication and one on authorisation.
+    /// Returns one line about authentication and one about authorization.
     package static func lines(_ configuration: Configuration) -> [String] {
         let authentication = configuration.authentication
         let methods = authentication.order.map { method in
@@ -22,7 +22,8 @@ package enum AccessSummary {
         ]
     }
 
-    /// Listeners that refuse every client, admit everybody, or have options without effect.
+    /// Returns warnings about listeners that reject every client, accept every client, or have
+    /// options with no effect.
     package static func warnings(_ configuration: Configuration) -> [String] {
         configuration.listeners.flatMap { listener in
             [

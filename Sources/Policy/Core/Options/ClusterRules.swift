@@ -1,15 +1,16 @@
 import Base
 
-/// Finds contradictions among the options of a cluster, without resolving any name.
+/// Validates the cluster options against each other, without resolving any DNS name.
 enum ClusterRules {
-    /// `option` is the one whose origin the error cites.
+    /// A validation error. The error message cites the origin of `option`.
     typealias Problem = (option: String, text: String)
 
     static func problems(_ configuration: Configuration) -> [Problem] {
         let cluster = configuration.cluster
         let list = cluster.nodes.isEmpty ? "cluster.join" : "cluster.nodes"
         var problems = listProblems(cluster).map { Problem(list, $0) }
-        // One more than an odd number would not let one more fail: see `Placement`.
+        // An even number of voters tolerates no more failures than the odd number below it. See
+        // `Placement`.
         if cluster.voters % 2 == 0 {
             let text =
                 "must be odd; \(cluster.voters) voters tolerate no more failures than "
@@ -49,7 +50,8 @@ enum ClusterRules {
         return problems
     }
 
-    /// Others must find the node, and nobody else may speak to it.
+    /// Checks that other nodes can reach this node, and that traffic between hosts is
+    /// authenticated.
     private static func reachProblems(
         _ own: SeedAddress, _ cluster: Configuration.Cluster
     ) -> [String] {
@@ -76,7 +78,7 @@ enum ClusterRules {
                     + "list another node"
             ]
         }
-        // Whether a name or a wildcard matches shows only when the node starts.
+        // Whether a DNS name or a wildcard address matches is known only when the node starts.
         let mayBeListed = cluster.nodes.contains { entry in
             let needsLookup = own.isWildcard || own.literal == nil || entry.literal == nil
             return entry == own || (needsLookup && entry.port == own.port)

@@ -1,35 +1,35 @@
 import Base
 
-/// Everything that an operator may choose, as values of their types. Defaults stand here; names,
-/// ranges and reasons are in `OptionTable`.
+/// All node options as typed values. Defaults are defined here. Names, ranges and descriptions are
+/// in `OptionTable`.
 package struct Configuration: Equatable, Sendable {
-    /// Which of the kernel's interfaces the loops use.
+    /// The kernel interface that the event loops use for I/O events.
     package enum Poller: String, CaseIterable, Sendable {
         case auto
         case epoll
         case uring = "io_uring"
     }
 
-    /// Who is asked whether a client may connect.
+    /// A way to authenticate a client.
     package enum AuthenticationMethod: String, CaseIterable, Sendable {
         case password
         case certificate
         case anonymous
     }
 
-    /// For whom a name is not needed.
+    /// Where anonymous clients may connect from.
     package enum AnonymousAccess: String, CaseIterable, Sendable {
         case loopback
         case everywhere
     }
 
-    /// How log lines look.
+    /// The format of log lines.
     package enum LogFormat: String, CaseIterable, Sendable {
         case text
         case json
     }
 
-    /// How much of it is logged.
+    /// The lowest severity that is logged.
     package enum LogLevel: String, CaseIterable, Sendable {
         case debug
         case info
@@ -38,13 +38,13 @@ package struct Configuration: Equatable, Sendable {
         case error
     }
 
-    /// Where what clients are promised is kept.
+    /// Where the broker keeps acknowledged data.
     package enum Storage: String, CaseIterable, Sendable {
         case disk
         case memory
     }
 
-    /// What becomes of clients of a tenant that is not configured.
+    /// How to treat clients of a tenant that is not configured.
     package enum UnknownTenants: String, CaseIterable, Sendable {
         case accept
         case refuse
@@ -52,7 +52,7 @@ package struct Configuration: Equatable, Sendable {
 
     package var dataDirectory = "./data"
     package var storage = Storage.disk
-    /// 0: as many as the process may use processors.
+    /// The number of event loops. 0 means one per processor available to the process.
     package var loops = 0
     package var pinsLoops = true
     package var gathersEvents = true
@@ -73,8 +73,8 @@ package struct Configuration: Equatable, Sendable {
 
     package init() {}
 
-    /// Where other nodes reach this one, as configured: possibly a name or a wildcard, which
-    /// `NodeLocator` replaces by an address. Nil for a node that is to stay alone.
+    /// The configured address at which other nodes reach this node. It may be a DNS name or a
+    /// wildcard, which `NodeLocator` resolves to an address. Nil for a standalone node.
     package var nodeEndpoint: SeedAddress? {
         guard let listening = listeners.first(where: { $0.kind == .links }) else { return nil }
         return SeedAddress(cluster.address) ?? listening.endpoint
@@ -88,50 +88,53 @@ package struct Configuration: Equatable, Sendable {
         package var system = true
     }
 
-    /// Which nodes are one broker.
+    /// Cluster membership and replication options.
     package struct Cluster: Equatable, Sendable {
-        /// Where each node that founds the cluster listens for links, this one included; empty for
-        /// a node alone.
+        /// The `links` addresses of the initial members that bootstrap the cluster, including this
+        /// node. Empty for a standalone node.
         package var nodes: [SeedAddress] = []
-        /// Nodes of a running cluster, which are asked to let this one in.
+        /// Seed nodes of a running cluster that this node joins.
         package var join: [SeedAddress] = []
-        /// Where others reach this node; empty if that is what `listeners.links` says.
+        /// The address advertised to other nodes. If empty, the address of `listeners.links` is
+        /// used.
         package var address = ""
-        /// Where clients reach this node and no other; empty if they are not to know.
+        /// The address advertised to clients, which must lead to this node only. Empty if none is
+        /// advertised.
         package var clientAddress = ""
-        /// Empty if there is none.
+        /// The path of the cluster key file, or empty if there is none.
         package var keyFile = ""
         package var isInsecure = false
         package var voters = 3
         package var replicas = 7
 
-        /// Printable and without a blank, as a server reference is [MQTT5 4.11].
+        /// Returns whether `text` is a valid Server Reference: printable and without spaces [MQTT5
+        /// 4.11].
         package static func isClientAddress(_ text: String) -> Bool {
             !text.isEmpty && text.utf8.count <= 255 && text.utf8.allSatisfy { $0 > 32 && $0 != 127 }
         }
     }
 
-    /// Who may connect.
+    /// Authentication options.
     package struct Authentication: Equatable, Sendable {
         package var order = [AuthenticationMethod.anonymous]
         package var anonymous = AnonymousAccess.loopback
-        /// Empty if there is none.
+        /// The path of the password file, or empty if there is none.
         package var passwordFile = ""
-        /// Empty if there is none.
+        /// The path of the ban file, or empty if there is none.
         package var banFile = ""
         package var certificateUser = CertificateUserField.commonName
         package var hashThreads = 2
         package var hashQueue = 1_024
     }
 
-    /// What clients may do.
+    /// Authorization options.
     package struct Authorisation: Equatable, Sendable {
-        /// Empty: everything is allowed.
+        /// The path of the rule file. If empty, everything is allowed.
         package var file = ""
         package var format = AccessFormat.apus
     }
 
-    /// Which tenants there are, and how a client's is found.
+    /// The configured tenants, and how a client's tenant is determined.
     package struct Tenancy: Equatable, Sendable {
         package var fromUsername = true
         package var fromCertificate = TenantRule.CertificateField.none
@@ -147,12 +150,12 @@ package struct Configuration: Equatable, Sendable {
         }
     }
 
-    /// What the whole node admits.
+    /// Limits that apply to the whole node.
     package struct Limits: Equatable, Sendable {
-        /// 0 is no limit.
+        /// 0 means unlimited.
         package var connections = 0
         package var connectRate = 0
-        /// 0: most of what the machine or its control group has.
+        /// The memory limit in bytes. 0 means most of the memory of the host or its cgroup.
         package var memory = 0
         package var memoryHighPercent = 80
         package var loopLag = Duration.milliseconds(500)
@@ -168,22 +171,22 @@ package struct Configuration: Equatable, Sendable {
         }
     }
 
-    /// What is written to the log, which is standard error.
+    /// Logging options. The log is written to standard error.
     package struct Log: Equatable, Sendable {
         package var level = LogLevel.info
         package var format = LogFormat.text
         package var events = LogLevel.notice
     }
 
-    /// How the node stops.
+    /// Graceful shutdown options.
     package struct Shutdown: Equatable, Sendable {
         package var drainTimeout = Duration.seconds(30)
         package var disconnectRate = 5_000
     }
 
-    /// The HTTP API.
+    /// Options of the HTTP API.
     package struct Admin: Equatable, Sendable {
-        /// Empty: the API is served on loopback alone.
+        /// The path of the API key file. If empty, the API is served on loopback only.
         package var apiKeyFile = ""
         package var bodyBytesMax = 12_582_912
     }

@@ -1,15 +1,16 @@
 import Base
 
-/// Turns what all sources say into a configuration, or into a list of everything that is wrong.
+/// Merges all option sources into a configuration, and collects every error that it finds.
 ///
-/// Sources come in rising order: file, environment, command line. A later one replaces values of
-/// an earlier one, name by name. If any source names a listener for clients, only named ones are
-/// served.
+/// Sources are given in order of increasing precedence: file, environment, command line. A later
+/// source overrides earlier ones option by option. If any source configures a client listener, the
+/// default listeners are not started.
 package struct ConfigurationDecoder {
-    /// A configuration with the origin of every value that someone set.
+    /// A configuration, with the origin of every value that was set explicitly.
     package struct Outcome: Sendable {
         package var configuration = Configuration()
-        /// By full path; what is missing is a default.
+        /// The origin of each option, by full path. An option without an entry has its default
+        /// value.
         package var origins: [String: OptionMark] = [:]
         package var warnings: [OptionError] = []
         package var errors: [OptionError] = []
@@ -18,7 +19,8 @@ package struct ConfigurationDecoder {
     private var outcome = Outcome()
     private var listeners: [ListenerDraft] = []
 
-    /// A listener while its options come in; the kind may come last.
+    /// A listener whose options are still being collected. Its kind may be the last option to
+    /// arrive.
     private struct ListenerDraft {
         var name: String
         var mark: OptionMark
@@ -99,7 +101,7 @@ package struct ConfigurationDecoder {
         }
     }
 
-    /// `fsync: off` is said of all stores together.
+    /// Applies the shorthand `fsync: VALUE` to all stores.
     private mutating func assignFsync(_ assignment: OptionAssignment) {
         for row in OptionTable.rows where row.name.hasPrefix("fsync.") {
             var one = assignment
@@ -123,8 +125,9 @@ package struct ConfigurationDecoder {
         outcome.origins[path] = assignment.mark
     }
 
-    /// An unset template variable leaves an empty value, which must not switch anything off.
-    /// Only an option that is unset by default may be cleared, and only explicitly.
+    /// Rejects an empty value. An unset template variable leaves an empty value, which must not
+    /// disable anything. Only an option that is unset by default may be cleared, and only
+    /// explicitly.
     private static func emptyValueProblem<Root>(
         _ assignment: OptionAssignment, _ row: OptionRow<Root>, defaults: Root
     ) -> String? {
@@ -135,7 +138,7 @@ package struct ConfigurationDecoder {
         return standard.isEmpty ? problem + " (\(standard.text) unsets it explicitly)" : problem
     }
 
-    /// Names that have options below them; an empty group in a file is harmless.
+    /// The names of option groups. An empty group in a file is not an error.
     private static let groups: Set<String> = Set(
         OptionTable.rows.compactMap { $0.name.split(separator: ".").dropLast().first }
             .map(String.init) + ["listeners", "tenants", "tenantDefaults"])
@@ -211,7 +214,8 @@ extension ConfigurationDecoder {
         }
     }
 
-    /// Nil if the value is missing, or is a list and the setting takes none.
+    /// Returns the setting's value as text. Returns nil if the value is missing, or if it is a list
+    /// and the setting does not take a list.
     private static func settingText(_ assignment: OptionAssignment, _ row: SettingRow) -> String? {
         if assignment.isMissing { return nil }
         if case .groups = row.field { return assignment.value.items.joined(separator: ",") }
@@ -257,8 +261,9 @@ extension ConfigurationDecoder {
         listeners[position].values.append((option, assignment))
     }
 
-    /// The standard listeners are there until one for clients is named. Until then each of them
-    /// gives way to what is said of it, and to a named one of its kind.
+    /// Builds the final list of listeners. The default listeners are added only if no client
+    /// listener is configured. Even then, a default listener is left out if a source mentions its
+    /// name or configures another listener of the same kind.
     private mutating func finishListeners() {
         for draft in listeners where !draft.isOff { finish(draft) }
         let named = outcome.configuration.listeners
@@ -299,7 +304,7 @@ extension ConfigurationDecoder {
     }
 }
 
-/// What one option alone cannot tell.
+/// Validation that involves several options.
 extension ConfigurationDecoder {
     private mutating func check() {
         let configuration = outcome.configuration
@@ -333,7 +338,8 @@ extension ConfigurationDecoder {
         }
     }
 
-    /// A template variable inside quotes also leaves `""` when it is unset.
+    /// Warns if an option was explicitly set to `""`, because an unset template variable inside
+    /// quotes has the same result.
     private mutating func warnIfCleared(_ path: String, _ value: String, _ effect: String) {
         guard value.isEmpty, let mark = outcome.origins[path] else { return }
         outcome.warnings.append(
@@ -372,7 +378,8 @@ extension ConfigurationDecoder {
         }
     }
 
-    /// Whoever reaches the API may do anything: beyond this machine it asks for a key.
+    /// The API grants full control, so an HTTP listener that is reachable from other hosts requires
+    /// API keys.
     private mutating func checkKeys(_ configuration: Configuration) {
         guard configuration.admin.apiKeyFile.isEmpty else { return }
         for listener in configuration.listeners
@@ -389,7 +396,7 @@ extension ConfigurationDecoder {
         var users: [String: String] = [:]
         for listener in listeners {
             if case .ip(_, port: 0) = listener.address { continue }
-            // Gossip speaks UDP too, but its port is its own all the same.
+            // Gossip also uses UDP, but it still needs a port of its own.
             if let other = users.updateValue(listener.name, forKey: listener.endpoint.canonical) {
                 fail(
                     origin("listeners.\(listener.name).address"),

@@ -1,6 +1,6 @@
-/// Files that the reference page shows; tests read each of them.
+/// The example files on the reference page. Tests parse each of them.
 package enum ConfigurationExamples {
-    /// One of three machines that are a cluster.
+    /// The configuration of one node of a three-node cluster.
     package static let cluster = """
         dataDirectory: /var/lib/apus
         listeners:

@@ -1,6 +1,7 @@
-/// The options as text: what is in force, and the reference page.
+/// Renders the options as text: the effective configuration, and the reference page.
 package enum ConfigurationPages {
-    /// What `--print-config` shows: YAML that can be used as a file, with the origin of each value.
+    /// Returns the output of `--print-config`: YAML that is a valid configuration file, annotated
+    /// with the origin of each value.
     package static func render(_ outcome: ConfigurationDecoder.Outcome) -> String {
         let configuration = outcome.configuration
         var lines: [String] = []
@@ -51,7 +52,8 @@ package enum ConfigurationPages {
             }
     }
 
-    /// Options whose values differ between two configurations, by when they take hold.
+    /// Returns the options whose values differ between two configurations, and when each change
+    /// takes effect.
     package static func changes(
         from old: Configuration, to new: Configuration
     ) -> [(name: String, change: OptionChange)] {

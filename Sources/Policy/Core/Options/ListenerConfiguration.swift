@@ -1,8 +1,8 @@
 import Base
 
-/// One listener, as configured.
+/// The configuration of one listener.
 package struct ListenerConfiguration: Equatable, Sendable {
-    /// What is spoken there.
+    /// The protocol that the listener serves.
     package enum Kind: String, CaseIterable, Sendable {
         case tcp
         case tls
@@ -14,7 +14,7 @@ package struct ListenerConfiguration: Equatable, Sendable {
 
         package var usesTLS: Bool { self == .tls || self == .wss }
         package var isWebSocket: Bool { self == .ws || self == .wss }
-        /// MQTT clients connect there.
+        /// True if the listener accepts MQTT clients.
         package var isForClients: Bool { self == .tcp || self == .tls || isWebSocket }
 
         package var standardPort: UInt16 {
@@ -30,28 +30,28 @@ package struct ListenerConfiguration: Equatable, Sendable {
         }
     }
 
-    /// Whether a client shows a certificate.
+    /// Whether a client must present a certificate.
     package enum ClientCertificate: String, CaseIterable, Sendable {
         case none
         case optional
         case required
     }
 
-    /// The oldest TLS that is spoken.
+    /// The oldest TLS version that is accepted.
     package enum TLSVersion: String, CaseIterable, Sendable {
         case tls12 = "1.2"
         case tls13 = "1.3"
     }
 
-    /// Unique; `tcp`, `tls` and so on say the kind as well.
+    /// The listener's unique name. A name such as `tcp` or `tls` also implies the kind.
     package var name: String
     package var kind: Kind
-    /// Only the listeners for other nodes may have a name.
+    /// The configured address. Only `links` and `gossip` listeners may use a DNS name.
     package var endpoint: SeedAddress
-    /// Empty for none.
+    /// The default tenant of the listener's clients, or empty for none.
     package var tenant = ""
     package var backlog = 4_096
-    // 0 is no limit.
+    // For these limits, 0 means unlimited.
     package var connections = 0
     package var connectRate = 0
     package var connectionsPerAddress = 0
@@ -59,15 +59,15 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var connectTimeout = Duration.seconds(10)
     package var proxyProtocol = false
     package var trustedNetworks: [IPNetwork] = []
-    /// Empty: `/mqtt` and `/`.
+    /// The WebSocket URL path. If empty, `/mqtt` and `/` are served.
     package var path = ""
     package var headerBytes = 32_768
     package var origins: [String] = []
     package var certificates: [String] = []
     package var keys: [String] = []
-    /// Empty for none.
+    /// The file with the password of the private keys, or empty for none.
     package var keyPasswordFile = ""
-    // Empty for OpenSSL's defaults.
+    // If empty, OpenSSL's defaults apply.
     package var ciphers: [String] = []
     package var cipherSuites: [String] = []
     package var clientCertificate = ClientCertificate.none
@@ -88,7 +88,7 @@ package struct ListenerConfiguration: Equatable, Sendable {
         set { endpoint = .address(newValue) }
     }
 
-    /// What is served if no source names a listener.
+    /// The default listeners, used if no source configures a listener.
     package static let standard = [
         ListenerConfiguration(name: "tcp", kind: .tcp),
         ListenerConfiguration(name: "ws", kind: .ws),

@@ -1,6 +1,6 @@
 import Base
 
-/// When a changed option takes hold.
+/// When a change to an option takes effect.
 package enum OptionChange: String, Sendable {
     /// At a reload (SIGHUP), without dropping a connection.
     case reload
@@ -8,23 +8,23 @@ package enum OptionChange: String, Sendable {
     case restart
 }
 
-/// One option: its name, type and range, where its value lies, and why it exists.
+/// Describes one option: its name, type, range and purpose, and how to read and write its value.
 package struct OptionRow<Root>: Sendable {
-    /// Path within its root, with dots.
+    /// The option's dotted path within `Root`.
     package let name: String
-    /// Type and range in words.
+    /// A description of the valid values.
     package let valid: String
     package let change: OptionChange
     package let reason: String
-    /// The value in the words of the configuration.
+    /// Returns the value in configuration file syntax.
     package let read: @Sendable (Root) -> OptionLeaf
-    /// Writes a value; says what is wrong with it if anything is.
+    /// Parses and stores a value. Returns an error message if the value is invalid.
     package let write: @Sendable (inout Root, OptionLeaf) -> String?
 }
 
-/// The types of options. Each reads and prints one type and checks its range.
+/// Constructors for each type of option. Each one parses, prints and range-checks its type.
 extension OptionRow {
-    /// `valid` is put behind "must be" if the text cannot be read.
+    /// If parsing fails, the error message reads "must be" followed by `valid`.
     private static func scalar(
         _ name: String, _ valid: String, _ change: OptionChange, _ reason: String,
         read: @escaping @Sendable (Root) -> String,
@@ -155,7 +155,7 @@ extension OptionRow {
         }
     }
 
-    /// `parse` gives nil for an item that is not allowed.
+    /// `parse` returns nil for an invalid item.
     static func list<Item: Sendable>(
         _ name: String, _ path: WritableKeyPath<Root, [Item]> & Sendable, _ valid: String,
         _ change: OptionChange, _ reason: String,

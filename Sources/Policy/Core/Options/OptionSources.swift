@@ -1,14 +1,14 @@
-/// Options from the environment and from the command line: each variable and each argument is a
-/// source of its own, so that the later of two wins, and `listeners.tls=ADDRESS` goes together
-/// with `listeners.tls.keys=PATH`.
+/// Parses options from the environment and the command line. Each variable and each argument is a
+/// separate source, so the later of two wins, and `listeners.tls=ADDRESS` can be combined with
+/// `listeners.tls.keys=PATH`.
 package enum OptionSources {
-    /// What begins every variable's name.
+    /// The prefix of every environment variable's name.
     package static let prefix = "APUS_"
 
-    /// Reads `APUS_…` variables: `__` is a step down (`APUS_LISTENERS__TCP__ADDRESS`), case and
-    /// single underscores do not count (`APUS_DATA_DIRECTORY`). What is no option is a warning,
-    /// not an error: other programs put variables into the environment (Kubernetes does so for
-    /// every service, `APUS_PORT` for one called apus).
+    /// Parses `APUS_…` variables. `__` separates path components (`APUS_LISTENERS__TCP__ADDRESS`).
+    /// Case and single underscores are ignored (`APUS_DATA_DIRECTORY`). An unknown variable causes
+    /// a warning, not an error, because other programs also set variables: Kubernetes sets
+    /// `APUS_PORT` for a service called apus.
     package static func environment(
         _ variables: [(name: String, value: String)]
     ) -> (options: [OptionValue], warnings: [OptionError]) {
@@ -26,7 +26,7 @@ package enum OptionSources {
         return (options, warnings)
     }
 
-    /// Reads `key=value` of `--set`.
+    /// Parses the `key=value` arguments of `--set`.
     package static func commandLine(
         _ arguments: [String]
     ) -> (options: [OptionValue], errors: [OptionError]) {
@@ -56,7 +56,7 @@ package enum OptionSources {
             name: name, mark: mark, value: .map([nest(path.dropFirst(), value, mark)], mark))
     }
 
-    /// The path that a variable means, or nil.
+    /// Returns the option path for a variable name, or nil if it names no option.
     private static func path(of name: String) -> [String]? {
         let all = squash(name)
         if let row = OptionTable.rows.first(where: { squash($0.name) == all }) {

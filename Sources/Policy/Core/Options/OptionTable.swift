@@ -1,8 +1,8 @@
 import Base
 
-/// All options: parsing by name, the reference page, `apus check` and `--print-config` come from
-/// these rows. Settings of tenants have their own table (`SettingTable`) and stand under
-/// `tenantDefaults` and `tenants.NAME`.
+/// The table of all node options. Parsing, the reference page, `apus check` and `--print-config`
+/// are all driven by these rows. Tenant settings have their own table (`SettingTable`) and appear
+/// under `tenantDefaults` and `tenants.NAME`.
 package enum OptionTable {
     package static let rows: [OptionRow<Configuration>] =
         processRows + clusterRows + accessRows + limitRows + operationRows

@@ -1,11 +1,11 @@
-/// Where an option's value was said.
+/// The origin of an option's value.
 package enum OptionMark: Equatable, Sendable {
     case builtIn
     case file(path: String, line: Int)
     case environment(name: String)
     case commandLine(argument: String)
 
-    /// For errors and `--print-config`.
+    /// The origin as shown in errors and by `--print-config`.
     package var text: String {
         switch self {
         case .builtIn: "default"
@@ -16,12 +16,12 @@ package enum OptionMark: Equatable, Sendable {
     }
 }
 
-/// What a source of options says, whatever the source: a tree of names with scalars and lists at
-/// its leaves, each with its mark.
+/// The content of any option source: a tree of names whose leaves are scalars and lists. Each node
+/// records its origin.
 package indirect enum OptionValue: Equatable, Sendable {
-    /// An empty or blank text is a missing value, such as an unset template variable leaves.
+    /// Empty or blank text counts as a missing value, as left by an unset template variable.
     case scalar(String, OptionMark)
-    /// `""` with its quotes: the option is unset on purpose.
+    /// A literal `""`, including the quotes: the option is deliberately unset.
     case cleared(OptionMark)
     case list([String], OptionMark)
     case map([OptionEntry], OptionMark)
@@ -33,7 +33,7 @@ package indirect enum OptionValue: Equatable, Sendable {
     }
 }
 
-/// A name and its value, in the order in which they were written.
+/// One name and its value in a map. A map keeps its entries in source order.
 package struct OptionEntry: Equatable, Sendable {
     package var name: String
     package var mark: OptionMark
@@ -46,7 +46,7 @@ package struct OptionEntry: Equatable, Sendable {
     }
 }
 
-/// What is wrong with the options; says where and, if it can, what was meant.
+/// A configuration error, with its origin and, where possible, a suggestion.
 package struct OptionError: Error, Equatable, CustomStringConvertible {
     package var mark: OptionMark
     package var problem: String
@@ -59,21 +59,22 @@ package struct OptionError: Error, Equatable, CustomStringConvertible {
     package var description: String { "\(mark.text): \(problem.escapedForLog)" }
 }
 
-/// One value on its way from a source into the configuration.
+/// One value from a source that is to be assigned to an option.
 struct OptionAssignment {
     var path: [String]
     var value: OptionLeaf
     var mark: OptionMark
-    /// The source names the option and gives no value.
+    /// True if the source names the option but gives no value.
     var isMissing = false
 }
 
-/// A value without further names in it.
+/// A leaf of the option tree: a scalar or a list.
 package enum OptionLeaf: Equatable, Sendable {
     case scalar(String)
     case list([String])
 
-    /// A scalar counts as a list: `a,b`, or `[a, "b"]` as the reference page prints it.
+    /// The value as a list. A scalar is parsed as `a,b`, or as `[a, "b"]`, the form that the
+    /// reference page prints.
     var items: [String] {
         switch self {
         case .list(let items): items
@@ -102,7 +103,7 @@ package enum OptionLeaf: Equatable, Sendable {
         return text
     }
 
-    /// As it stands in `--print-config`.
+    /// The value as `--print-config` prints it.
     package var text: String {
         switch self {
         case .scalar(let text): Self.quoted(text)

@@ -1,9 +1,9 @@
-/// Shared groups, chosen by name: `jobs,mail`, or `*` for all.
+/// Selects shared subscription groups by name: `jobs,mail`, or `*` for all.
 ///
-/// The text lies inline: with an array, each copy of `TenantSettings` would count a reference that
-/// all loops share.
+/// The text is stored inline. With an array, each copy of `TenantSettings` would update a reference
+/// count that all loops share.
 package struct GroupNames: Equatable, Sendable {
-    /// Of all names with their commas.
+    /// The maximum total length of the names, including the commas.
     static let bytesMax = Int(UInt8.max)
 
     private var bytes = InlineArray<255, UInt8>(repeating: 0)
@@ -11,7 +11,8 @@ package struct GroupNames: Equatable, Sendable {
 
     package init() {}
 
-    /// Nil if it is too long, or for a name that no group can have. Spaces separate as commas do.
+    /// Returns nil if the list is too long or contains an invalid group name. Names are separated
+    /// by commas or spaces.
     package init?(_ text: String) {
         let list = Array(text.utf8.split { ", ".utf8.contains($0) }.joined(separator: ",".utf8))
         guard list.count <= Self.bytesMax,

@@ -1,15 +1,16 @@
 import Base
 
-/// When a changed setting takes hold.
+/// When a change to a setting takes effect.
 package enum SettingEffect: Sendable {
-    /// On live connections, from the next packet or delivery that it concerns.
+    /// On existing connections, from the next packet or delivery that the setting applies to.
     case nextPacket
-    /// From the next CONNECT: the value was announced in CONNACK, or decides how a session starts.
+    /// From the next CONNECT, because the value is announced in CONNACK or determines how a session
+    /// starts.
     case nextConnect
-    /// Never: accepted for compatibility, and a warning says so.
+    /// Never. The setting is accepted for compatibility and causes a warning.
     case none
 
-    /// For the reference page.
+    /// The text for the reference page.
     package var explanation: String {
         switch self {
         case .nextPacket: "live"
@@ -19,7 +20,7 @@ package enum SettingEffect: Sendable {
     }
 }
 
-/// What a setting's number counts.
+/// The unit of a numeric setting.
 package enum SettingUnit: String, Sendable {
     case none = ""
     case bytes
@@ -30,31 +31,33 @@ package enum SettingUnit: String, Sendable {
     case perSecond = "1/s"
 }
 
-/// A setting's value as it is stored: flags are 0 or 1, policies their raw value, names a text.
+/// The stored form of a setting's value. Flags are 0 or 1, policies are their raw value, and group
+/// names are text.
 package enum SettingValue: Equatable, Sendable {
     case number(Int)
     case text(String)
 }
 
-/// One setting: its name, where its value lies, what values it may have and what it means.
+/// Describes one tenant setting: its name, its field, its valid values and its meaning.
 package struct SettingRow: Sendable {
-    /// Where the value lies in `TenantSettings`, with its type and range.
+    /// The setting's key path in `TenantSettings`, with its type and range.
     package enum Field: Sendable {
         case flag(WritableKeyPath<TenantSettings, Bool> & Sendable)
         /// `unlimited` is the number that the word `unlimited` stands for.
         case number(
             WritableKeyPath<TenantSettings, Int> & Sendable, ClosedRange<Int>, unlimited: Int?)
-        /// The next two are nil for the word `auto`, whose behaviour no other value gives.
+        /// The next two cases store nil for the value `auto`, whose behaviour no other value
+        /// provides.
         case optionalFlag(WritableKeyPath<TenantSettings, Bool?> & Sendable)
         case optionalNumber(WritableKeyPath<TenantSettings, Int?> & Sendable, ClosedRange<Int>)
         case policy(WritableKeyPath<TenantSettings, SlowConsumerPolicy> & Sendable)
         case groups(WritableKeyPath<TenantSettings, GroupNames> & Sendable)
     }
 
-    /// How `auto` is stored.
+    /// The stored form of `auto`.
     private static let auto = -1
 
-    /// The number under which the value is stored; never reused.
+    /// The ID under which the value is stored. IDs are never reused.
     package let number: UInt16
     package let name: String
     package let field: Field
@@ -120,7 +123,7 @@ package struct SettingRow: Sendable {
 
     package var defaultValue: SettingValue { read(.standard) }
 
-    /// The value in the words of the configuration.
+    /// Returns the value in configuration file syntax.
     package func text(_ value: SettingValue) -> String {
         switch (field, value) {
         case (.flag, .number(0)), (.optionalFlag, .number(0)): "false"
@@ -135,7 +138,7 @@ package struct SettingRow: Sendable {
         }
     }
 
-    /// The type and range in words.
+    /// A description of the valid values.
     package var validText: String {
         switch field {
         case .flag: return "true or false"
@@ -154,7 +157,7 @@ package struct SettingRow: Sendable {
         }
     }
 
-    /// Reads a value in the words of the configuration.
+    /// Parses a value in configuration file syntax.
     package func parse(_ text: String) throws(SettingError) -> SettingValue {
         guard let value = value(in: text), allows(value) else {
             throw .badValue(setting: name, value: text, valid: validText)
@@ -186,7 +189,7 @@ package struct SettingRow: Sendable {
     }
 }
 
-/// Why a setting was refused. Texts name the setting and the remedy.
+/// The reason why a setting was rejected. Each message names the setting and how to fix it.
 package enum SettingError: Error, Equatable, CustomStringConvertible {
     case unknown(name: String, suggestion: String?)
     case badValue(setting: String, value: String, valid: String)

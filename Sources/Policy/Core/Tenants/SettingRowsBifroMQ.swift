@@ -1,4 +1,5 @@
-/// The settings that the reference system has, by its names; several defaults are our own.
+/// The settings that BifroMQ also has, under the same names. Several defaults differ from
+/// BifroMQ's.
 let referenceSettingRows: [SettingRow] = [
     SettingRow(
         1, "MQTT3Enabled", .flag(\.mqtt31Enabled),

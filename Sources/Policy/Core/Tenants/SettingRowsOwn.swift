@@ -1,5 +1,5 @@
-/// The settings that are ours, and the totals and rates of a tenant under the names of
-/// `ResourceType`.
+/// The settings that are specific to Apus, and the tenant quotas and rate limits, which are named
+/// as in `ResourceType`.
 let ownSettingRows: [SettingRow] = [
     SettingRow(
         101, "SlowConsumerPolicy", .policy(\.slowConsumerPolicy),

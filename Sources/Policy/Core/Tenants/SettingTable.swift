@@ -1,8 +1,8 @@
-/// All settings, in one table: parsing by name, validation, listing, stored bytes and the
-/// reference page come from it.
+/// The table of all tenant settings. It drives parsing, validation, listing, the stored encoding
+/// and the reference page.
 ///
-/// The struct `TenantSettings` holds the values and their defaults; a test checks that every one
-/// of its fields has exactly one row.
+/// `TenantSettings` holds the values and their defaults. A test checks that each of its fields has
+/// exactly one row.
 package enum SettingTable {
     package static let rows: [SettingRow] = referenceSettingRows + ownSettingRows
 
@@ -12,7 +12,7 @@ package enum SettingTable {
     static let indexByNumber: [UInt16: Int] = Dictionary(
         uniqueKeysWithValues: rows.enumerated().map { ($1.number, $0) })
 
-    /// The row of a name, whatever its case.
+    /// Returns the row with this name, ignoring case.
     package static func row(named name: String) throws(SettingError) -> SettingRow {
         guard let index = indexByName[name.lowercased()] else {
             throw .unknown(

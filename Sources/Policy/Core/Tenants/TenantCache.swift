@@ -1,6 +1,6 @@
 import Base
 
-/// A tenant on one loop: an index into that loop's `TenantCache`. Meaningless on another loop.
+/// A tenant's index in one loop's `TenantCache`. Not valid on any other loop.
 @usableFromInline
 package struct TenantSlot: Hashable, Sendable {
     @usableFromInline package var index: Int32
@@ -8,47 +8,48 @@ package struct TenantSlot: Hashable, Sendable {
     package init(_ index: Int32) { self.index = index }
 }
 
-/// What one loop keeps of one tenant, at a stable address.
+/// One loop's state for one tenant. Its address is stable.
 @usableFromInline
 package struct TenantRecord {
     package let name: TenantName
-    /// The settings in force, replaced as a whole when the table changes.
+    /// The effective settings, replaced as a whole when the tenant table changes.
     package var settings: TenantSettings
-    /// Usage of the tenant on this node, shared with the other loops.
+    /// The tenant's resource usage on this node, shared with the other loops.
     package let account: TenantAccount
 }
 
-/// The tenants that one loop has met: name to slot once per CONNECT, slot to settings by pointer
-/// for every packet.
+/// The tenants that one loop has seen. A name is resolved to a slot once per CONNECT. Each packet
+/// then reaches the settings through the slot's pointer.
 ///
-/// Owned by one loop. Slots are never freed, so that counters and connections can hold them;
-/// `limit` bounds them, and a tenant beyond it is refused at CONNECT. Clients may name tenants at
-/// will where unknown ones are accepted: those leave half of the slots to the configured ones.
+/// Owned by one loop. Slots are never freed, so counters and connections can keep them. `limit`
+/// bounds the number of slots, and clients of further tenants are rejected at CONNECT. If unknown
+/// tenants are accepted, clients can create tenants freely, so half of the slots are reserved for
+/// configured tenants.
 @usableFromInline
 package struct TenantCache: ~Copyable {
-    /// The most tenants that one loop serves.
+    /// The maximum number of tenants that one loop serves.
     package static let limit = 65_536
-    /// With so many, only configured tenants are let in anew.
+    /// Once this many slots are in use, only configured tenants get a new slot.
     package static let unknownLimit = limit / 2
 
     private var slots: [TenantName: Int32] = [:]
     @usableFromInline var records = Slab<TenantRecord>()
-    /// Epoch of the table whose values the records hold.
+    /// The epoch of the tenant table from which the records' settings were copied.
     package private(set) var epoch: UInt64 = 0
 
     package init() {}
 
     package var count: Int { records.count }
 
-    /// The slot of a tenant, if the loop has met it.
+    /// Returns the tenant's slot, or nil if this loop has not seen the tenant.
     package func slot(of tenant: TenantName) -> TenantSlot? { slots[tenant].map(TenantSlot.init) }
 
-    /// Whether a client of this tenant may come to the loop.
+    /// Returns whether this loop can accept a client of the tenant.
     package func hasRoom(for tenant: TenantName, isKnown: @autoclosure () -> Bool) -> Bool {
         slots.count < Self.unknownLimit || slots[tenant] != nil || isKnown()
     }
 
-    /// The slot of a tenant, made now if need be; nil at the limit.
+    /// Returns the tenant's slot, creating it if necessary. Returns nil if `limit` is reached.
     package mutating func slot(
         of tenant: TenantName, settings: @autoclosure () -> TenantSettings,
         account: @autoclosure () -> TenantAccount
@@ -61,7 +62,7 @@ package struct TenantCache: ~Copyable {
         return TenantSlot(index)
     }
 
-    /// Valid until the cache is destroyed.
+    /// The pointer is valid until the cache is destroyed.
     @inlinable @inline(__always)
     package subscript(_ slot: TenantSlot) -> UnsafeMutablePointer<TenantRecord> {
         records[pointer: slot.index]
@@ -85,7 +86,7 @@ package struct TenantCache: ~Copyable {
     }
 
     deinit {
-        // The slab frees its memory, not what the elements own.
+        // The slab frees its own memory but does not deinitialize its elements.
         for index in 0..<Int32(records.count) { records[pointer: index].deinitialize(count: 1) }
     }
 }

@@ -2,13 +2,13 @@ import Base
 
 /// The name of a tenant: 1 to 64 bytes of ASCII letters, digits, `-`, `_` and `.`.
 ///
-/// So narrow that it can stand in keys, file names, metric labels, log lines and the user name
-/// form `tenant/user` without being escaped anywhere.
+/// The character set is restricted so that a name needs no escaping in keys, file names, metric
+/// labels, log lines or the user name form `tenant/user`.
 public struct TenantName: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The longest name, in bytes.
     public static let maximumByteCount = 64
 
-    /// The tenant of everyone for whom nothing else names one.
+    /// The default tenant, used for clients that are not assigned to any other.
     public static let standard = TenantName(checked: "default")
 
     /// The name as text.
@@ -22,7 +22,7 @@ public struct TenantName: Hashable, Comparable, Sendable, CustomStringConvertibl
         self.text = String(text)
     }
 
-    /// From bytes of a key or a frame.
+    /// Parses a name from the bytes of a key or a frame.
     package init?(bytes: RawSpan) {
         guard bytes.byteCount <= Self.maximumByteCount else { return nil }
         self.init(bytes.string(ByteRange(offset: 0, count: bytes.byteCount)))

@@ -1,17 +1,21 @@
 import Base
 
-/// The settings that someone set for a tenant, sparse, as they are configured and stored.
+/// The settings that were set explicitly for a tenant, in the sparse form in which they are
+/// configured and stored.
 ///
-/// What is not set follows the defaults, also when a later release changes them. Stored form,
-/// version 1: `version 1 byte | count 2 | count times (row number 2 | value 8)`, big-endian, by
-/// rising row number. Rows that this release does not know are kept and written back.
-/// Version 2, written only if a value is a text, has a kind before each value: `0 | number 8` or
-/// `1 | length 2 | text`.
+/// A setting that is not set follows the default, even if a later release changes that default.
+///
+/// The stored format, version 1, is `version 1 byte | count 2 | count times (row number 2 | value
+/// 8)`, big-endian, in ascending row order. Rows that this release does not know are preserved and
+/// written back.
+///
+/// Version 2 is written only if a value is text. It puts a kind before each value: `0 | number 8`
+/// or `1 | length 2 | text`.
 package struct TenantOverrides: Equatable, Sendable {
     static let formatVersion: UInt8 = 1
     static let formatVersionWithTexts: UInt8 = 2
 
-    /// Values by row number, each accepted by its row when it was set.
+    /// Values by row number. Each was validated by its row when it was set.
     private var values: [UInt16: SettingValue]
 
     package init() { values = [:] }
@@ -19,7 +23,7 @@ package struct TenantOverrides: Equatable, Sendable {
     package var isEmpty: Bool { values.isEmpty }
     package var count: Int { values.count }
 
-    /// Sets a value given in the words of the configuration.
+    /// Sets a value given in configuration file syntax.
     package mutating func set(_ name: String, to text: String) throws(SettingError) {
         let row = try SettingTable.row(named: name)
         values[row.number] = try row.parse(text)
@@ -33,26 +37,28 @@ package struct TenantOverrides: Equatable, Sendable {
         values[row.number] = value
     }
 
-    /// Back to what the defaults say.
+    /// Resets a setting to its default.
     package mutating func clear(_ name: String) throws(SettingError) {
         values[try SettingTable.row(named: name).number] = nil
     }
 
     package func value(of row: SettingRow) -> SettingValue? { values[row.number] }
 
-    /// What is set, in the order of the table.
+    /// The settings that are set, in table order.
     package var listing: [(row: SettingRow, value: SettingValue)] {
         SettingTable.rows.compactMap { row in values[row.number].map { (row, $0) } }
     }
 
-    /// Puts these values over others. Values that no longer fit their row are left out.
+    /// Returns `base` with these values applied. Values that are no longer valid for their row are
+    /// skipped.
     package func applied(to base: TenantSettings) -> TenantSettings {
         var settings = base
         for (row, value) in listing where row.allows(value) { row.write(value, to: &settings) }
         return settings
     }
 
-    /// Contradictions that these values lead to over `base`, and settings without effect.
+    /// Returns errors for the conflicts that arise when these values are applied to `base`, and
+    /// warnings for settings that have no effect.
     package func check(over base: TenantSettings = .standard) -> (
         errors: [String], warnings: [String]
     ) {

@@ -2,14 +2,16 @@ import MQTT
 
 /// What happens to messages for a client that does not read fast enough.
 package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
-    /// The newest message is dropped: what is queued keeps its order and its promise.
+    /// The newest message is dropped. Queued messages keep their order and their delivery
+    /// guarantee.
     case dropNewest = 0
     /// The oldest queued message is dropped: the client sees the latest values.
     case dropOldest = 1
-    /// The connection is closed; a stored session keeps its queue.
+    /// The connection is closed. A persistent session keeps its queue.
     case disconnect = 2
-    /// Publishers are slowed while the subscriber is connected. A full queue of an offline
-    /// subscriber refuses the message: MQTT 5 publishers get 0x97, MQTT 3.x publishers a PUBACK.
+    /// Publishers are slowed down while the subscriber is connected. If the queue of an offline
+    /// subscriber is full, the message is rejected: MQTT 5 publishers get 0x97, and MQTT 3.x
+    /// publishers get a PUBACK.
     case backpressure = 3
     /// Like `backpressure`, but an MQTT 3.x publisher waits until the full queue has room.
     case hold = 4
@@ -17,7 +19,7 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
     /// Whether acknowledgements are delayed while a connected subscriber's queue is nearly full.
     package var slowsPublishers: Bool { self == .backpressure || self == .hold }
 
-    /// The word used in configuration and API.
+    /// The name used in the configuration and the API.
     package var name: String {
         switch self {
         case .dropNewest: "dropNewest"
@@ -29,14 +31,14 @@ package enum SlowConsumerPolicy: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// Every setting of one tenant, as plain values that a loop reads without a call.
+/// All settings of one tenant, as plain values that a loop reads without a function call.
 ///
-/// Immutable once published: a change makes a new value under a new epoch (see `TenantTable`).
-/// The defaults stand here and nowhere else; names, ranges and meanings are in `SettingTable`.
-/// In numbers without a natural bound, 0 means "no limit" where the table says so.
+/// Immutable once published: a change creates a new value with a new epoch (see `TenantTable`).
+/// Defaults are defined only here. Names, ranges and descriptions are in `SettingTable`. For
+/// numbers without a natural bound, 0 means unlimited where the table says so.
 @usableFromInline
 package struct TenantSettings: Equatable, Sendable {
-    // What a connection may use.
+    // Features that a connection may use.
     package var mqtt31Enabled = true
     package var mqtt311Enabled = true
     package var mqtt5Enabled = true
@@ -48,21 +50,21 @@ package struct TenantSettings: Equatable, Sendable {
     package var payloadFormatValidationEnabled = true
     package var maximumQoS = 2
 
-    // How sessions behave.
-    /// Nil: wills are postponed.
+    // Session behaviour.
+    /// Nil means that wills are postponed.
     package var noWillWhenServerShuttingDown: Bool?
     package var debugModeEnabled = false
     package var forceTransient = false
     package var bypassPermissionCheckError = false
     package var clientIDBoundToPrincipal = true
-    /// Nil: `mqtt3SessionSeconds` for MQTT 3.x, no limit for MQTT 5.
+    /// If nil, MQTT 3.x sessions use `mqtt3SessionSeconds` and MQTT 5 sessions have no limit.
     package var sessionExpirySecondsMax: Int?
     package var sessionExpirySecondsMin = 1
     package var keepAliveSecondsMin = 1
     package var keepAliveSecondsMax = 0
     package var writeTimeoutSeconds = 120
 
-    // Sizes of what a client sends.
+    // Size limits on client input.
     @usableFromInline package var topicLevelLengthMax = 1_024
     @usableFromInline package var topicLevelsMax = 128
     @usableFromInline package var topicLengthMax = 1_024
@@ -100,7 +102,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var queueQoS0Offline = false
     package var slowConsumerPolicy = SlowConsumerPolicy.backpressure
 
-    // Totals of the whole tenant, and rates of the whole tenant; 0 is no limit.
+    // Quotas and rate limits of the whole tenant. 0 means unlimited.
     package var totalConnections = 0
     package var totalSessionMemoryBytes = 0
     package var totalConnectPerSecond = 0
@@ -123,7 +125,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var totalRetainMatchPerSecond = 0
     package var totalRetainMatchBytesPerSecond = 0
 
-    // Last, because it is long and seldom read.
+    // Declared last because it is large and rarely read.
     package var clusterWideGroups = GroupNames()
 
     package init() {}
@@ -131,7 +133,7 @@ package struct TenantSettings: Equatable, Sendable {
     /// The built-in defaults.
     package static let standard = TenantSettings()
 
-    /// Relations between settings that one row alone cannot check.
+    /// Conflicts between settings, which the validation of a single row cannot detect.
     package var contradictions: [String] {
         var found: [String] = []
         if let sessionExpirySecondsMax, sessionExpirySecondsMin > sessionExpirySecondsMax {
@@ -156,12 +158,13 @@ extension TenantSettings {
     /// The longest session expiry that an MQTT 5 client gets; `UInt32.max` never expires.
     package var mqtt5SessionSecondsMax: UInt32 { UInt32(clamping: sessionExpirySecondsMax ?? .max) }
 
-    /// The expiry of a persistent MQTT 3.x session, which cannot ask for one: 30 days by default.
+    /// The expiry of a persistent MQTT 3.x session, which cannot request one. 30 days by default.
     package var mqtt3SessionSeconds: UInt32 {
         UInt32(clamping: sessionExpirySecondsMax ?? max(30 * 86_400, sessionExpirySecondsMin))
     }
 
-    /// The keep alive in force for a client that asks for `seconds`; 0 is none.
+    /// Returns the effective keep alive for a client that requests `seconds`. 0 means no keep
+    /// alive.
     package func keepAlive(requested seconds: UInt16) -> UInt16 {
         let most = UInt16(clamping: keepAliveSecondsMax)
         if seconds == 0 { return most }

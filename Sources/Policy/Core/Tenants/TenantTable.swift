@@ -1,15 +1,16 @@
-/// Which tenants there are and what holds for each: a value, changed on the control plane only.
+/// The known tenants and their settings. A value type that only the control plane modifies.
 ///
-/// Four layers, the later winning: built-in defaults, defaults of the configuration, the
-/// configuration's tenant, what the API stored in `system`. Every change raises the epoch, by
-/// which loops notice that what they copied is old (see `TenantStore`, `TenantCache`).
+/// Settings come from four layers, each overriding the previous one: the built-in defaults, the
+/// configuration's `tenantDefaults`, the configuration's entry for the tenant, and the values that
+/// the API stored in `system`. Every change increments the epoch, which tells the loops that their
+/// copies are stale (see `TenantStore` and `TenantCache`).
 package struct TenantTable: Sendable {
-    /// The most tenants with settings of their own: bounds the table.
+    /// The maximum number of tenants with their own settings. Bounds the table.
     package static let maximumTenants = 100_000
 
-    /// Rises with every change; 1 at the start.
+    /// Starts at 1 and increases with every change.
     package private(set) var epoch: UInt64 = 1
-    /// May a tenant connect that neither configuration nor API names?
+    /// Whether to accept clients of a tenant that neither the configuration nor the API defines.
     package var acceptsUnknown = true
     private var defaults = TenantOverrides()
     private var configured: [TenantName: TenantOverrides] = [:]
@@ -21,7 +22,7 @@ package struct TenantTable: Sendable {
         let base = defaults.applied(to: .standard)
         let named = configured[tenant]?.applied(to: base) ?? base
         let settings = stored[tenant]?.applied(to: named) ?? named
-        // Layers that are sound alone may contradict each other: then the lower one holds.
+        // Layers that are each valid may conflict when combined. In that case ignore the top layer.
         return settings.contradictions.isEmpty ? settings : named
     }
 
@@ -29,19 +30,19 @@ package struct TenantTable: Sendable {
         tenant == .standard || configured[tenant] != nil || stored[tenant] != nil
     }
 
-    /// May a client of this tenant connect?
+    /// Returns whether a client of this tenant may connect.
     package func admits(_ tenant: TenantName) -> Bool { acceptsUnknown || isKnown(tenant) }
 
-    /// What the API set for a tenant.
+    /// Returns the settings that the API stored for a tenant.
     package func storedOverrides(of tenant: TenantName) -> TenantOverrides? { stored[tenant] }
 
-    /// Every tenant that has settings of its own, by name.
+    /// The sorted names of the default tenant and of all tenants that have their own settings.
     package var names: [TenantName] {
         Set(configured.keys).union(stored.keys).union([.standard]).sorted()
     }
 
-    /// Takes over what a configuration says, in place of what the last one said. The epoch stays if
-    /// that is the same: every tenant would be looked at for nothing.
+    /// Replaces the layers that come from the configuration. If nothing changed, the epoch stays
+    /// the same, so that the loops do not refresh every tenant needlessly.
     package mutating func configure(
         defaults: TenantOverrides, tenants: [TenantName: TenantOverrides], acceptsUnknown: Bool
     ) {
@@ -55,7 +56,7 @@ package struct TenantTable: Sendable {
         epoch += 1
     }
 
-    /// Sets or, with nil, forgets what the API says of a tenant.
+    /// Sets the API's settings for a tenant, or removes them if `overrides` is nil.
     package mutating func store(
         _ overrides: TenantOverrides?, for tenant: TenantName
     ) throws(SettingError) {

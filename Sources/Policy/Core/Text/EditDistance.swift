@@ -1,7 +1,7 @@
-/// How far two words are apart, for suggestions: insertions, deletions, changes and swaps of
-/// neighbours count one each.
+/// The edit distance between two words, used for "did you mean" suggestions. An insertion, a
+/// deletion, a substitution and a transposition of adjacent characters each cost 1.
 package enum EditDistance {
-    /// Words longer than this are not compared: the table would grow with the square.
+    /// Longer words are not compared, because the cost is quadratic in their length.
     static let longestWord = 128
 
     package static func between(_ left: String, _ right: String) -> Int {
@@ -28,7 +28,7 @@ package enum EditDistance {
         return above[right.count]
     }
 
-    /// The nearest word, if it is near enough to be meant: at most a third of its length away.
+    /// Returns the closest word, provided that its distance is at most a third of the word length.
     package static func closest(to word: String, in words: some Sequence<String>) -> String? {
         var best: (word: String, distance: Int)?
         for candidate in words {

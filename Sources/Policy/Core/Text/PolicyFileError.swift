@@ -1,9 +1,9 @@
 import Base
 
-/// What is wrong with an operator's text file, and what to do about it.
+/// An error in an operator's text file, with advice on how to fix it.
 package struct PolicyFileError: Error, Equatable, CustomStringConvertible {
     package var path: String
-    /// From 1; nil if the whole file is meant.
+    /// The 1-based line number, or nil if the error concerns the whole file.
     package var line: Int?
     package var problem: String
     package var remedy: String

@@ -1,6 +1,6 @@
 extension String {
-    /// The text without anything that could forge a log line or drive a terminal: control
-    /// characters, line separators and direction marks become `\u{..}`, a backslash is doubled.
+    /// The text, escaped so that it cannot forge a log line or control a terminal. Control
+    /// characters, line separators and direction marks become `\u{..}`, and a backslash is doubled.
     package var escapedForLog: String {
         if utf8.allSatisfy({ $0 >= 0x20 && $0 < 0x7F && $0 != 0x5C }) { return self }
         var escaped = ""
@@ -37,7 +37,7 @@ extension String {
 }
 
 extension Unicode.Scalar {
-    /// Control characters, line and paragraph separators, marks that turn the direction of text.
+    /// True for control characters, line and paragraph separators, and text direction marks.
     fileprivate var isDangerousInLog: Bool {
         switch value {
         case 0..<0x20, 0x7F..<0xA0, 0x200B...0x200F, 0x2028...0x202E, 0x2060...0x2069, 0xFEFF: true

@@ -36,7 +36,7 @@ extension String {
         return String(scalars)
     }
 
-    /// The text in single quotes for an error message, cut off after 80 characters.
+    /// The text in single quotes for an error message, truncated to 80 characters.
     var excerpt: String {
         let start = unicodeScalars.prefix(80)
         return "'" + String(start) + (start.endIndex == unicodeScalars.endIndex ? "'" : "...'")

@@ -70,7 +70,8 @@ package enum TextFile {
             remedy: "save the file as UTF-8")
     }
 
-    /// Without a byte order mark, the zero bytes of the first two characters tell the encoding.
+    /// Detects UTF-16 and UTF-32. Without a byte order mark, the zero bytes of the first two
+    /// characters identify the encoding.
     private static func wideEncoding(of bytes: [UInt8]) -> String? {
         if bytes.starts(with: [0xFF, 0xFE, 0, 0]) || bytes.starts(with: [0, 0, 0xFE, 0xFF]) {
             return "UTF-32"

@@ -3,7 +3,8 @@ package struct TextLine: Sendable {
     /// A word of a rule or ban, without its quotes.
     struct Word {
         var text = ""
-        /// The word begins with a double quote, so it is never a keyword or a condition.
+        /// True if the word begins with a double quote. Such a word is never a keyword or a
+        /// condition.
         var isQuoted = false
         /// The number of quoted parts, and how many of them are `""`.
         var quotedCount = 0
@@ -11,7 +12,7 @@ package struct TextLine: Sendable {
     }
 
     package let path: String
-    /// Counted from 1.
+    /// The 1-based line number.
     package let number: Int
     package let text: String
 
@@ -59,7 +60,8 @@ package struct TextLine: Sendable {
         return words + (current.map { [$0] } ?? [])
     }
 
-    /// Checks a name or topic of a format without quoting for characters that came with pasting.
+    /// Rejects invisible characters and curly quotes, which typically come from copy and paste, in
+    /// a name or topic of a format that has no quoting.
     func checkUnquotable(_ value: String) throws(PolicyFileError) {
         if let scalar = value.unicodeScalars.first(where: \.isInvisible) { throw invisible(scalar) }
         if value.unicodeScalars.first?.isCurlyQuote == true {

@@ -1,6 +1,6 @@
-/// Numbers with units in configuration: `16MB`, `512KiB`, `30s`, `1h30m`, `true`.
+/// Parses and formats configuration values with units: `16MB`, `512KiB`, `30s`, `1h30m`, `true`.
 package enum Units {
-    /// Bytes; without a unit the number counts bytes. `KB` is 1,000 and `KiB` is 1,024.
+    /// Parses a size. A number without a unit is in bytes. `KB` is 1,000 and `KiB` is 1,024.
     package static func bytes(_ text: String) -> Int? {
         guard let (number, unit) = split(text) else { return nil }
         let scale: Int
@@ -20,7 +20,7 @@ package enum Units {
         return overflow ? nil : product
     }
 
-    /// A span of time; every number needs its unit (`ms`, `s`, `m`, `h`, `d`), except 0.
+    /// Parses a duration. Every number except a lone 0 needs a unit (`ms`, `s`, `m`, `h`, `d`).
     package static func duration(_ text: String) -> Duration? {
         if text == "0" { return .zero }
         var rest = text[...]
@@ -55,7 +55,7 @@ package enum Units {
         }
     }
 
-    /// Bytes in the largest unit that divides them.
+    /// Formats a size in the largest unit that divides it evenly.
     package static func text(bytes: Int) -> String {
         for (name, scale) in [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)]
         where bytes != 0 && bytes % scale == 0 {
@@ -64,7 +64,7 @@ package enum Units {
         return String(bytes)
     }
 
-    /// A span in the largest unit that divides it.
+    /// Formats a duration in the largest unit that divides it evenly.
     package static func text(duration: Duration) -> String {
         let (seconds, attoseconds) = duration.components
         let total = seconds * 1_000 + attoseconds / 1_000_000_000_000_000

@@ -1,10 +1,10 @@
 import Base
 
-/// What one address may do.
+/// The limits for one client address.
 package struct AddressLimits: Equatable, Sendable {
-    /// Connections at once; 0 is no limit.
+    /// The maximum number of concurrent connections. 0 means unlimited.
     package var connectionsMax: Int
-    /// New connections.
+    /// The maximum rate of new connections.
     package var connectRate: TokenRate
 
     package init(connectionsMax: Int, connectRate: TokenRate) {
@@ -13,18 +13,19 @@ package struct AddressLimits: Equatable, Sendable {
     }
 }
 
-/// What is known of the addresses that connect: how many connections, how fast.
+/// Tracks the connection count and the connection rate of each client address.
 ///
-/// Open addressing with linear probing. An IPv6 client counts by its /64, because it owns all of
-/// it. At most `entriesMax` addresses: then idle ones are forgotten (at most every 100 ms), and if
-/// that is not enough, strangers share one bucket and go uncounted. Not shared by itself:
-/// `SharedAddressTable` is.
+/// A hash table with open addressing and linear probing. An IPv6 client is keyed by its /64,
+/// because it controls the whole prefix. The table holds at most `entriesMax` addresses. When it is
+/// full, idle addresses are evicted (at most every 100 ms). If that frees no room, new addresses
+/// share one token bucket and their connections are not counted. Not thread-safe; see
+/// `SharedAddressTable`.
 package struct AddressTable: ~Copyable {
-    /// Most addresses kept; 32 bytes each, at twice the slots.
+    /// The maximum number of addresses. A slot takes 32 bytes, and there are two slots per address.
     package static let entriesMax = 65_536
     private static let sweepInterval = Duration.milliseconds(100)
 
-    /// What a new connection hears.
+    /// The admission decision for a new connection.
     package enum Verdict: Sendable {
         case accepted
         case tooManyConnections
@@ -34,7 +35,8 @@ package struct AddressTable: ~Copyable {
     private struct Entry {
         var address: IPAddress
         var bucket: TokenBucket
-        /// 0 with a full bucket: the entry may go.
+        /// The number of open connections. The entry can be evicted if this is 0 and the bucket is
+        /// full.
         var connections: Int32
         var isUsed: Bool
     }
@@ -43,7 +45,7 @@ package struct AddressTable: ~Copyable {
     private var slots: UnsafeMutablePointer<Entry>
     private var slotCount: Int
     package private(set) var count = 0
-    /// For addresses that found no room.
+    /// The bucket shared by addresses that did not fit into the table.
     private var strangers = TokenBucket()
     private var nextSweep = Instant.zero
 
@@ -55,8 +57,8 @@ package struct AddressTable: ~Copyable {
 
     deinit { slots.deallocate() }
 
-    /// Counts a new connection if the address may have it. One that came too fast is counted all
-    /// the same: it is there until somebody ends it.
+    /// Checks a new connection against the address's limits, and counts it. A connection that
+    /// exceeds the rate is counted too, because it stays open until the caller closes it.
     package mutating func connect(
         _ peer: IPAddress, _ limits: AddressLimits, now: Instant
     ) -> Verdict {
@@ -71,7 +73,7 @@ package struct AddressTable: ~Copyable {
         return slots[slot].bucket.take(1, limits.connectRate, now: now) ? .accepted : .tooFast
     }
 
-    /// Uncounts a connection that was accepted, or that came too fast.
+    /// Removes a connection from the count. Call this for the verdicts `accepted` and `tooFast`.
     package mutating func disconnect(_ peer: IPAddress) {
         guard let slot = slot(of: Self.key(peer)), slots[slot].connections > 0 else { return }
         slots[slot].connections -= 1
@@ -122,7 +124,8 @@ package struct AddressTable: ~Copyable {
         return slot
     }
 
-    /// Forgets idle addresses, and grows if too few were idle. False at the limit.
+    /// Evicts idle addresses, and grows the table if too few were idle. Returns false if the table
+    /// is still at `entriesMax`.
     private mutating func makeRoom(now: Instant) -> Bool {
         if count >= Self.entriesMax, now < nextSweep { return false }
         nextSweep = now + Self.sweepInterval

@@ -1,4 +1,4 @@
-/// What a tenant can run out of: totals that are taken and given back, and rates.
+/// A resource that a tenant can exhaust: either a total, which is acquired and released, or a rate.
 public enum ResourceType: UInt8, CaseIterable, Sendable {
     case totalConnections
     case totalSessionMemoryBytes
@@ -22,13 +22,13 @@ public enum ResourceType: UInt8, CaseIterable, Sendable {
     case totalRetainMatchPerSeconds
     case totalRetainMatchBytesPerSecond
 
-    /// The name of the setting that limits it; also its name in events and metrics.
+    /// The name of the setting that limits the resource. Events and metrics use the same name.
     public var name: String {
         let name = String(describing: self)
         return "T" + name.dropFirst()
     }
 
-    /// A rate refills by itself; a total must be given back.
+    /// True for a rate, which refills over time. A total must be released explicitly.
     @inlinable
     public var isRate: Bool {
         switch self {
@@ -47,7 +47,7 @@ public enum ResourceType: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// The limit in force; 0 is none.
+    /// Returns the effective limit. 0 means unlimited.
     package func limit(_ settings: borrowing TenantSettings) -> Int {
         switch self {
         case .totalConnections: settings.totalConnections

@@ -1,19 +1,20 @@
 import Base
 
-/// A token bucket that all loops take from, without a lock.
+/// A lock-free token bucket that all loops share.
 package final class SharedBucket: Sendable {
-    /// The instant at which it will be full again; see `TokenBucket`.
+    /// The instant at which the bucket will be full again; see `TokenBucket`.
     private let cells = AtomicCells(count: 1)
 
     package init() {}
 
-    /// Takes tokens if they are there.
+    /// Takes tokens if enough are available.
     package func take(_ count: Int, _ rate: TokenRate, now: Instant) -> Bool {
         if rate.isUnlimited { return true }
         return change { $0.take(count, rate, now: now) }
     }
 
-    /// Takes tokens whether they are there or not, and says how long until there is one again.
+    /// Takes tokens even if too few are available. Returns the delay until one token is available
+    /// again.
     package func force(_ count: Int, _ rate: TokenRate, now: Instant) -> Duration {
         if rate.isUnlimited { return .zero }
         return change {

@@ -1,17 +1,19 @@
 import Base
 
-/// What one tenant uses of this node: gauges and token buckets, shared by all loops.
+/// One tenant's resource usage on this node: gauges and token buckets that all loops share.
 ///
-/// Atomic numbers, no lock: a loop adds and takes back, and the limits come with each call from
-/// the settings that the loop holds. Not exact across nodes: totals count per node.
+/// Uses atomics and no lock. A loop adds its amount and subtracts it again if that exceeded the
+/// limit. Each call passes the limit from the loop's own copy of the settings. Totals are counted
+/// per node, not across the cluster.
 package final class TenantAccount: Sendable {
-    /// Gauges and instants, one cell per resource type.
+    /// One cell per resource type: a gauge for a total, or the bucket's `fullAt` instant for a
+    /// rate.
     private let cells = AtomicCells(count: ResourceType.allCases.count)
 
     package init() {}
 
-    /// Takes `amount` of a resource if the limit admits it; 0 is no limit, which still counts
-    /// totals, so that a limit set later knows them.
+    /// Takes `amount` of a resource if the limit allows it. A limit of 0 means unlimited. Totals
+    /// are still counted in that case, so that a limit set later applies to the existing usage.
     package func take(
         _ resource: ResourceType, _ amount: Int, limit: Int, now: Instant
     ) -> Bool {
@@ -20,7 +22,7 @@ package final class TenantAccount: Sendable {
             : takeTotal(resource, amount, limit: limit)
     }
 
-    /// Gives back of a total. Rates refill by themselves.
+    /// Releases part of a total. Does nothing for a rate, which refills over time.
     package func giveBack(_ resource: ResourceType, _ amount: Int) {
         if resource.isRate { return }
         let before = cells.subtract(Int(resource.rawValue), UInt64(amount))
@@ -29,14 +31,14 @@ package final class TenantAccount: Sendable {
             "\(resource.name): released \(amount) but only \(before) was in use")
     }
 
-    /// Changes a total that is counted elsewhere and only made known here.
+    /// Adjusts a total that is tracked elsewhere and only mirrored here.
     package func adjust(_ resource: ResourceType, by amount: Int) {
         if amount > 0 { cells.add(Int(resource.rawValue), UInt64(amount)) }
         if amount < 0 { giveBack(resource, -amount) }
     }
 
-    /// Takes of a rate what has been used already, and says how long it then takes until there is
-    /// some again.
+    /// Charges usage that has already happened against a rate. Returns the delay until a token is
+    /// available again.
     package func force(
         _ resource: ResourceType, _ amount: Int, limit: Int, now: Instant
     ) -> Duration {
@@ -56,7 +58,7 @@ package final class TenantAccount: Sendable {
         }
     }
 
-    /// What is used of a total.
+    /// Returns the current usage of a total.
     package func used(_ resource: ResourceType) -> Int {
         resource.isRate ? 0 : Int(clamping: cells.load(Int(resource.rawValue)))
     }

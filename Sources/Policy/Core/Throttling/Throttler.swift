@@ -1,13 +1,15 @@
 import Base
 
-/// A second opinion on whether a tenant still has a resource, beside the limits of its settings.
+/// A custom check of whether a tenant may use a resource, applied in addition to the limits in its
+/// settings.
 ///
-/// Called on loops, for packets too: it must answer from memory, in well under a microsecond.
+/// Called on event loops, possibly for every packet. It must return from memory in well under a
+/// microsecond.
 public protocol Throttler: Sendable {
     func hasResource(_ resource: ResourceType, amount: Int, tenant: TenantName) -> Bool
 }
 
-/// Lets everything pass: what holds unless an embedding program brings its own.
+/// Allows everything. This is the default unless an embedding program supplies its own throttler.
 public struct OpenThrottler: Throttler {
     public init() {}
 
@@ -16,20 +18,20 @@ public struct OpenThrottler: Throttler {
     }
 }
 
-/// Where a loop asks before a tenant uses something: the limits of the settings first, then the
-/// throttler. What is refused takes nothing.
+/// The check that a loop makes before a tenant uses a resource: first the limits in the settings,
+/// then the throttler. A rejected request takes nothing from a total.
 package struct ResourceGate: Sendable {
-    /// Nil for `OpenThrottler`: no call through a protocol per packet for nothing.
+    /// Nil for `OpenThrottler`, which avoids a needless protocol call per packet.
     private let throttler: (any Throttler)?
 
     package init(_ throttler: any Throttler) {
         self.throttler = throttler is OpenThrottler ? nil : throttler
     }
 
-    /// There is a throttler to be asked.
+    /// True if a custom throttler is installed.
     package var isGuarded: Bool { throttler != nil }
 
-    /// The throttler's opinion alone, of what has been used already.
+    /// Consults only the throttler, about an amount that has already been used.
     package func refuses(
         _ resource: ResourceType, _ amount: Int, _ tenant: UnsafeMutablePointer<TenantRecord>
     ) -> Bool {
@@ -37,7 +39,8 @@ package struct ResourceGate: Sendable {
         return !throttler.hasResource(resource, amount: amount, tenant: tenant.pointee.name)
     }
 
-    /// Takes `amount` if the tenant may have it. Totals are given back with `giveBack`.
+    /// Takes `amount` if the tenant's limit and the throttler allow it. Release totals with
+    /// `giveBack`.
     package func take(
         _ resource: ResourceType, _ amount: Int, _ tenant: UnsafeMutablePointer<TenantRecord>,
         now: Instant
@@ -53,7 +56,7 @@ package struct ResourceGate: Sendable {
         return false
     }
 
-    /// Gives back of a total; nothing happens for rates.
+    /// Releases part of a total. Does nothing for a rate.
     package func giveBack(
         _ resource: ResourceType, _ amount: Int, _ tenant: UnsafeMutablePointer<TenantRecord>
     ) {

@@ -1,14 +1,14 @@
 import Base
 
-/// How many tokens per second, and how many at once after a pause.
+/// The refill rate and burst size of a token bucket.
 @usableFromInline
 package struct TokenRate: Equatable, Sendable {
-    /// 0 is no limit.
+    /// Tokens per second. 0 means unlimited.
     @usableFromInline package var perSecond: Int
-    /// At least 1 where `perSecond` is not 0.
+    /// The bucket's capacity. At least 1.
     @usableFromInline package var burst: Int
 
-    /// `burst` is one second's worth unless said otherwise.
+    /// `burst` defaults to one second's worth of tokens.
     @inlinable
     package init(perSecond: Int, burst: Int? = nil) {
         self.perSecond = max(0, perSecond)
@@ -20,7 +20,7 @@ package struct TokenRate: Equatable, Sendable {
     @inlinable
     package var isUnlimited: Bool { perSecond == 0 }
 
-    /// The time in which `count` tokens accrue, in nanoseconds; saturates.
+    /// Returns the time in which `count` tokens accrue, in nanoseconds. Saturates on overflow.
     @inlinable
     package func nanoseconds(for count: Int) -> UInt64 {
         let product = UInt64(max(0, count)).multipliedFullWidth(by: 1_000_000_000)
@@ -30,27 +30,29 @@ package struct TokenRate: Equatable, Sendable {
     }
 }
 
-/// A token bucket in eight bytes: the instant at which it will be full again.
+/// A token bucket in eight bytes. It stores only the instant at which it will be full again.
 ///
 /// ```
-///   fullAt - now = time that the missing tokens need;   missing <= burst   or the request fails
+///   fullAt - now = time to refill the missing tokens
+///   a request fails if it would make missing > burst
 /// ```
-/// The rate comes with each call, so a changed setting holds at once and millions of buckets can
-/// share one. Rejected: a level and its time stamp (16 bytes, and a changed rate needs a rebase).
+/// The rate is passed with each call, so a changed setting applies immediately and millions of
+/// buckets can share one rate. Storing a level and a timestamp instead would take 16 bytes and
+/// would need rebasing when the rate changes.
 @usableFromInline
 package struct TokenBucket: Sendable {
-    /// Before `now` if the bucket is full.
+    /// The instant at which the bucket is full, in nanoseconds. In the past if it is already full.
     @usableFromInline var fullAt: UInt64
 
-    /// A full bucket.
+    /// Creates a full bucket.
     @inlinable
     package init() { fullAt = 0 }
 
-    /// Nothing was ever taken.
+    /// True if no token was ever taken.
     package var isUntouched: Bool { fullAt == 0 }
 
-    /// Takes tokens if they are there. A request above the burst passes only from a full bucket,
-    /// and is paid for afterwards: a large packet must not be impossible.
+    /// Takes tokens if enough are available. A request larger than the burst succeeds only on a
+    /// full bucket, which then takes longer to refill. Otherwise a large packet could never pass.
     @inlinable
     package mutating func take(_ count: Int, _ rate: TokenRate, now: Instant) -> Bool {
         if rate.isUnlimited { return true }
@@ -63,14 +65,15 @@ package struct TokenBucket: Sendable {
         return true
     }
 
-    /// Takes tokens whether they are there or not: for what has happened already, as bytes read.
+    /// Takes tokens even if too few are available. Used for work that has already happened, such as
+    /// bytes read.
     @inlinable
     package mutating func force(_ count: Int, _ rate: TokenRate, now: Instant) {
         if rate.isUnlimited { return }
         fullAt = max(fullAt, now.nanoseconds).saturatingSum(rate.nanoseconds(for: count))
     }
 
-    /// How long until `count` tokens are there: zero if they are.
+    /// Returns the delay until `count` tokens are available, or zero if they are available now.
     @inlinable
     package func delay(for count: Int, _ rate: TokenRate, now: Instant) -> Duration {
         if rate.isUnlimited || fullAt <= now.nanoseconds { return .zero }
@@ -80,7 +83,7 @@ package struct TokenBucket: Sendable {
         return needed <= allowance ? .zero : .nanoseconds(Int64(clamping: needed &- allowance))
     }
 
-    /// True if nothing would be lost by forgetting the bucket.
+    /// True if the bucket is full, in which case it can be discarded without losing state.
     @inlinable
     package func isFull(now: Instant) -> Bool { fullAt <= now.nanoseconds }
 }

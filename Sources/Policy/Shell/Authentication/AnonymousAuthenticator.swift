@@ -1,6 +1,7 @@
-/// Lets everyone in who connects from this machine, and from elsewhere if the configuration says
-/// so. Nobody's password is checked: a user name only says who the client wants to be. It counts
-/// where nobody's name is checked; beside other authenticators it would be one of their users'.
+/// Accepts every client that connects from this host, and remote clients too if the configuration
+/// allows it. No password is checked, so the user name is only a claim. The name is used only if
+/// this is the sole authenticator. Otherwise a client could impersonate another authenticator's
+/// user.
 package struct AnonymousAuthenticator: Authenticator {
     private let allowsRemote: Bool
     private let takesUsername: Bool

@@ -1,5 +1,5 @@
-/// Asks authenticators in order; the first one that does not say "not mine" decides. If none does,
-/// the client is refused.
+/// Tries authenticators in order. The first one that does not return `notMine` decides. If all
+/// return `notMine`, the client is rejected.
 package struct AuthenticatorChain: Authenticator {
     private let links: [any Authenticator]
 

@@ -1,10 +1,10 @@
 import Base
 
-/// Asks another authenticator, and refuses who is banned: before it is asked where that can be
-/// said, else once it knows who the client is.
+/// Wraps an authenticator and rejects banned clients. Bans that need no verified identity are
+/// checked before authentication, and the rest after it.
 struct BanningAuthenticator: Authenticator {
     let inner: any Authenticator
-    /// Whether a client that is not known yet, or one that is, is banned now.
+    /// The ban checks before (`bansRequest`) and after (`bansClient`) authentication.
     let bansRequest: @Sendable (AuthenticationRequest) -> Bool
     let bansClient: @Sendable (ClientIdentity) -> Bool
 
@@ -20,7 +20,8 @@ struct BanningAuthenticator: Authenticator {
     }
 }
 
-/// One client's results on their way out, also from the later steps of an exchange.
+/// Applies the ban check to one client's authentication results, including those from later steps
+/// of an exchange.
 private struct BanCheck: Sendable {
     let clientID: String
     let address: IPAddress?

@@ -1,4 +1,4 @@
-/// Takes a field of the client certificate, which TLS has checked, as the user's name.
+/// Uses a field of the client certificate, which TLS has verified, as the user name.
 package struct CertificateAuthenticator: Authenticator {
     private let field: CertificateUserField
     private let rule: TenantRule

@@ -2,31 +2,31 @@ import Base
 
 /// Checks user names and passwords against a password file.
 ///
-/// Hashing runs on a bounded pool; when its queue is full the client hears "server busy". A
-/// password that was right is remembered as a keyed hash, so that a storm of reconnecting clients
-/// costs some microseconds each instead of a password hash each. Only a changed entry forgets it:
-/// the keyed hash is one of the entry, too.
+/// Hashing runs on a bounded thread pool. If its queue is full, the client gets "server busy". A
+/// verified password is cached as an HMAC, so during a reconnect storm each client costs a few
+/// microseconds instead of a password hash. The HMAC also covers the user's entry, so a change to
+/// the entry invalidates the cached value.
 package final class PasswordAuthenticator: Authenticator {
-    /// Passwords remembered; when full, all are forgotten and learnt again.
+    /// The maximum number of cached passwords. When the cache is full, it is cleared and refills.
     package static let rememberedMax = 262_144
 
     private struct Contents {
         var table: PasswordTable
         var rule: TenantRule
-        /// Keyed hash of the entry and the password that was right for it, by user.
+        /// The HMAC of each user's entry and verified password.
         var remembered: [String: [UInt8]] = [:]
     }
 
     private let contents: Guarded<Contents>
     private let pool: BlockingPool
-    /// Secret of this process: what is remembered is worthless outside of it.
+    /// A secret of this process, which makes the cached values useless outside it.
     private let key: [UInt8]
 
     private let random: @Sendable (Int) -> [UInt8]
 
     package let methods = [ScramMachine.method]
 
-    /// `random` gives so many unpredictable bytes.
+    /// `random` returns the requested number of unpredictable bytes.
     package init(
         _ table: PasswordTable, pool: BlockingPool, rule: TenantRule,
         random: @escaping @Sendable (Int) -> [UInt8]
@@ -37,9 +37,9 @@ package final class PasswordAuthenticator: Authenticator {
         key = random(32)
     }
 
-    /// Takes a table that was read anew, and the rule that holds with it.
+    /// Installs a reloaded table and the tenant rule that goes with it.
     package func reload(_ table: PasswordTable, rule: TenantRule) {
-        // Loops wait for this lock: the old table, which may be large, is freed outside of it.
+        // Loops wait for this lock, so free the old table, which may be large, outside it.
         var table = table
         contents.withLock {
             swap(&$0.table, &table)
@@ -47,8 +47,8 @@ package final class PasswordAuthenticator: Authenticator {
         }
     }
 
-    /// Takes over the removed users and changed passwords of `table`, but not its new users.
-    /// Returns true if anything changed.
+    /// Applies the removed users and changed passwords of `table`, but not its new users. Returns
+    /// true if anything changed.
     func revoke(accordingTo table: PasswordTable) -> Bool {
         let (current, rule) = contents.withLock { ($0.table, $0.rule) }
         let restricted = current.restricted(toUsersOf: table)
@@ -93,7 +93,8 @@ package final class PasswordAuthenticator: Authenticator {
         _ user: String, _ password: [UInt8], _ entry: PasswordEntry?, _ principal: Principal
     ) -> AuthenticationResult {
         guard let entry else {
-            // As slow as a wrong password, so that the time does not tell which users exist.
+            // Take as long as for a wrong password, so that timing does not reveal which users
+            // exist.
             let number = KeyedDigest.hmacSHA256(key: key, [0] + Array(user.utf8))
                 .reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
             _ = contents.withLock { $0.table.decoy(number) }?.verify(password)

@@ -1,8 +1,10 @@
 import Base
 
-/// Judges by the rules of an access file, which can be changed while clients are connected.
+/// Authorizes clients by the rules of a rule file. The rules can be reloaded while clients are
+/// connected.
 package final class FileAuthoriser: Authoriser {
-    /// Sets of permissions kept for sharing; with more, further ones are not shared.
+    /// The maximum number of compiled permission sets cached for sharing. Further sets are not
+    /// shared.
     package static let sharedMax = 4_096
 
     private struct Contents {
@@ -20,7 +22,7 @@ package final class FileAuthoriser: Authoriser {
 
     package var epoch: UInt64 { published.acquire(0) }
 
-    /// Takes rules that were read anew; loops notice by the epoch.
+    /// Installs reloaded rules. The loops detect the change through `epoch`.
     package func reload(_ table: AccessTable) {
         contents.withLock { $0 = Contents(table: table) }
         published.add(0, 1)
@@ -51,7 +53,7 @@ package final class FileAuthoriser: Authoriser {
     }
 }
 
-/// Allows everything: what holds without an access file.
+/// Allows everything. Used when no rule file is configured.
 package struct OpenAuthoriser: Authoriser {
     package init() {}
 

@@ -1,6 +1,6 @@
 import Base
 
-/// Counts events by kind: for tests, and for those who want no more.
+/// Counts events by kind, for tests and for callers that need only counts.
 package final class CountingEventSink: EventSink {
     package let wanted: EventMask
     private let counts: Guarded<[EventKind: Int]>

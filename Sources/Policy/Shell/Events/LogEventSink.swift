@@ -9,7 +9,7 @@ package final class LogEventSink: EventSink {
     private let clock: @Sendable () -> Instant
     private let folder = Guarded(LogFolder())
 
-    /// `write` puts a line into the log, `clock` gives the time of the loop's turn.
+    /// `write` writes one line to the log. `clock` returns the time of the loop's current turn.
     package init(
         atLeast level: EventLevel, clock: @escaping @Sendable () -> Instant,
         write: @escaping @Sendable (EventLevel, String) -> Void
@@ -28,13 +28,13 @@ package final class LogEventSink: EventSink {
         }
     }
 
-    /// Writes the sums of folded events that are due. To be called about once a second.
+    /// Writes the summaries of folded events that are due. Call about once per second.
     package func writeDueSums() {
         let now = clock()
         for line in folder.withLock({ $0.takeDue(now: now) }) { write(line.level, line.text) }
     }
 
-    /// Writes all sums of folded events, before the process ends.
+    /// Writes all pending summaries of folded events. Call before the process exits.
     package func flush() {
         for line in folder.withLock({ $0.takeAll() }) { write(line.level, line.text) }
     }

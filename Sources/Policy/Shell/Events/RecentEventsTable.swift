@@ -1,10 +1,10 @@
 import Base
 
-/// The latest events of each tenant, for whoever asks why a message was not delivered.
+/// The most recent events of each tenant, used to explain why a message was not delivered.
 package final class RecentEventsTable: EventSink {
-    /// Events kept per tenant.
+    /// The number of events kept per tenant.
     package static let eventsPerTenant = 256
-    /// Tenants kept; beyond it the tenant whose last event is oldest makes room.
+    /// The maximum number of tenants. Beyond it, the tenant whose last event is oldest is evicted.
     package static let tenantsMax = 1_024
 
     package let wanted: EventMask
@@ -12,7 +12,7 @@ package final class RecentEventsTable: EventSink {
 
     private struct Ring {
         var records: [EventRecord] = []
-        /// Where the next record goes once the ring is full.
+        /// The index of the next record to overwrite once the ring is full.
         var next = 0
         var lastMilliseconds: UInt64 = 0
 
@@ -47,7 +47,8 @@ package final class RecentEventsTable: EventSink {
         }
     }
 
-    /// The latest events of a tenant, oldest first, of one client if named.
+    /// Returns a tenant's most recent events, oldest first. If `clientID` is given, returns only
+    /// that client's events.
     package func records(of tenant: TenantName, clientID: String? = nil) -> [EventRecord] {
         rings.withLock { rings in
             guard let ring = rings[tenant.text] else { return [] }
