@@ -57,16 +57,16 @@ struct AdminResponder: Sendable {
     }
 
     private func head(of response: APIResponse) -> HTTPResponse {
-        var response = HTTPResponse(status: response.status)
-        if let type = response.contentType { response.headerFields[.contentType] = type }
+        var head = HTTPResponse(status: response.status)
+        if let type = response.contentType { head.headerFields[.contentType] = type }
         if response.status != .noContent {
-            response.headerFields[.contentLength] = String(response.body.count)
+            head.headerFields[.contentLength] = String(response.body.count)
         }
-        response.headerFields[.cacheControl] = "no-store"
-        response.headerFields[.xContentTypeOptions] = "nosniff"
-        if response.endsConnection { response.headerFields[.connection] = "close" }
-        for (name, value) in response.headers { response.headerFields[name] = value }
-        return response
+        head.headerFields[.cacheControl] = "no-store"
+        head.headerFields[.xContentTypeOptions] = "nosniff"
+        if response.endsConnection { head.headerFields[.connection] = "close" }
+        for (name, value) in response.headers { head.headerFields[name] = value }
+        return head
     }
 
     private func respond(to request: Request, from origin: RequestOrigin, _ client: AdminClient)
