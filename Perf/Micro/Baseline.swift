@@ -73,7 +73,7 @@ package struct Baseline: Equatable, Sendable {
     }
 
     /// Whether the ceiling is so far above the measured cost that it should be lowered.
-    package func isGenerous(to measured: Cost, of name: String) -> Bool {
+    package func isTooLoose(to measured: Cost, of name: String) -> Bool {
         guard let ceiling = ceilings[name] else { return false }
         var strict = Baseline([(name, measured)])
         if measured.instructions == nil { strict.ceilings[name]?.instructions = nil }

@@ -153,7 +153,7 @@ package enum Check {
         var generous: [String] = []
         for (name, cost) in measured {
             above += baseline.exceeded(by: cost, of: name).map { "\(name): \($0)" }
-            if baseline.isGenerous(to: cost, of: name) { generous.append(name) }
+            if baseline.isTooLoose(to: cost, of: name) { generous.append(name) }
         }
         let known = Set(measured.map(\.name))
         above += baseline.ceilings.keys.sorted().filter { !known.contains($0) }.map {

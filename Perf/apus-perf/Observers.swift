@@ -178,18 +178,18 @@ struct TerminalLines {
     }
 
     private static func curve(_ curve: LatencyCurve) -> String {
-        let addresses = [50.0, 90, 99, 99.9].map {
+        let parts = [50.0, 90, 99, 99.9].map {
             "p" + number($0, $0 == 99.9 ? 1 : 0, 0) + " " + time(curve.value(at: $0) ?? 0)
         }
-        return (addresses + ["max " + time(curve.max)]).joined(separator: "  ")
+        return (parts + ["max " + time(curve.max)]).joined(separator: "  ")
     }
 
     private static func time(_ micros: Double) -> String {
         micros < 10_000 ? number(micros, 0, 0) + " us" : number(micros / 1000, 1, 0) + " ms"
     }
 
-    private static func number(_ value: Double, _ addresses: Int, _ width: Int) -> String {
-        let text = String(format: "%.\(addresses)f", value)
+    private static func number(_ value: Double, _ parts: Int, _ width: Int) -> String {
+        let text = String(format: "%.\(parts)f", value)
         return String(repeating: " ", count: max(0, width - text.count)) + text
     }
 

@@ -104,7 +104,7 @@ struct TrafficArguments: ParsableArguments {
     var syscalls = false
 
     @Flag(name: .customLong("no-verify"), help: "Does not verify payloads byte by byte.")
-    var leavesPayload = false
+    var skipsPayloadCheck = false
 }
 
 extension LoadOptions {
@@ -171,6 +171,6 @@ extension LoadOptions {
         duration = .milliseconds(Int(traffic.duration * 1000))
         drain = .milliseconds(Int(traffic.drain * 1000))
         countsSystemCalls = traffic.syscalls
-        comparesPayload = !traffic.leavesPayload
+        comparesPayload = !traffic.skipsPayloadCheck
     }
 }

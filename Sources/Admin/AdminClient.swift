@@ -34,7 +34,7 @@ struct AdminClient: Sendable {
     }
 
     /// Sends a request, and throws a `Problem` if it is rejected.
-    func demand(
+    func queryOrThrow(
         _ request: NodeRequest, _ target: AdminGateway.Target = .any(0)
     ) async throws(Problem) -> AdminResponse {
         let response = await ask(request, target)
@@ -43,8 +43,9 @@ struct AdminClient: Sendable {
     }
 
     /// Sends a status request to all workers concurrently. Returns the responses in worker order.
-    func askAll(_ request: NodeRequest) async -> [(address: WorkerAddress, response: AdminResponse)]
-    {
+    func queryAll(_ request: NodeRequest) async -> [(
+        address: WorkerAddress, response: AdminResponse
+    )] {
         let addresses = adminGateway.addresses
         let responses = await withTaskGroup(of: (Int, AdminResponse).self) { group in
             for (index, address) in addresses.enumerated() {

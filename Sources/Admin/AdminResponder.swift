@@ -22,10 +22,10 @@ struct AdminResponder: Sendable {
         let deadline = NIODeadline.now() + .nanoseconds(options.requestTime.nanoseconds)
         // Close the connection if anything hangs past the deadline, including a client that
         // trickles its body.
-        let guillotine = channel.eventLoop.scheduleTask(
+        let timeoutTask = channel.eventLoop.scheduleTask(
             deadline: deadline + .nanoseconds(AdminLimits.lingerTime.nanoseconds)
         ) { channel.close(promise: nil) }
-        defer { guillotine.cancel() }
+        defer { timeoutTask.cancel() }
         if request.headers[.expect]?.lowercased() == "100-continue",
             announcedCount(request) <= state.bodyBytesMax
         {
@@ -44,12 +44,12 @@ struct AdminResponder: Sendable {
             response: head(of: response),
             body: response.body.isEmpty
                 ? ResponseBody() : ResponseBody(byteBuffer: ByteBuffer(bytes: response.body)))
-        if response.endsConnection { endSoon(channel) }
+        if response.endsConnection { closeAfterLinger(channel) }
     }
 
     /// Closes the output side now and the whole connection a little later. With an immediate close,
     /// a client that is still sending would not receive the response.
-    private func endSoon(_ channel: any Channel) {
+    private func closeAfterLinger(_ channel: any Channel) {
         channel.close(mode: .output, promise: nil)
         channel.eventLoop.scheduleTask(
             in: .nanoseconds(AdminLimits.lingerTime.nanoseconds)

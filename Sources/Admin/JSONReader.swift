@@ -106,7 +106,7 @@ package struct JSONReader {
 
     private mutating func number() throws(JSONError) -> JSONValue {
         let start = offset
-        while let byte = next, Self.isOfNumber(byte) { offset += 1 }
+        while let byte = next, Self.isNumberByte(byte) { offset += 1 }
         let text = String(decoding: bytes[start..<offset], as: UTF8.self)
         let digits = text.hasPrefix("-") ? text.dropFirst() : text[...]
         let hasZero = digits.count > 1 && digits.hasPrefix("0") && digits.dropFirst().first != "."
@@ -118,7 +118,7 @@ package struct JSONReader {
         return .decimal(number)
     }
 
-    private static func isOfNumber(_ byte: UInt8) -> Bool {
+    private static func isNumberByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "+"),
             UInt8(ascii: "."), UInt8(ascii: "e"), UInt8(ascii: "E"):

@@ -50,7 +50,7 @@ package struct ConfigurationFile {
         return try file.convert(root, line: 1)
     }
 
-    private func mark(_ line: Int) -> OptionMark { .file(path: path, line: line) }
+    private func mark(_ line: Int) -> OptionOrigin { .file(path: path, line: line) }
 
     private func error(_ line: Int, _ problem: String) -> OptionError {
         OptionError(mark(line), problem)

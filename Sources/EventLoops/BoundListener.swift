@@ -130,7 +130,7 @@ package struct BoundListener {
     }
 
     private mutating func bindUnix(_ path: String, copies: Int) throws(LoopError) {
-        guard !System.isOtherThanSocket(path) else {
+        guard !System.existsAndIsNotSocket(path) else {
             throw .cannotListen(on: path, reason: "the path exists and is not a socket")
         }
         removeStale(path)

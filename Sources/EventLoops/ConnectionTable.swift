@@ -57,7 +57,7 @@ struct ConnectionFlags: OptionSet, Sendable {
     /// `accepted` was called, so `closed` must be called too.
     static let announced = ConnectionFlags(rawValue: 1 << 1)
     /// The connection is closing: no more input is received and no more output is appended.
-    static let doomed = ConnectionFlags(rawValue: 1 << 2)
+    static let closing = ConnectionFlags(rawValue: 1 << 2)
     /// `closed` was called if it was required. The id is no longer valid for the handler.
     static let reported = ConnectionFlags(rawValue: 1 << 3)
     /// Queued output is flushed before the connection closes.
@@ -74,7 +74,7 @@ struct ConnectionFlags: OptionSet, Sendable {
     /// The handler has paused reading.
     static let paused = ConnectionFlags(rawValue: 1 << 10)
     /// Buffered input must be delivered again although no new input arrived (after a pause).
-    static let presents = ConnectionFlags(rawValue: 1 << 11)
+    static let needsRedelivery = ConnectionFlags(rawValue: 1 << 11)
     /// epoll: the socket may have more to read, and no further edge will report it.
     static let readable = ConnectionFlags(rawValue: 1 << 12)
     /// epoll: the socket's send buffer is full. An edge will report when it is writable again.
@@ -89,7 +89,7 @@ struct ConnectionFlags: OptionSet, Sendable {
     /// epoll: the peer's hangup was reported. Input that precedes it may still be unread.
     static let hungUp = ConnectionFlags(rawValue: 1 << 19)
     /// `arrived` admitted the connection, so `left` must be called.
-    static let letIn = ConnectionFlags(rawValue: 1 << 20)
+    static let admitted = ConnectionFlags(rawValue: 1 << 20)
     /// The connection is outgoing, whether established or still connecting.
     static let outgoing = ConnectionFlags(rawValue: 1 << 21)
     /// Space in the last output segment is being written in place.

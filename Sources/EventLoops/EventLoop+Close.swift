@@ -10,29 +10,29 @@ extension EventLoop {
     package func close(_ connection: ConnectionID, afterFlush: Bool) {
         guard table.find(connection) != nil else { return }
         if afterFlush { table[connection.index].pointee.flags.insert(.lingers) }
-        doom(connection.index, .closedByUs, flush: afterFlush)
+        beginClose(connection.index, .closedByUs, flush: afterFlush)
     }
 
     /// Marks the connection as closing. With `flush`, queued output is still sent.
-    func doom(_ index: Int32, _ reason: CloseReason, flush: Bool) {
+    func beginClose(_ index: Int32, _ reason: CloseReason, flush: Bool) {
         let record = table[index]
-        if record.pointee.flags.contains(.doomed) {
+        if record.pointee.flags.contains(.closing) {
             // A socket failure aborts the flush of a connection that was closing gracefully.
             if !flush { record.pointee.flags.remove(.flushesFirst) }
             if !flush, record.pointee.flags.contains(.reported) { tearDown(index) }
             return
         }
-        record.pointee.flags.insert(.doomed)
+        record.pointee.flags.insert(.closing)
         if flush { record.pointee.flags.insert(.flushesFirst) }
-        doomed.append((table.id(of: index), reason))
+        closing.append((table.id(of: index), reason))
     }
 
     /// Notifies the handler of each connection that is marked as closing, then closes the
     /// connection.
-    func reportDoomed() {
-        while !doomed.isEmpty {
-            let ended = doomed
-            doomed.removeAll(keepingCapacity: true)
+    func reportClosing() {
+        while !closing.isEmpty {
+            let ended = closing
+            closing.removeAll(keepingCapacity: true)
             for (id, reason) in ended {
                 guard let record = table.find(id) else { continue }
                 if record.pointee.flags.contains(.announced) {
@@ -44,16 +44,16 @@ extension EventLoop {
                 record.pointee.flags.insert(.reported)
                 record.pointee.slot = -1
                 freePending(record)
-                carryOut(id, record)
+                finishClose(id, record)
             }
         }
     }
 
-    private func carryOut(
+    private func finishClose(
         _ id: ConnectionID, _ record: UnsafeMutablePointer<ConnectionRecord>
     ) {
         guard record.pointee.flags.contains(.flushesFirst) else { return tearDown(id.index) }
-        sealEnd(id.index)
+        appendStageTrailer(id.index)
         if record.pointee.outputCount == 0 { return outputFlushed(id.index) }
         timers.cancel(record.pointee.deadline)
         record.pointee.deadline = timers.schedule(
@@ -106,7 +106,7 @@ extension EventLoop {
         if record.pointee.flags.contains(.reported) {
             tearDown(id.index)
         } else {
-            doom(id.index, .timeout, flush: false)
+            beginClose(id.index, .timeout, flush: false)
         }
     }
 
@@ -140,7 +140,7 @@ extension EventLoop {
     private func release(_ index: Int32) {
         freeOutput(index)
         System.close(table[index].pointee.descriptor)
-        if table[index].pointee.flags.contains(.letIn) {
+        if table[index].pointee.flags.contains(.admitted) {
             handler?.left(
                 table.id(of: index), listener: Int(table[index].pointee.listener))
         }
@@ -152,9 +152,9 @@ extension EventLoop {
     package func shutDown() {
         closeListeners()
         for index in 0..<table.highWater where table[index].pointee.flags.contains(.live) {
-            doom(index, .closedByUs, flush: true)
+            beginClose(index, .closedByUs, flush: true)
         }
-        reportDoomed()
+        reportClosing()
         flushDirty()
         for index in 0..<table.highWater where table[index].pointee.flags.contains(.live) {
             tearDown(index)

@@ -79,7 +79,7 @@ package enum ConnectFailure: Error, Equatable, Sendable, CustomStringConvertible
 }
 
 /// The TLS parameters of an outgoing connection, kept until its handshake starts.
-struct Departure {
+struct PendingTLSConnect {
     let tls: TLSContext
     let serverName: String?
 }
@@ -124,8 +124,8 @@ extension EventLoop {
             poller.watchConnecting(result, id)
         }
         if let tls = options.tls {
-            record.pointee.stageSlot = departures.insert(
-                Departure(tls: tls, serverName: options.serverName))
+            record.pointee.stageSlot = pendingTLSConnects.insert(
+                PendingTLSConnect(tls: tls, serverName: options.serverName))
         }
         record.pointee.deadline = timers.schedule(
             at: System.now + options.timeout, token: id.rawValue,
@@ -176,16 +176,16 @@ extension EventLoop {
     /// Handles the kernel's result for a pending connect.
     func finishConnect(_ index: Int32) {
         let record = table[index]
-        guard record.pointee.stage == .connecting, !record.pointee.flags.contains(.doomed) else {
+        guard record.pointee.stage == .connecting, !record.pointee.flags.contains(.closing) else {
             return
         }
         let error = apus_socket_error(record.pointee.descriptor)
-        guard error == 0 else { return doom(index, .reset(errno: error), flush: false) }
+        guard error == 0 else { return beginClose(index, .reset(errno: error), flush: false) }
         if case .uring = poller { armReceive(index) }
-        let departure = record.pointee.stageSlot
+        let pendingTLSConnect = record.pointee.stageSlot
         record.pointee.stageSlot = -1
-        if departure >= 0 {
-            greetServer(index, departures.remove(departure))
+        if pendingTLSConnect >= 0 {
+            startClientHandshake(index, pendingTLSConnects.remove(pendingTLSConnect))
         } else {
             record.pointee.stage = .open
             announceOutgoing(index)
@@ -212,7 +212,7 @@ extension EventLoop {
     }
 
     /// Notifies the handler that an outgoing connection could not be opened.
-    func reportUnopened(_ index: Int32, _ reason: CloseReason) {
+    func reportConnectFailed(_ index: Int32, _ reason: CloseReason) {
         counters.openFailures += 1
         handler?.connectFailed(table.id(of: index), ConnectFailure(reason))
     }

@@ -28,7 +28,7 @@ extension EventLoop {
             throw .cannotListen(on: "\(address)", reason: "too many UDP sockets on this loop")
         }
         let descriptor = apus_datagram_socket(address.address.isV4 ? AF_INET : AF_INET6)
-        guard descriptor >= 0 else { throw unopened(address, descriptor) }
+        guard descriptor >= 0 else { throw datagramOpenError(address, descriptor) }
         var result = apus_set_option(
             descriptor, SOL_SOCKET, SO_RCVBUF, Int32(clamping: options.datagramBufferSize))
         if result == 0 { result = address.withKernelForm { apus_bind(descriptor, $0, $1) } }
@@ -37,7 +37,7 @@ extension EventLoop {
         if result == 0 { result = apus_local_address(descriptor, &storage, &size) }
         guard result == 0 else {
             System.close(descriptor)
-            throw unopened(address, result)
+            throw datagramOpenError(address, result)
         }
         let bound = PeerAddress(storage)
         datagramSockets.append(DatagramSocket(descriptor: descriptor, address: bound))
@@ -45,7 +45,7 @@ extension EventLoop {
         return (datagramSockets.count - 1, bound)
     }
 
-    private func unopened(_ address: PeerAddress, _ result: Int32) -> LoopError {
+    private func datagramOpenError(_ address: PeerAddress, _ result: Int32) -> LoopError {
         .cannotListen(on: "\(address) (UDP)", reason: System.describe(-result))
     }
 
@@ -90,14 +90,14 @@ extension EventLoop {
     }
 
     /// Reads the datagrams that the previous turn left in the sockets.
-    func readLeftDatagrams() {
+    func readRemainingDatagrams() {
         for number in datagramSockets.indices where datagramSockets[number].hasMore {
             readDatagrams(number)
         }
     }
 
     /// Re-arms the poll of a socket, because io_uring may terminate the poll request by itself.
-    func watchDatagramsAgain(_ number: Int) {
+    func rearmDatagramWatch(_ number: Int) {
         poller.watchDatagrams(datagramSockets[number].descriptor, number: number)
     }
 

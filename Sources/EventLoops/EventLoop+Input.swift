@@ -20,7 +20,7 @@ extension EventLoop {
     /// Stops reading and delivering input until `resumeReading` is called.
     package func pauseReading(_ connection: ConnectionID) {
         guard let record = table.find(connection),
-            record.pointee.flags.isDisjoint(with: [.doomed, .paused])
+            record.pointee.flags.isDisjoint(with: [.closing, .paused])
         else { return }
         record.pointee.flags.insert(.paused)
         if case .uring = poller { state.pointee.pausing.append(connection) }
@@ -33,7 +33,7 @@ extension EventLoop {
         else { return }
         record.pointee.flags.remove(.paused)
         if awaitsInput(record, connection) { return }
-        record.pointee.flags.insert(.presents)
+        record.pointee.flags.insert(.needsRedelivery)
         enlistReady(record, connection)
     }
 
@@ -43,8 +43,8 @@ extension EventLoop {
     ) -> Bool {
         // While the handler is processing input, the bytes that it will leave are not yet buffered.
         // Also, nothing more is read while buffered input is waiting to be delivered.
-        guard record.pointee.pendingCount == 0, !record.pointee.flags.contains(.presents),
-            state.pointee.presented != id.index, !hasHeardEnd(record)
+        guard record.pointee.pendingCount == 0, !record.pointee.flags.contains(.needsRedelivery),
+            state.pointee.deliveringIndex != id.index, !hasReceivedStageEOF(record)
         else { return false }
         let flags = record.pointee.flags
         switch poller {
@@ -64,7 +64,7 @@ extension EventLoop {
             let id = state.pointee.pausing[position]
             guard let record = table.find(id),
                 record.pointee.flags.isSuperset(of: [.paused, .receiveArmed]),
-                record.pointee.flags.isDisjoint(with: [.doomed, .receiveCancelled])
+                record.pointee.flags.isDisjoint(with: [.closing, .receiveCancelled])
             else { continue }
             record.pointee.flags.insert(.receiveCancelled)
             record.pointee.operations += 1
@@ -93,13 +93,13 @@ extension EventLoop {
                 discardInput(id.index)
                 continue
             }
-            if !record.pointee.flags.isDisjoint(with: [.doomed, .paused]) { continue }
-            if record.pointee.flags.contains(.presents) {
-                record.pointee.flags.remove(.presents)
-                if record.pointee.pendingCount > 0 { presentPending(id.index) }
-                finishPeerEnd(id.index)
+            if !record.pointee.flags.isDisjoint(with: [.closing, .paused]) { continue }
+            if record.pointee.flags.contains(.needsRedelivery) {
+                record.pointee.flags.remove(.needsRedelivery)
+                if record.pointee.pendingCount > 0 { deliverPending(id.index) }
+                handlePeerEOF(id.index)
             }
-            if !record.pointee.flags.isDisjoint(with: [.doomed, .paused]) { continue }
+            if !record.pointee.flags.isDisjoint(with: [.closing, .paused]) { continue }
             continueReading(id.index)
         }
         ready.removeFirst(count)
@@ -134,7 +134,7 @@ extension EventLoop {
         if record.pointee.flags.contains(.lingering) { return discardInput(id.index) }
         // Deliver buffered input before reading more. Otherwise the buffer would grow with every
         // edge.
-        if !record.pointee.flags.isDisjoint(with: [.doomed, .paused, .presents]) {
+        if !record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]) {
             record.pointee.flags.insert(.readable)
             return
         }
@@ -164,10 +164,10 @@ extension EventLoop {
         counters.reads += 1
         counters.bytesIn += UInt64(count)
         if isSmall {
-            presentFresh(index, start: readBuffer, room: kept, fresh: count)
+            deliverFresh(index, start: readBuffer, room: kept, fresh: count)
         } else {
             record.pointee.pendingCount += UInt32(count)
-            presentPending(index)
+            deliverPending(index)
         }
         if count == room || record.pointee.flags.contains(.hungUp) {
             record.pointee.flags.insert(.readable)
@@ -177,9 +177,9 @@ extension EventLoop {
 
     private func readEnded(_ index: Int32, _ result: Int) {
         if Int32(-result) == System.again { return }
-        if result < 0 { recordFailure(index, Int32(-result)) }
+        if result < 0 { recordSocketFailure(index, Int32(-result)) }
         table[index].pointee.flags.insert(.peerEnded)
-        endWithPeer(index)
+        closeAfterPeerEOF(index)
     }
 
     // MARK: io_uring
@@ -209,11 +209,11 @@ extension EventLoop {
     /// Handles bytes received into a provided buffer, which has headroom in front of it.
     private func accept(_ index: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int) {
         let record = table[index]
-        if record.pointee.flags.contains(.doomed) { return }
+        if record.pointee.flags.contains(.closing) { return }
         let kept = Int(record.pointee.pendingCount)
         let isPaused = record.pointee.flags.contains(.paused)
         if kept <= UringPoller.headroom, !isPaused {
-            presentFresh(index, start: bytes - kept, room: kept, fresh: count)
+            deliverFresh(index, start: bytes - kept, room: kept, fresh: count)
             return
         }
         makePendingRoom(record, count)
@@ -221,7 +221,7 @@ extension EventLoop {
         (record.pointee.pending.unsafelyUnwrapped + end)
             .copyMemory(from: bytes, byteCount: count)
         record.pointee.pendingCount += UInt32(count)
-        if !isPaused { presentPending(index) }
+        if !isPaused { deliverPending(index) }
     }
 
     func endReceive(_ id: ConnectionID, result: Int32) {
@@ -232,12 +232,12 @@ extension EventLoop {
             record.pointee.flags.insert(.peerEnded)
             if result < 0 {
                 System.check(-result, "recv")
-                recordFailure(id.index, -result)
+                recordSocketFailure(id.index, -result)
             }
             if record.pointee.flags.contains(.lingering) {
                 tearDown(id.index)
             } else {
-                finishPeerEnd(id.index)
+                handlePeerEOF(id.index)
             }
         }
         receiveDisarmed(id.index, record)
@@ -254,7 +254,7 @@ extension EventLoop {
             record.pointee.flags.isDisjoint(with: [.tearing, .peerEnded])
         else { return }
         let lingers = record.pointee.flags.contains(.lingering)
-        if lingers || record.pointee.flags.isDisjoint(with: [.doomed, .paused]) {
+        if lingers || record.pointee.flags.isDisjoint(with: [.closing, .paused]) {
             armReceive(index)
         }
     }
@@ -264,22 +264,24 @@ extension EventLoop {
     }
 
     /// Handles the peer's EOF, once all input before it has been delivered.
-    private func finishPeerEnd(_ index: Int32) {
+    private func handlePeerEOF(_ index: Int32) {
         let record = table[index]
-        guard record.pointee.flags.isDisjoint(with: [.doomed, .paused, .presents]) else { return }
+        guard record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]) else {
+            return
+        }
         if case .uring = poller, record.pointee.flags.contains(.peerEnded) {
-            endWithPeer(index)
-        } else if hasHeardEnd(record) {
-            doom(index, .peerClosed, flush: true)
+            closeAfterPeerEOF(index)
+        } else if hasReceivedStageEOF(record) {
+            beginClose(index, .peerClosed, flush: true)
         }
     }
 
-    private func endWithPeer(_ index: Int32) {
+    private func closeAfterPeerEOF(_ index: Int32) {
         let failure = table[index].pointee.flags.failure
         if failure == 0 {
-            doom(index, .peerClosed, flush: true)
+            beginClose(index, .peerClosed, flush: true)
         } else {
-            doom(index, .reset(errno: failure), flush: false)
+            beginClose(index, .reset(errno: failure), flush: false)
         }
     }
 
@@ -287,7 +289,7 @@ extension EventLoop {
 
     /// Copies the buffered tail into the `room` bytes at `start` and delivers it together with the
     /// `fresh` bytes that follow. Buffers whatever is not consumed.
-    private func presentFresh(
+    private func deliverFresh(
         _ index: Int32, start: UnsafeMutableRawPointer, room: Int, fresh: Int
     ) {
         let record = table[index]
@@ -299,12 +301,12 @@ extension EventLoop {
         }
         let bytes = UnsafeMutableRawBufferPointer(start: start, count: room + fresh)
         let consumed = ingest(index, bytes)
-        if record.pointee.flags.contains(.doomed) { return freePending(record) }
+        if record.pointee.flags.contains(.closing) { return freePending(record) }
         keep(index, UnsafeRawBufferPointer(rebasing: bytes[consumed...]))
     }
 
     /// Delivers the buffered input directly from its block.
-    private func presentPending(_ index: Int32) {
+    private func deliverPending(_ index: Int32) {
         let record = table[index]
         let consumed = ingest(
             index,
@@ -314,7 +316,7 @@ extension EventLoop {
                 count: Int(record.pointee.pendingCount)))
         record.pointee.pendingStart += UInt32(consumed)
         record.pointee.pendingCount -= UInt32(consumed)
-        if record.pointee.pendingCount == 0 || record.pointee.flags.contains(.doomed) {
+        if record.pointee.pendingCount == 0 || record.pointee.flags.contains(.closing) {
             freePending(record)
         } else {
             checkInputLimit(index)
@@ -341,10 +343,10 @@ extension EventLoop {
     /// what has already been read, regardless of its limit.
     private func checkInputLimit(_ index: Int32) {
         let record = table[index]
-        if Int(record.pointee.pendingCount) > keptMax(record),
+        if Int(record.pointee.pendingCount) > bufferedInputMax(record),
             !record.pointee.flags.contains(.paused)
         {
-            doom(index, .inputLimit, flush: true)
+            beginClose(index, .inputLimit, flush: true)
         }
     }
 

@@ -58,7 +58,7 @@ extension EventLoop {
 
     func findOpen(_ id: ConnectionID) -> UnsafeMutablePointer<ConnectionRecord>? {
         guard let record = table.find(id),
-            record.pointee.flags.intersection([.announced, .doomed]) == .announced
+            record.pointee.flags.intersection([.announced, .closing]) == .announced
         else { return nil }
         return record
     }
@@ -215,16 +215,16 @@ extension EventLoop {
     /// valid until the end of the turn.
     private func scratchRoom(_ count: Int) -> UnsafeMutableRawBufferPointer {
         if scratch.count < count {
-            outgrown.append(scratch)
+            retiredScratch.append(scratch)
             scratch = .allocate(byteCount: count, alignment: 16)
         }
         return UnsafeMutableRawBufferPointer(rebasing: scratch[..<count])
     }
 
-    func freeOutgrown() {
-        if outgrown.isEmpty { return }
-        for buffer in outgrown { buffer.deallocate() }
-        outgrown.removeAll()
+    func freeRetiredScratch() {
+        if retiredScratch.isEmpty { return }
+        for buffer in retiredScratch { buffer.deallocate() }
+        retiredScratch.removeAll()
     }
 
     // MARK: Flushing
@@ -260,7 +260,7 @@ extension EventLoop {
             if result < 0 {
                 if Int32(-result) == System.again {
                     record.pointee.flags.insert(.writeBlocked)
-                    outputShrank(record, index)
+                    handleOutputDecrease(record, index)
                 } else {
                     sendFailed(index, Int32(-result))
                 }
@@ -270,7 +270,7 @@ extension EventLoop {
             counters.bytesOut += UInt64(result)
             advance(record, result)
         }
-        outputShrank(record, index)
+        handleOutputDecrease(record, index)
         if record.pointee.outputCount > 0, record.pointee.flags.contains(.live) {
             markDirty(record, table.id(of: index))
         }
@@ -339,7 +339,7 @@ extension EventLoop {
             counters.bytesOut += UInt64(result)
             advance(record, Int(result))
             if record.pointee.outputCount > 0 { markDirty(record, id) }
-            outputShrank(record, id.index)
+            handleOutputDecrease(record, id.index)
         } else if -result == System.again || -result == System.interrupted {
             markDirty(record, id)
         } else if -result != System.cancelled {
@@ -351,22 +351,22 @@ extension EventLoop {
     /// Handles a send error. A peer that has disconnected may have sent data beforehand, such as a
     /// DISCONNECT, so remaining input is read before the connection closes.
     private func sendFailed(_ index: Int32, _ error: Int32) {
-        guard System.meansGone(error) else {
-            return doom(index, .reset(errno: error), flush: false)
+        guard System.isDisconnectError(error) else {
+            return beginClose(index, .reset(errno: error), flush: false)
         }
-        recordFailure(index, error)
+        recordSocketFailure(index, error)
         let record = table[index]
-        guard case .epoll = poller, !record.pointee.flags.contains(.doomed) else { return }
+        guard case .epoll = poller, !record.pointee.flags.contains(.closing) else { return }
         record.pointee.flags.insert(.readable)
         enlistReady(record, table.id(of: index))
     }
 
     /// Records a socket failure, after which nothing more is sent. A connection that was already
     /// closing is closed without further flushing.
-    func recordFailure(_ index: Int32, _ error: Int32) {
+    func recordSocketFailure(_ index: Int32, _ error: Int32) {
         let record = table[index]
-        if record.pointee.flags.contains(.doomed) {
-            return doom(index, .reset(errno: error), flush: false)
+        if record.pointee.flags.contains(.closing) {
+            return beginClose(index, .reset(errno: error), flush: false)
         }
         if record.pointee.flags.failure == 0 { record.pointee.flags.failure = error }
         record.pointee.flags.remove(.writeBlocked)
@@ -378,7 +378,7 @@ extension EventLoop {
         let record = table[index]
         if record.pointee.flags.contains(.sendInFlight) { return }
         freeOutput(index)
-        outputShrank(record, index)
+        handleOutputDecrease(record, index)
     }
 
     /// Removes `count` sent bytes from the front of the chain.
@@ -430,14 +430,14 @@ extension EventLoop {
 
     /// Handles a decrease in queued output. Schedules `outputDrained` for the next turn if the low
     /// watermark was reached, and continues closing a connection that was waiting for the flush.
-    private func outputShrank(
+    private func handleOutputDecrease(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ index: Int32
     ) {
         if record.pointee.flags.contains(.aboveHigh),
             record.pointee.outputCount <= options.outputLow
         {
             record.pointee.flags.remove(.aboveHigh)
-            if !record.pointee.flags.contains(.doomed) { drained.append(table.id(of: index)) }
+            if !record.pointee.flags.contains(.closing) { drained.append(table.id(of: index)) }
         }
         if record.pointee.outputCount == 0,
             record.pointee.flags.isSuperset(of: [.reported, .flushesFirst]),

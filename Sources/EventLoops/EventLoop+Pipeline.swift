@@ -36,7 +36,7 @@ extension EventLoop {
     func beginPipeline(_ index: Int32, peer: PeerAddress, local: PeerAddress) {
         let stage = table[index].pointee.stage
         acceptTime = now
-        if stage != .proxy, !letIn(index, peer: peer) { return }
+        if stage != .proxy, !admitted(index, peer: peer) { return }
         if stage == .open { return announce(index, peer: peer, local: local) }
         let number = Int(table[index].pointee.listener)
         let arrival = Arrival(peer: peer, local: local, takenAt: now)
@@ -52,15 +52,15 @@ extension EventLoop {
     }
 
     /// Asks the handler whether to admit the connection, and closes the connection if not.
-    func letIn(_ index: Int32, peer: PeerAddress) -> Bool {
+    func admitted(_ index: Int32, peer: PeerAddress) -> Bool {
         let listener = Int(table[index].pointee.listener)
         if handler?.arrived(table.id(of: index), listener: listener, peer: peer) ?? true {
-            table[index].pointee.flags.insert(.letIn)
+            table[index].pointee.flags.insert(.admitted)
             return true
         }
         counters.refused += 1
         table[index].pointee.stage = .open
-        doom(index, .closedByUs, flush: false)
+        beginClose(index, .closedByUs, flush: false)
         return false
     }
 
@@ -77,7 +77,7 @@ extension EventLoop {
 
     /// Whether the stage has received the peer's end of stream (TLS close_notify), which the socket
     /// itself may not report.
-    func hasHeardEnd(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+    func hasReceivedStageEOF(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         switch record.pointee.stage {
         case .connecting, .open, .proxy, .handshake: false
         case .sealed: tls.hasEnded(record.pointee.stageSlot)
@@ -85,7 +85,7 @@ extension EventLoop {
     }
 
     /// The maximum number of unconsumed raw bytes that the connection may buffer.
-    func keptMax(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int {
+    func bufferedInputMax(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Int {
         let limit = Int(record.pointee.inputLimit)
         switch record.pointee.stage {
         case .open, .connecting: return limit
@@ -105,10 +105,10 @@ extension EventLoop {
 
     /// Called when a closing connection is about to flush its output. The stage appends its closing
     /// message (TLS close_notify).
-    func sealEnd(_ index: Int32) {
+    func appendStageTrailer(_ index: Int32) {
         switch table[index].pointee.stage {
         case .connecting, .open, .proxy, .handshake: break
-        case .sealed: sayFarewell(index)
+        case .sealed: sendCloseNotify(index)
         }
     }
 
@@ -118,8 +118,8 @@ extension EventLoop {
         switch table[index].pointee.stage {
         case .open, .proxy: break
         case .connecting:
-            let departure = table[index].pointee.stageSlot
-            if departure >= 0 { departures.remove(departure) }
+            let pendingTLSConnect = table[index].pointee.stageSlot
+            if pendingTLSConnect >= 0 { pendingTLSConnects.remove(pendingTLSConnect) }
         case .handshake, .sealed: endSession(index)
         }
         table[index].pointee.stage = .open
@@ -146,7 +146,9 @@ extension EventLoop {
 
     /// Notifies the handler of a connection that closed before it was announced.
     func reportTurnedAway(_ index: Int32, _ reason: CloseReason) {
-        if table[index].pointee.flags.contains(.outgoing) { return reportUnopened(index, reason) }
+        if table[index].pointee.flags.contains(.outgoing) {
+            return reportConnectFailed(index, reason)
+        }
         guard let slot = arrivalSlot(of: index) else { return }
         handler?.turnedAway(
             listener: Int(table[index].pointee.listener),
@@ -168,9 +170,9 @@ extension EventLoop {
     /// Passes bytes to the handler and asserts that the consumed count it returns is in range.
     func present(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
         guard let handler else { return bytes.count }
-        state.pointee.presented = index
+        state.pointee.deliveringIndex = index
         let consumed = handler.received(table.id(of: index), bytes: bytes)
-        state.pointee.presented = -1
+        state.pointee.deliveringIndex = -1
         invariant(
             consumed >= 0 && consumed <= bytes.count,
             "handler consumed \(consumed) of \(bytes.count) bytes")

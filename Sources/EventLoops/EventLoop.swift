@@ -152,23 +152,23 @@ package final class EventLoop {
         takePendingSignals()
         drainMail()
         reportDrained()
-        readLeftDatagrams()
+        readRemainingDatagrams()
         handleEvents()
         handleReady()
         fireTimers()
-        reportDoomed()
+        reportClosing()
         handler?.turnEnding()
         cancelReceives()
         pushMail()
         flushDirty()
-        freeOutgrown()
+        freeRetiredScratch()
         measureTurn()
     }
 
     /// Whether the next turn has something to do already.
     private var hasWork: Bool {
         wantsTurn || isStopping || !ready.isEmpty || !dirty.isEmpty || !drained.isEmpty
-            || !doomed.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
+            || !closing.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
     }
 
     private func wait(_ limit: Duration?) {
@@ -252,7 +252,7 @@ package final class EventLoop {
         case .connecting(let id): completeConnect(id)
         case .datagrams(let socket, let isLast):
             readDatagrams(socket)
-            if isLast { watchDatagramsAgain(socket) }
+            if isLast { rearmDatagramWatch(socket) }
         case .woken: counters.wakes += 1
         case .nothing: break
         }

@@ -11,19 +11,21 @@ import Base
 /// ```
 /// A pause is sized so that two events are expected during it. Up to four connections never make
 /// the loop pause, however often they send, because they may be waiting for its responses. The loop
-/// also skips the pause if one more poll finds work. A loop with at least `fleetMin` connections
+/// also skips the pause if one more poll finds work. A loop with at least `largeLoopConnectionsMin` connections
 /// pauses longer: each event is for a different client and finds the CPU caches cold, and the
 /// network latency to such clients far exceeds any pause.
 ///
-/// Owned by one loop. The longest pause is `LoopOptions.gatherMax`, or `fleetFactor` times that.
+/// Owned by one loop. The longest pause is `LoopOptions.gatherMax`, or `largeLoopPauseFactor` times
+/// that.
 package struct Gathering {
     /// The interval, in nanoseconds, at which the event rate is measured.
     static let window = 1_000_000
     /// A shorter pause is not worth its system call.
     static let pauseMin = 20_000
-    /// A loop with at least `fleetMin` connections pauses `fleetFactor` times longer.
-    static let fleetMin = 1_000
-    static let fleetFactor = 3
+    /// A loop with at least `largeLoopConnectionsMin` connections pauses `largeLoopPauseFactor`
+    /// times longer.
+    static let largeLoopConnectionsMin = 1_000
+    static let largeLoopPauseFactor = 3
 
     /// The longest pause, or 0 to disable pausing. All durations here are in nanoseconds.
     private let pauseMax: Int
@@ -60,6 +62,7 @@ package struct Gathering {
             pause = wanted >= Self.pauseMin && wanted <= pauseMax ? wanted : 0
             (reads, since) = (0, now)
         }
-        return connections < Self.fleetMin ? pause : pause * Self.fleetFactor
+        return connections < Self.largeLoopConnectionsMin
+            ? pause : pause * Self.largeLoopPauseFactor
     }
 }

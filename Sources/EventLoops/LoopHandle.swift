@@ -7,12 +7,12 @@ import CLinux
 /// stopped.
 package final class LoopHandle: @unchecked Sendable {
     /// Mail from non-loop threads and its total size in bytes, which `outsideMax` limits.
-    private struct Letters {
+    private struct ExternalMail {
         var letters: [[UInt8]] = []
         var count = 0
     }
 
-    private let inbox = Guarded<Letters>(Letters())
+    private let inbox = Guarded<ExternalMail>(ExternalMail())
     /// The pending signals. This word and `sleeping` are shared between threads and are on separate
     /// cache lines.
     private let pendingSignals: UnsafeMutablePointer<UInt32>
@@ -116,7 +116,7 @@ package final class LoopHandle: @unchecked Sendable {
     func takeMail() -> [[UInt8]] {
         inbox.withLock { inbox in
             let letters = inbox.letters
-            inbox = Letters()
+            inbox = ExternalMail()
             return letters
         }
     }

@@ -18,7 +18,8 @@ extension EventLoop {
     package var memory: LoopMemory {
         var memory = LoopMemory()
         memory.connections =
-            table.byteCount + state.pointee.arrivals.byteCount + state.pointee.departures.byteCount
+            table.byteCount + state.pointee.arrivals.byteCount
+            + state.pointee.pendingTLSConnects.byteCount
         memory.timers = state.pointee.timers.byteCount
         memory.blocksUsed = pool.bytesInUse + state.pointee.segments.byteCount
         memory.blocksKept = pool.bytesKept

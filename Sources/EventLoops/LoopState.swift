@@ -17,7 +17,7 @@ struct LoopState: ~Copyable {
     /// Incoming connections that have not been announced to the handler yet.
     var arrivals = Slab<Arrival>()
     /// Outgoing connections that are still connecting and will use TLS.
-    var departures = Slab<Departure>()
+    var pendingTLSConnects = Slab<PendingTLSConnect>()
     var timers: TimerWheel
     var mailbox: Mailbox
     /// Connections with output to flush, connections to read without an event, and connections
@@ -28,13 +28,13 @@ struct LoopState: ~Copyable {
     /// Connections that were paused in this turn. Only with io_uring.
     var pausing = ConnectionList()
     /// The index of the connection whose input the handler is processing, or -1.
-    var presented: Int32 = -1
+    var deliveringIndex: Int32 = -1
     /// Connections that are closing and have not been reported yet, with the reason.
-    var doomed: [(id: ConnectionID, reason: CloseReason)] = []
+    var closing: [(id: ConnectionID, reason: CloseReason)] = []
     /// A throwaway buffer that receives output written to closed connections.
     var scratch: UnsafeMutableRawBufferPointer
     /// Scratch memory that was too small; freed at the end of the turn.
-    var outgrown: [UnsafeMutableRawBufferPointer] = []
+    var retiredScratch: [UnsafeMutableRawBufferPointer] = []
     var wantsTurn = false
     /// See `EventLoop.requestTurn(by:)`.
     var turnDeadline = Instant.distantFuture
@@ -60,7 +60,7 @@ struct LoopState: ~Copyable {
 
     deinit {
         scratch.deallocate()
-        for buffer in outgrown { buffer.deallocate() }
+        for buffer in retiredScratch { buffer.deallocate() }
     }
 }
 
@@ -134,9 +134,9 @@ extension EventLoop {
         _modify { yield &state.pointee.segments }
     }
 
-    var departures: Slab<Departure> {
-        _read { yield state.pointee.departures }
-        _modify { yield &state.pointee.departures }
+    var pendingTLSConnects: Slab<PendingTLSConnect> {
+        _read { yield state.pointee.pendingTLSConnects }
+        _modify { yield &state.pointee.pendingTLSConnects }
     }
 
     var timers: TimerWheel {
@@ -164,9 +164,9 @@ extension EventLoop {
         _modify { yield &state.pointee.drained }
     }
 
-    var doomed: [(id: ConnectionID, reason: CloseReason)] {
-        _read { yield state.pointee.doomed }
-        _modify { yield &state.pointee.doomed }
+    var closing: [(id: ConnectionID, reason: CloseReason)] {
+        _read { yield state.pointee.closing }
+        _modify { yield &state.pointee.closing }
     }
 
     var scratch: UnsafeMutableRawBufferPointer {
@@ -174,9 +174,9 @@ extension EventLoop {
         set { state.pointee.scratch = newValue }
     }
 
-    var outgrown: [UnsafeMutableRawBufferPointer] {
-        _read { yield state.pointee.outgrown }
-        _modify { yield &state.pointee.outgrown }
+    var retiredScratch: [UnsafeMutableRawBufferPointer] {
+        _read { yield state.pointee.retiredScratch }
+        _modify { yield &state.pointee.retiredScratch }
     }
 
     var wantsTurn: Bool {

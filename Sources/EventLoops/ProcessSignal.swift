@@ -46,7 +46,7 @@ package enum MainThread {
     /// Gives the calling thread the main thread's CPU affinity and signal mask. An executed program
     /// inherits both from the thread that executes it, and a loop's thread may be pinned to one
     /// processor and have all signals blocked.
-    package static func resemble() { apus_resemble_main_thread() }
+    package static func adoptSettings() { apus_resemble_main_thread() }
 
     /// Restores the process name to that of `program`, by which monitors and hooks find the
     /// process. After executing /proc/self/exe, the process would otherwise be named `exe`. Call

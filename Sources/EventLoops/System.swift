@@ -22,7 +22,7 @@ enum System {
 
     /// Whether the error means that the connection is gone. Input that was already received can
     /// still be read.
-    static func meansGone(_ error: Int32) -> Bool {
+    static func isDisconnectError(_ error: Int32) -> Bool {
         error == EPIPE || error == ECONNRESET || error == ETIMEDOUT
     }
 
@@ -150,7 +150,7 @@ enum System {
     }
 
     /// Whether the path exists and is not a socket. A symbolic link does not count as a socket.
-    static func isOtherThanSocket(_ path: String) -> Bool {
+    static func existsAndIsNotSocket(_ path: String) -> Bool {
         var status = stat()
         return lstat(path, &status) == 0 && Int32(status.st_mode) & S_IFMT != S_IFSOCK
     }

@@ -107,7 +107,7 @@ package struct FrameDecoder {
         let read = window.rawStart
         let count = min(Int(remaining), end &- read)
         Mask.apply(mask, from: base + read, to: base + Int(window.plain), count: count)
-        mask = Mask.turned(mask, by: count)
+        mask = Mask.rotated(mask, by: count)
         window.grow(count, dropping: 0)
         remaining &-= UInt32(truncatingIfNeeded: count)
     }

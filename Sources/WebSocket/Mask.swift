@@ -27,13 +27,13 @@ package enum Mask {
             let byte = (source + offset).load(as: UInt8.self)
             (target + offset).storeBytes(
                 of: byte ^ UInt8(truncatingIfNeeded: key), as: UInt8.self)
-            key = turned(key, by: 1)
+            key = rotated(key, by: 1)
             offset &+= 1
         }
     }
 
     /// Returns the key rotated to apply to the byte that follows `count` bytes.
-    package static func turned(_ mask: UInt32, by count: Int) -> UInt32 {
+    package static func rotated(_ mask: UInt32, by count: Int) -> UInt32 {
         let bits = UInt32(truncatingIfNeeded: count & 3) &* 8
         return mask &>> bits | mask &<< (32 &- bits)
     }

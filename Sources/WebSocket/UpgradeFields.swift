@@ -105,7 +105,7 @@ struct UpgradeFields {
         } else if named("sec-websocket-version") {
             version = value
         } else if named("sec-websocket-protocol") {
-            recordSubprotocols(bytes, value)
+            parseSubprotocols(bytes, value)
         } else if named("origin") {
             origin = value
             originCount += 1
@@ -130,7 +130,7 @@ struct UpgradeFields {
 
     /// Selects the first supported subprotocol, because the client lists them in order of
     /// preference.
-    private mutating func recordSubprotocols(_ bytes: RawSpan, _ value: Range<Int>) {
+    private mutating func parseSubprotocols(_ bytes: RawSpan, _ value: Range<Int>) {
         HeaderText.forEachElement(bytes, value) { element in
             offersSubprotocol = true
             guard subprotocol == .none else { return false }

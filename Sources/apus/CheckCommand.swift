@@ -21,8 +21,8 @@ struct CheckCommand: ParsableCommand {
             errors.append(reason)
         }
         let warnings = outcome.warnings.map(\.description) + Self.warnings(outcome.configuration)
-        for warning in warnings { Terminal.complain("warning: \(warning)") }
-        for error in errors { Terminal.complain("error: \(error)") }
+        for warning in warnings { Terminal.printError("warning: \(warning)") }
+        for error in errors { Terminal.printError("error: \(error)") }
         if !errors.isEmpty { throw ExitCode.failure }
         print("The configuration is valid.")
     }

@@ -17,7 +17,7 @@ enum EntryFile {
         do {
             return try body()
         } catch {
-            Terminal.complain("error: \(error)")
+            Terminal.printError("error: \(error)")
             throw ExitCode.failure
         }
     }

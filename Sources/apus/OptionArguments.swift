@@ -41,7 +41,7 @@ struct OptionArguments: ParsableArguments {
 
 /// Writes errors and warnings to standard error.
 enum Terminal {
-    static func complain(_ text: String) {
+    static func printError(_ text: String) {
         FileHandle.standardError.write(Data((text + "\n").utf8))
     }
 }

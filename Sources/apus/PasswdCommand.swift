@@ -40,7 +40,7 @@ struct PasswdCommand: ParsableCommand {
         // Do not write a file that a node would reject.
         let table = try EntryFile.attempt { try PasswordTable(edited.bytes, path: file) }
         try EntryFile.write(edited.bytes, to: file)
-        for warning in table.warnings.messages { Terminal.complain("warning: \(warning)") }
+        for warning in table.warnings.messages { Terminal.printError("warning: \(warning)") }
     }
 
     private func makeEntry(_ form: PasswordEntry.Algorithm) throws -> PasswordEntry {

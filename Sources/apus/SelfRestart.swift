@@ -43,7 +43,7 @@ enum SelfRestart {
         log.write(.warning, "\(reason): restarting")
         log.flush()
         releaseDescriptors()
-        MainThread.resemble()
+        MainThread.adoptSettings()
         var arguments = CommandLine.arguments.map { strdup($0) } + [nil]
         _ = execv("/proc/self/exe", &arguments)
         log.write(.error, "cannot restart: \(String(cString: strerror(errno)))")

@@ -94,7 +94,7 @@ enum Serve {
             return try NodeAddress.locate(configuration, log, notice: notice)
         }
         options.listedAs = location.listedAs
-        try belong(&options, location.configuration, log)
+        try configureCluster(&options, location.configuration, log)
         try attempt(log, ServeExit.machine) { () throws(StoreError) in
             try options.openStore(
                 location.configuration, process: getpid(), notice: notice, boot: { Clocks.boot })
@@ -104,7 +104,7 @@ enum Serve {
 
     /// Configures how the node talks to its cluster, and how it reacts to being fenced, recovered
     /// or removed.
-    private static func belong(
+    private static func configureCluster(
         _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
     ) throws {
         options.cluster = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in

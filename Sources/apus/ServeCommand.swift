@@ -18,8 +18,8 @@ struct ServeCommand: ParsableCommand {
 
     func run() throws {
         let outcome = options.load()
-        for warning in outcome.warnings { Terminal.complain("warning: \(warning)") }
-        for error in outcome.errors { Terminal.complain("error: \(error)") }
+        for warning in outcome.warnings { Terminal.printError("warning: \(warning)") }
+        for error in outcome.errors { Terminal.printError("error: \(error)") }
         if !outcome.errors.isEmpty { throw ExitCode.failure }
         if printConfig {
             print(ConfigurationPages.render(outcome), terminator: "")

@@ -146,7 +146,7 @@ final class ServeControl: @unchecked Sendable {
         }
         log.set(fresh.log.level)
         node.setSysTopics(interval: fresh.sysTopicsInterval)
-        sayWhatWaits(fresh)
+        logOptionsNeedingRestart(fresh)
         configuration.shutdown = fresh.shutdown
         node.limits.replace(
             with: NodeLimits(
@@ -154,7 +154,7 @@ final class ServeControl: @unchecked Sendable {
     }
 
     /// Logs the changed options that take effect only after a restart.
-    private func sayWhatWaits(_ fresh: Configuration) {
+    private func logOptionsNeedingRestart(_ fresh: Configuration) {
         let names = ConfigurationPages.changes(from: configuration, to: fresh)
             .filter { $0.change == .restart }.map(\.name)
         guard !names.isEmpty else { return }

@@ -152,15 +152,15 @@ struct LinkEndpointTests {
     }
 
     @Test("best-effort blocks are delivered on an open link and dropped without one")
-    func passing() throws {
+    func bestEffort() throws {
         let rig = try LinkRig(.epoll)
         let handler = rig.nodes[0].handlers[2]
         let address = rig.nodes[1].address(2)
-        #expect(handler.send([1], to: address, .passing) == .unknownPeer)
+        #expect(handler.send([1], to: address, .bestEffort) == .unknownPeer)
         rig.meet()
-        #expect(handler.send([1], to: address, .passing) == .dropped)
+        #expect(handler.send([1], to: address, .bestEffort) == .dropped)
         rig.run { !handler.events.isEmpty }
-        #expect(handler.send([2], to: address, .passing) == .taken)
+        #expect(handler.send([2], to: address, .bestEffort) == .taken)
         rig.run { !rig.nodes[1].handlers[2].blocks.isEmpty }
         #expect(rig.nodes[1].handlers[2].blocks.map(\.bytes) == [[2]])
         #expect(handler.links.counters.dropped == 1)
@@ -216,7 +216,7 @@ struct LinkEndpointTests {
             $0.blockBytesMax = 1_000_000
             $0.unconfirmedMax = 8_000_000
             $0.silenceMax = .milliseconds(300)
-            $0.beatTime = .milliseconds(50)
+            $0.heartbeatInterval = .milliseconds(50)
             $0.handshakeTime = .milliseconds(100)
             $0.retryMax = .milliseconds(50)
         }

@@ -90,7 +90,7 @@ struct LinkGroupTests {
                     $0.storeBytes(
                         of: UInt32(sent[target]), toByteOffset: 5, as: UInt32.self)
                 }
-                let result = block.withUnsafeBytes { links.send($0, to: address, .lasting) }
+                let result = block.withUnsafeBytes { links.send($0, to: address, .reliable) }
                 guard result == .taken else { return }
                 sent[target] += 1
             }

@@ -126,13 +126,13 @@ struct LinkMachineTests {
             if net.random.chance(percent: 20) {
                 let words = [loop.life, net.random.next(), 0, address.worker.rawValue.asWord]
                 let result = BlockChecker.encode(words, count).withUnsafeBytes {
-                    loop.machine.send($0, to: address, .passing)
+                    loop.machine.send($0, to: address, .bestEffort)
                 }
                 #expect(result == .taken || result == .dropped)
                 continue
             }
             let block = loop.checker.next(to: address, life: loop.life, count: count)
-            let result = block.withUnsafeBytes { loop.machine.send($0, to: address, .lasting) }
+            let result = block.withUnsafeBytes { loop.machine.send($0, to: address, .reliable) }
             if result == .taken { loop.checker.took(to: address) }
             #expect(result == .taken || result == .full)
             #expect(loop.machine.backlog(to: address.node) <= net.options.unconfirmedMax)

@@ -133,7 +133,7 @@ final class LinkNet {
         options.blockBytesMax = 60_000
         options.unconfirmedMax = 200_000
         options.mailBacklogMax = 30_000
-        options.beatTime = .milliseconds(100)
+        options.heartbeatInterval = .milliseconds(100)
         options.silenceMax = .milliseconds(500)
         options.handshakeTime = .milliseconds(500)
         options.retryMax = .milliseconds(300)
@@ -285,7 +285,7 @@ final class BlockChecker {
     var sent: [WorkerAddress: UInt64] = [:]
     var got: [WorkerAddress: Got] = [:]
     var faults: [String] = []
-    var passing: Set<[UInt8]> = []
+    var bestEffort: Set<[UInt8]> = []
 
     init(address: WorkerAddress) { self.address = address }
 
@@ -320,7 +320,7 @@ final class BlockChecker {
         }
         if words[3] != address.worker.rawValue.asWord { faults.append("a block for another loop") }
         if words[2] == 0 {
-            if !passing.insert(Array(block.prefix(32))).inserted {
+            if !bestEffort.insert(Array(block.prefix(32))).inserted {
                 faults.append("duplicate best-effort block")
             }
             return

@@ -53,7 +53,7 @@ final class LinkHandler: LoopHandler, LinkOwner {
 
     var address: WorkerAddress { node.address(Int(loop.worker.rawValue)) }
 
-    func send(_ bytes: [UInt8], to address: WorkerAddress, _ delivery: LinkDelivery = .lasting)
+    func send(_ bytes: [UInt8], to address: WorkerAddress, _ delivery: LinkDelivery = .reliable)
         -> LinkResult
     {
         bytes.withUnsafeBytes { links.send($0, to: address, delivery) }

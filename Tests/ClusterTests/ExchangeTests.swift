@@ -32,11 +32,11 @@ struct ExchangeTests {
                 isForOpener
                 ? message.withRawSpan {
                     opener.receiveExchange(
-                        $0, from: other.address, isOpener: true, now, wallTime)
+                        $0, from: other.address, isInitiator: true, now, wallTime)
                 }
                 : message.withRawSpan {
                     other.receiveExchange(
-                        $0, from: openerAddress, isOpener: false, now, wallTime)
+                        $0, from: openerAddress, isInitiator: false, now, wallTime)
                 }
             guard case .response(let response, _) = step else { return sizes }
             message = response

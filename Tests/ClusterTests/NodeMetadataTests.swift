@@ -70,7 +70,7 @@ struct NodeMetadataTests {
             _ = say("fact \(number)", [1])
             _ = say("fact \(number)", nil)
         }
-        #expect(map.metadata.count == 1 + MembershipLimits.withdrawnEntriesMax)
+        #expect(map.metadata.count == 1 + MembershipLimits.tombstonesMax)
         #expect(map.page(since: early, epoch: Self.epoch).isWhole)
         #expect(!map.page(since: map.cut, epoch: Self.epoch).isWhole)
         #expect(map.page(since: map.complete, epoch: Self.epoch).metadata.isEmpty)

@@ -326,7 +326,7 @@ final class MachineBench {
             guard var head = MatchResponse(bytes), let part = head.nextTopic(bytes) else {
                 return false
             }
-            if part.mustBeginAgain {
+            if part.mustRestart {
                 draft = PlanDraft()
                 cursor = []
                 return true

@@ -333,7 +333,7 @@ struct RouteCacheTests {
             }
         }
         #expect(rounds > 8, "the response has many pages")
-        #expect(bench.cache.metrics.queriesAgain == 0)
+        #expect(bench.cache.metrics.queryRestarts == 0)
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
@@ -365,7 +365,7 @@ struct RouteCacheTests {
                 while !bench.mail[index].isEmpty { bench.deliver(index) }
             }
         }
-        #expect(bench.cache.metrics.queriesAgain == 8)
+        #expect(bench.cache.metrics.queryRestarts == 8)
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
@@ -383,7 +383,7 @@ struct RouteCacheTests {
         patch.array.withRawSpan { bench.cache.applyPatch($0, from: bench.own) }
         bench.respond(0)
         bench.deliver(0)
-        #expect(bench.cache.metrics.queriesAgain == 1)
+        #expect(bench.cache.metrics.queryRestarts == 1)
         settle(bench)
         #expect(bench.lookup(Array("t1".utf8), Array("a/b".utf8))?.count == 0)
     }
@@ -428,7 +428,7 @@ struct RouteCacheTests {
         settle(bench)
         #expect(
             bench.lookup(tenant, topic) == bench.told.plan(tenant, topic), "seed \(seed)")
-        #expect(bench.cache.metrics.queriesAgain == 0)
+        #expect(bench.cache.metrics.queryRestarts == 0)
     }
 
     @Test("patch progress is reported once to each home worker, with a machine message header")
@@ -444,8 +444,8 @@ struct RouteCacheTests {
         }
         settle(bench)
         let sendBuffer = SendBuffer()
-        bench.cache.tellProgress(sendBuffer)
-        bench.cache.tellProgress(sendBuffer)
+        bench.cache.acknowledgePatches(sendBuffer)
+        bench.cache.acknowledgePatches(sendBuffer)
         let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(9))
         var bodies: [[UInt8]] = []
         _ = SendBuffer.forEachFrame(in: sendBuffer.block(to: home).bytes.bytes) { kind, body in

@@ -268,7 +268,7 @@ struct SealedConnectingTests {
             back.withUnsafeBytes { rig.loop.append(theirs, $0) }
             rig.run { received[theirs] == there && received[ours] == back }
             #expect(received[theirs] == there && received[ours] == back)
-            #expect(rig.loop.tlsAgreement(of: ours)?.version == "TLSv1.3")
+            #expect(rig.loop.tlsParameters(of: ours)?.version == "TLSv1.3")
             rig.loop.close(ours, afterFlush: true)
             rig.run { rig.loop.connectionCount == 0 }
         }

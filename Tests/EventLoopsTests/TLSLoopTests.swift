@@ -421,7 +421,7 @@ struct TLSLoopTests {
             })
         let id = rig.handler.open[0]
         #expect(rig.loop.peerCertificate(of: id)?.commonName == "sensor")
-        #expect(rig.loop.tlsAgreement(of: id)?.applicationProtocol == "mqtt")
+        #expect(rig.loop.tlsParameters(of: id)?.applicationProtocol == "mqtt")
         #expect(rig.loop.peerCertificate(of: .none) == nil)
     }
 

@@ -29,12 +29,12 @@ enum GossipFuzzing {
         let open = one.openExchange()
         messages.append(open)
         var step = open.withRawSpan {
-            other.receiveExchange($0, from: one.address, isOpener: false, now, wallTime)
+            other.receiveExchange($0, from: one.address, isInitiator: false, now, wallTime)
         }
         if case .response(let response, _) = step {
             messages.append(response)
             step = response.withRawSpan {
-                one.receiveExchange($0, from: other.address, isOpener: true, now, wallTime)
+                one.receiveExchange($0, from: other.address, isInitiator: true, now, wallTime)
             }
         }
         if case .response(let rest, _) = step { messages.append(rest) }
@@ -51,9 +51,9 @@ enum GossipFuzzing {
         var machine = machine(3)
         let from = MemberAddress(IPAddress(v4: 0x0A00_0001), port: 7946)
         input.withRawSpan { machine.receive($0, from: from, now, wallTime) }
-        for isOpener in [false, true] {
+        for isInitiator in [false, true] {
             _ = input.withRawSpan {
-                machine.receiveExchange($0, from: from, isOpener: isOpener, now, wallTime)
+                machine.receiveExchange($0, from: from, isInitiator: isInitiator, now, wallTime)
             }
         }
         var time = now
@@ -71,7 +71,7 @@ enum GossipFuzzing {
 
     private static func responses(_ machine: inout MembershipMachine, _ now: Instant) -> String? {
         // A process that began later has this one's id: then it has to be silent.
-        if !machine.isTalking { return nil }
+        if !machine.isGossiping { return nil }
         var ping = ByteWriter()
         GossipHead(
             format: 1, versions: .current, kind: .ping, cluster: machine.cluster, node: NodeID(4),

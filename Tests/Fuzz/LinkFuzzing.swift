@@ -75,7 +75,9 @@ enum LinkFuzzing {
             machine.endTurn()
             machine.connected(port.slot)
             LinkFormat.encode(LinkWelcome(other, .welcome), into: &bytes)
-            let result = [1, 2, 3].withUnsafeBytes { machine.send($0, to: other.address, .lasting) }
+            let result = [1, 2, 3].withUnsafeBytes {
+                machine.send($0, to: other.address, .reliable)
+            }
             if result != .taken { return "a block is not taken: \(result)" }
         } else {
             machine.accepted(LinkKey(1))

@@ -176,7 +176,7 @@ struct OutboxTests {
         var anna = TestClient("anna")
         try anna.connect(host)
         for number in 1...InboxLimits.outboxEntriesMax {
-            let status: InboxStatus = number > InboxLimits.outboxEntriesCrowded ? .crowded : .ok
+            let status: InboxStatus = number > InboxLimits.outboxEntriesHighWater ? .crowded : .ok
             #expect(publish(anna, UInt16(number), "x")?.status == status)
         }
         #expect(publish(anna, 9999, "x")?.status == .quotaExceeded)

@@ -46,7 +46,7 @@ struct SubscriptionTests {
         #expect(held.subscriptions == 2 && held.sharedSubscriptions == 1)
         let upper = try host.split(before: anna.session).machine
         #expect(host.machine.holdings == [] && upper.holdings.map(\.amounts) == [held])
-        upper.takeBackUsage()
+        upper.releaseUsage()
         #expect(counted() == .zero)
         let next = InboxMachine(options: options)
         for key in host.store.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {

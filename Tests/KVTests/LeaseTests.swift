@@ -313,9 +313,9 @@ struct LeaseTests {
     @Test("a new leader reports an unresponsive live node so that another replica can lead")
     func unanswered() {
         let stage = newOwnerLeader()
-        stage.pass(RangeLimits.standstillMax)
+        stage.pass(RangeLimits.workerStallMax)
         resyncOwners(of: 1, to: stage)
-        stage.pass(RangeLimits.standstillMax)
+        stage.pass(RangeLimits.workerStallMax)
         #expect(stage.take(.nodeSilent, to: 1).isEmpty)
         stage.pass(RangeLimits.ownerResyncMax)
         #expect(stage.take(.nodeSilent, to: 1) == [[0, 0, 0, 0, 0, 0, 0, 2]])

@@ -26,7 +26,8 @@ struct MembersTests {
             case .done: return way
             case .wait:
                 members.follow(try members.configuration.leavingJoint(), newcomers: [])
-            case .favour: Issue.record("unexpected step: the request names no preferred leader")
+            case .preferLeader:
+                Issue.record("unexpected step: the request names no preferred leader")
             case .handOver(let heir):
                 leader = heir
                 way.append("leader \(heir)")
@@ -100,11 +101,11 @@ struct MembersTests {
                 of: members, towards: request, lost: [], leader: ReplicaID(leader),
                 hasLog: { able.contains($0.rawValue) })
         }
-        #expect(step(leader: 1, able: [1, 2, 3]) == .favour(ReplicaID(3)))
+        #expect(step(leader: 1, able: [1, 2, 3]) == .preferLeader(ReplicaID(3)))
         #expect(step(leader: 1, able: [1, 2]) == .done)
         #expect(step(leader: 3, able: [1, 2, 3]) == .done)
         request.learners = [NodeID(4)]
-        #expect(step(leader: 1, able: [1, 2, 3]) != .favour(ReplicaID(3)))
+        #expect(step(leader: 1, able: [1, 2, 3]) != .preferLeader(ReplicaID(3)))
     }
 
     @Test("a replica ID is never reused, even after its node has left")

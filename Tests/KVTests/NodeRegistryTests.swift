@@ -170,7 +170,7 @@ struct NodeRegistryTests {
     func expelled() {
         let rig = Rig.bootstrapped()
         for node in [2, 9] as [UInt64] {
-            rig.end(node, NodeRegistry.allLives.rawValue)
+            rig.end(node, NodeRegistry.allEpochs.rawValue)
             rig.begin(node, 5_000)
             #expect(rig.apply(.admit(NodeID(node), Rig.address(node))) == .gone)
             #expect(rig.machine.nodeRegistry[NodeID(node)]?.ended.rawValue ?? 0 > 100)

@@ -20,7 +20,7 @@ struct RangeClockTests {
     func fast() {
         var clock = RangeClock()
         let ahead = 10 * Self.minute
-        clock.hearOwnLife(Self.wall(0), at: Self.instant(0), Self.wall(ahead))
+        clock.observeOwnEpoch(Self.wall(0), at: Self.instant(0), Self.wall(ahead))
         let time = clock.time(at: Self.instant(Self.minute), Self.wall(ahead + Self.minute))
         #expect(time == Self.wall(Self.minute + 600))
         #expect(clock.hostTime(at: time) == Self.wall(ahead + Self.minute))
@@ -46,7 +46,7 @@ struct RangeClockTests {
     @Test("a new leader whose clock is ten minutes fast expires nothing with five minutes left")
     func newLeader() {
         let stage = FastNode(ahead: 10 * Self.minute, due: Self.wall(5 * Self.minute))
-        stage.hearOwnLife(at: Self.wall(0))
+        stage.observeOwnEpoch(at: Self.wall(0))
         stage.lead(after: Self.minute)
         #expect(stage.takeProposals() == [Self.wall(Self.minute + 600)])
         stage.turn(after: 5 * Self.minute - 1_000)
@@ -91,7 +91,7 @@ struct RangeClockTests {
         }
 
         /// The leader, on another node, has heard that this one lives.
-        func hearOwnLife(at time: WallTime) {
+        func observeOwnEpoch(at time: WallTime) {
             var entry = ByteWriter()
             entry.append(UInt8(1))
             entry.append(bigEndian: time.milliseconds)

@@ -55,11 +55,11 @@ struct RecoveryTests {
     }
 
     @Test("the most up-to-date log is chosen, unless it lacks entries that another replica applied")
-    func heir() {
+    func bestReplica() {
         let long = view(2, applied: 3, EntryID(term: 2, index: 12))
         let late = view(3, applied: 3, EntryID(term: 2, index: 5), EntryID(term: 3, index: 9))
-        #expect(RangeSurvivors([view(1, applied: 5), long, late], lost: []).heir == late)
-        #expect(RangeSurvivors([view(1, applied: 6), long, late], lost: []).heir == long)
+        #expect(RangeSurvivors([view(1, applied: 5), long, late], lost: []).bestReplica == late)
+        #expect(RangeSurvivors([view(1, applied: 6), long, late], lost: []).bestReplica == long)
     }
 
     @Test("recovery does not intervene in a range that can elect a leader")

@@ -86,7 +86,7 @@ private final class Trio {
     }
 
     /// The leader's home wishes that a member leads.
-    func favour(_ member: Member) {
+    func preferLeader(_ member: Member) {
         leader?.receive(.reconfigureRequest) {
             ReconfigureRequest(
                 range: Self.range, voters: members.map(\.node), learners: [], leader: member.node
@@ -113,7 +113,7 @@ struct EndingTests {
         trio.tick(6)
         let heir = try #require(trio.leader)
         #expect(heir !== first)
-        trio.favour(first)
+        trio.preferLeader(first)
         trio.tick(100)
         #expect(trio.leader === heir)
     }
@@ -191,12 +191,12 @@ struct HangingDiskTests {
         trio.tick(100)
         let heir = try #require(trio.leader)
         #expect(heir !== first)
-        trio.favour(first)
+        trio.preferLeader(first)
         trio.tick(100)
         #expect(trio.leader === heir)
         first.log.isHanging = false
         trio.tick(100)
-        trio.favour(first)
+        trio.preferLeader(first)
         trio.tick(100)
         #expect(trio.leader === first)
     }
@@ -244,12 +244,12 @@ struct ApartTests {
         trio.tick(20)
         let heir = try #require(trio.leader)
         #expect(heir !== first)
-        trio.favour(first)
+        trio.preferLeader(first)
         trio.tick(100)
         #expect(trio.leader === heir)
         let tick = ConsensusOptions().tick
         trio.tick(Int(RangeLimits.absenceMax.nanoseconds / tick.nanoseconds))
-        trio.favour(first)
+        trio.preferLeader(first)
         trio.tick(100)
         #expect(trio.leader === first)
     }

@@ -24,7 +24,7 @@ struct BaselineTests {
             $0.releases = 5.05
         }
         #expect(baseline.exceeded(by: near, of: "a") == [])
-        #expect(!baseline.isGenerous(to: near, of: "a"))
+        #expect(!baseline.isTooLoose(to: near, of: "a"))
     }
 
     @Test(

@@ -18,7 +18,7 @@ struct FairnessTests {
         options.aggressors = 2
         options.subscribers = 40
         // Other tests want the processors, too.
-        options.givesWay = false
+        options.usesIdleScheduling = false
         options.stallMax = Patience.span
         options.noisyPerSecond = aggression == .fanOut ? 200 : 2_000
         return options

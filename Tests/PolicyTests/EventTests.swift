@@ -132,7 +132,7 @@ struct EventTests {
         sink.receive([EventRecord](repeating: record, count: 100))
         #expect(lines.withLock { $0.count } == LogFolder.linesInFull)
         now.withLock { $0 = $0 + .seconds(1) }
-        sink.writeDueSums()
+        sink.writeDueSummaries()
         #expect(lines.withLock { $0.last ?? "" }.hasSuffix("(and 96 more like it before)"))
     }
 

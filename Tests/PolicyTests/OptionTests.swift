@@ -8,7 +8,7 @@ struct OptionTests {
     /// A tree as a file with one value per line would give it.
     static func file(_ pairs: [(String, String)]) -> OptionValue {
         let entries = pairs.enumerated().map { index, pair in
-            let mark = OptionMark.file(path: "apus.yml", line: index + 1)
+            let mark = OptionOrigin.file(path: "apus.yml", line: index + 1)
             let path = pair.0.split(separator: ".").map(String.init)
             return nested(path[...], .scalar(pair.1, mark), mark)
         }
@@ -16,7 +16,7 @@ struct OptionTests {
     }
 
     private static func nested(
-        _ path: ArraySlice<String>, _ value: OptionValue, _ mark: OptionMark
+        _ path: ArraySlice<String>, _ value: OptionValue, _ mark: OptionOrigin
     ) -> OptionEntry {
         let rest = path.dropFirst()
         let inner = rest.isEmpty ? value : .map([nested(rest, value, mark)], mark)
@@ -261,7 +261,7 @@ struct OptionTests {
 
     @Test("an empty file and empty groups are fine, a bare word is not")
     func shapes() {
-        let mark = OptionMark.file(path: "f", line: 1)
+        let mark = OptionOrigin.file(path: "f", line: 1)
         #expect(ConfigurationDecoder.decode([.scalar("", mark)]).errors.isEmpty)
         #expect(ConfigurationDecoder.decode([.map([], mark)]).errors.isEmpty)
         #expect(decode([("listeners", ""), ("limits", ""), ("tenants", "")]).errors.isEmpty)

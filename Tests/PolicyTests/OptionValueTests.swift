@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Empty values, lists and tenants without settings")
 struct OptionValueTests {
-    private static let mark = OptionMark.file(path: "apus.yml", line: 1)
+    private static let mark = OptionOrigin.file(path: "apus.yml", line: 1)
 
     private func decode(_ arguments: String...) -> ConfigurationDecoder.Outcome {
         ConfigurationDecoder.decode(OptionSources.commandLine(arguments).options)

@@ -242,7 +242,7 @@ struct RetainTests {
         }
         let held = ledger.amounts(of: [1])
         #expect(held.retainedTopics == 3 && held.retainedBytes == 6)
-        bench.machine.takeBackUsage()
+        bench.machine.releaseUsage()
         #expect(ledger.amounts(of: [1]) == ledger.amounts(of: []))
         let next = RetainMachine(usage: ledger)
         for (key, value) in bench.pairs {

@@ -136,7 +136,7 @@ struct LogWriterTests {
         let result = await #expect(
             processExitsWith: .exitCode(74), observing: [\.standardErrorContent]
         ) {
-            LogWriter.endProcess(StoreError(.full, "/data/log/1.log", "the disk is full"))
+            LogWriter.exitProcess(StoreError(.full, "/data/log/1.log", "the disk is full"))
         }
         let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
         #expect(text.contains("/data/log/1.log: the disk is full"))

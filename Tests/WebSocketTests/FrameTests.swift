@@ -38,7 +38,7 @@ struct FrameTests {
             work.withUnsafeMutableBytes { buffer in
                 guard let base = buffer.baseAddress else { return }
                 // Downward and overlapping, as the decoder does it.
-                Mask.apply(Mask.turned(key, by: turn), from: base + shift, to: base, count: count)
+                Mask.apply(Mask.rotated(key, by: turn), from: base + shift, to: base, count: count)
             }
             #expect(Array(work[..<count]) == expected, "\(seed), count \(count)")
         }

@@ -34,7 +34,7 @@ extension LoadWorker {
             state.pointee.latency.record(latency)
             state.pointee.interval.record(latency)
         }
-        if exchange.streamCount > 0 { recordProgress(Int(stamp.stream)) }
+        if exchange.streamCount > 0 { publishProgress(Int(stamp.stream)) }
     }
 
     /// Records the message in its stream's tracker. Returns false if it does not count as received.
@@ -62,13 +62,13 @@ extension LoadWorker {
             state.pointee.counters.corrupt += 1
             return false
         }
-        if isShared { recordMember(client, group.pointee, stamp) }
+        if isShared { checkMemberOrder(client, group.pointee, stamp) }
         return true
     }
 
     /// Checks that a member of a shared group sees each stream in order, however the messages are
     /// distributed.
-    private func recordMember(
+    private func checkMemberOrder(
         _ client: UnsafeMutablePointer<LoadClient>, _ group: GroupState, _ stamp: MessageStamp
     ) {
         guard let seen = group.checks.lastSeen else { return }
@@ -95,7 +95,7 @@ extension LoadWorker {
 
     /// Reports a received message to the stream's publisher, which may be on another loop.
     @inline(__always)
-    private func recordProgress(_ stream: Int) {
+    private func publishProgress(_ stream: Int) {
         guard stream < exchange.streamCount else { return }
         let cell = number * exchange.streamCount + stream
         // Only this loop writes the cell.
@@ -104,7 +104,7 @@ extension LoadWorker {
         if home.loop == number {
             activate(home.publisher)
         } else {
-            state.pointee.tells |= 1 << UInt64(home.loop)
+            state.pointee.loopsToNotify |= 1 << UInt64(home.loop)
         }
     }
 

@@ -36,11 +36,11 @@ package struct StreamTracker {
             next &+= 1
             return .inOrder
         }
-        return recordOther(sequence)
+        return recordOutOfSequence(sequence)
     }
 
     @inline(never)
-    private mutating func recordOther(_ sequence: UInt32) -> Arrival {
+    private mutating func recordOutOfSequence(_ sequence: UInt32) -> Arrival {
         if sequence > next {
             guard sequence - next <= Self.gapMax, sequence < .max else { return .impossible }
             reserve(upTo: sequence)

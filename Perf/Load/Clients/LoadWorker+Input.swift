@@ -93,13 +93,13 @@ extension LoadWorker {
             acknowledge(client, .pubcomp, packet.packetID)
         case .connack, .suback, .unsuback, .pingresp, .disconnect, .auth, .connect,
             .subscribe, .unsubscribe, .pingreq:
-            try readUncommonFields(client, Packet.decode(header, bytes, decodeOptions))
+            try readControlPacket(client, Packet.decode(header, bytes, decodeOptions))
         }
     }
 
-    private func readUncommonFields(_ client: UnsafeMutablePointer<LoadClient>, _ packet: Packet) {
+    private func readControlPacket(_ client: UnsafeMutablePointer<LoadClient>, _ packet: Packet) {
         switch packet {
-        case .connack(let packet): greeted(client, packet)
+        case .connack(let packet): handleConnack(client, packet)
         case .suback(let packet): subscribed(client, packet)
         case .disconnect(let packet): exchange.note("DISCONNECT: \(packet.reasonCode)")
         case .unsuback, .pingresp: break

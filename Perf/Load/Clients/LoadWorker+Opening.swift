@@ -115,7 +115,7 @@ extension LoadWorker {
                 to: &state.pointee.scratch)
             loop.append(connection, state.pointee.scratch.bytes)
         } else {
-            greet(client)
+            sendConnect(client)
         }
     }
 
@@ -143,11 +143,11 @@ extension LoadWorker {
             refuse(client, "WebSocket upgrade refused: " + text.prefix { $0 != "\r\n" })
             return nil
         }
-        greet(client)
+        sendConnect(client)
         return length + end.count
     }
 
-    private func greet(_ client: UnsafeMutablePointer<LoadClient>) {
+    private func sendConnect(_ client: UnsafeMutablePointer<LoadClient>) {
         let group = plan.groups[Int(client.pointee.group)]
         let values = group.values(
             Int(client.pointee.index), plan.target, &state.pointee.random)
@@ -164,7 +164,7 @@ extension LoadWorker {
     }
 
     /// Handles CONNACK.
-    func greeted(_ client: UnsafeMutablePointer<LoadClient>, _ packet: ConnackPacket) {
+    func handleConnack(_ client: UnsafeMutablePointer<LoadClient>, _ packet: ConnackPacket) {
         guard client.pointee.phase == .handshake else {
             return refuse(client, "unexpected CONNACK")
         }

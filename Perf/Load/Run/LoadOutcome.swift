@@ -58,7 +58,7 @@ package struct LoadOutcome: Sendable {
             } else {
                 count(
                     tracked.tracker.distinctCount,
-                    of: sent[tracked.stream] ?? Self.heardCount([tracked]), tracked, plan)
+                    of: sent[tracked.stream] ?? Self.minimumSentCount([tracked]), tracked, plan)
             }
         }
         for (stream, members) in shared {
@@ -71,7 +71,7 @@ package struct LoadOutcome: Sendable {
                     distinct -= overlap
                 }
             }
-            count(distinct, of: sent[stream] ?? Self.heardCount(members), members[0], plan)
+            count(distinct, of: sent[stream] ?? Self.minimumSentCount(members), members[0], plan)
         }
         for tracked in results.flatMap(\.trackers) { tracked.tracker.free() }
         if expected == 0 { expected = Int(counters.received) }
@@ -79,7 +79,7 @@ package struct LoadOutcome: Sendable {
 
     /// A lower bound on the messages that an external publisher sent: all up to the highest
     /// sequence received. The bound is at least 1, because receiving nothing counts as loss.
-    private static func heardCount(_ members: [TrackedStream]) -> Int {
+    private static func minimumSentCount(_ members: [TrackedStream]) -> Int {
         members.reduce(1) { max($0, Int($1.tracker.next)) }
     }
 

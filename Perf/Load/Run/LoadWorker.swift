@@ -106,7 +106,7 @@ final class LoadWorker: LoopHandler {
         let now = clock
         openDue(now)
         publishDue(now)
-        if state.pointee.tells != 0 { tellLoops() }
+        if state.pointee.loopsToNotify != 0 { notifyLoops() }
         state.pointee.counters.publish(
             to: exchange.counters, at: number * LoadExchange.counterStride)
         if state.pointee.isFinishing { finishWhenClosed() }
@@ -131,12 +131,12 @@ final class LoadWorker: LoopHandler {
         let seen = state.pointee.commandsSeen
         let new = exchange.commands.withLock { Array($0[seen...]) }
         state.pointee.commandsSeen += new.count
-        for command in new { obey(command) }
+        for command in new { execute(command) }
     }
 
     func draining() {}
 
-    private func obey(_ command: LoadCommand) {
+    private func execute(_ command: LoadCommand) {
         switch command {
         case .open(let group, let perSecond, let start, let forgets):
             groups[group].forgets = forgets
@@ -222,12 +222,12 @@ final class LoadWorker: LoopHandler {
 
     // MARK: Between loops
 
-    private func tellLoops() {
-        for other in 0..<plan.loops where state.pointee.tells >> UInt64(other) & 1 == 1 {
+    private func notifyLoops() {
+        for other in 0..<plan.loops where state.pointee.loopsToNotify >> UInt64(other) & 1 == 1 {
             withUnsafeBytes(of: UInt8(1)) {
                 loop.appendMail($0, to: WorkerIndex(UInt16(other)))
             }
         }
-        state.pointee.tells = 0
+        state.pointee.loopsToNotify = 0
     }
 }

@@ -26,7 +26,7 @@ struct WorkerState: ~Copyable {
     var openingCount = 0
     /// A bit mask of the loops to notify because their publishers wait for messages that arrived
     /// here in this turn.
-    var tells: UInt64 = 0
+    var loopsToNotify: UInt64 = 0
     var commandsSeen = 0
     var pingTick = 0
     var isFinishing = false

@@ -68,11 +68,12 @@ package struct Connections {
         end.memoryBeforeBytes = memoryBefore
         end.memoryAfterBytes = broker.memoryBytes
         if broker.isWhole { price(&end, results, ownersBefore) }
-        let isMute = tablesBefore.map { kind == .idle && !addTables(&end, $0) } ?? false
+        let lacksMemoryMetrics = tablesBefore.map { kind == .idle && !addTables(&end, $0) } ?? false
         let lost = run.counters.lost
         let outcome = run.finish()
         end.isGeneratorBound = results.busiest.isLimit
-        end.warnings = warnings(outcome, results.busiest, lost: lost, isMute: isMute)
+        end.warnings = warnings(
+            outcome, results.busiest, lost: lost, lacksMemoryMetrics: lacksMemoryMetrics)
         observer.end(end, outcome)
         return end
     }
@@ -156,11 +157,11 @@ package struct Connections {
     }
 
     private func warnings(
-        _ outcome: LoadOutcome, _ busiest: BusiestThread, lost: UInt64, isMute: Bool
+        _ outcome: LoadOutcome, _ busiest: BusiestThread, lost: UInt64, lacksMemoryMetrics: Bool
     ) -> [String]? {
         var warnings = outcome.failures.prefix(5).map { "\($0.count) times: \($0.text)" }
         if let warning = busiest.warning { warnings.append(warning) }
-        if isMute { warnings.append("cannot read memory metrics from the admin port") }
+        if lacksMemoryMetrics { warnings.append("cannot read memory metrics from the admin port") }
         if lost > 0 { warnings.append("\(lost) connections were lost while held") }
         return warnings.isEmpty ? nil : warnings
     }

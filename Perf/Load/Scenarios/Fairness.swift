@@ -42,7 +42,7 @@ package struct Fairness {
         /// The longest stall that is measured in full.
         package var stallMax = Duration.seconds(5)
         /// Whether the aggressor's clients get only idle CPU time.
-        package var givesWay = true
+        package var usesIdleScheduling = true
         /// The addresses that the aggressor connects to. If empty, it uses the victim's.
         package var noisyAddresses: [ListenerAddress] = []
 
@@ -171,7 +171,7 @@ package struct Fairness {
         private let perSecond: Double
         /// Whether the publishers disconnect after each noisy phase. A throttled publisher's output
         /// waits in the kernel, and closing the connection discards it.
-        private let leavesAfterwards: Bool
+        private let disconnectsAfterPhase: Bool
         private var isOpen = true
 
         init?(
@@ -193,7 +193,7 @@ package struct Fairness {
             // call has no effect where it is not permitted.
             var priority = sched_param()
             let scheduling = sched_getscheduler(0)
-            if options.givesWay {
+            if options.usesIdleScheduling {
                 _ = sched_setscheduler(0, Fairness.idleScheduling, &priority)
             }
             defer { _ = sched_setscheduler(0, scheduling, &priority) }
@@ -201,7 +201,7 @@ package struct Fairness {
             run = try LoadRun(other.plan(shape.groups(other)))
             publishers = 1
             perSecond = options.noisyPerSecond
-            leavesAfterwards = !isFanOut
+            disconnectsAfterPhase = !isFanOut
             try Opening(run, other).openAll(observer)
         }
 
@@ -213,7 +213,7 @@ package struct Fairness {
 
         func pause() {
             run.pause(publishers)
-            guard leavesAfterwards else { return }
+            guard disconnectsAfterPhase else { return }
             Opening(run, load).close(publishers, isAbrupt: true)
             isOpen = false
         }

@@ -79,7 +79,7 @@ struct Measurement {
         countSystemCalls()
         for group in groups { run.pause(group) }
         observer.began("drain")
-        waitForTheRest()
+        waitForDrain()
         drained = run.counters
         if options.countsSystemCalls {
             drained = atEnd
@@ -120,7 +120,7 @@ struct Measurement {
 
     /// Waits until all messages have arrived, or until none has arrived for two seconds. The idle
     /// limit is longer if the drain timeout is long.
-    private func waitForTheRest() {
+    private func waitForDrain() {
         let quiet = max(options.drain / 5, min(.seconds(2), options.drain))
         var last = run.counters
         var quietSince = run.now

@@ -161,12 +161,12 @@ enum CodecScenarios {
     }
 
     private static func encodePuback(_ count: Int) -> UInt64 {
-        let addresses = UnsafeMutableRawPointer.allocate(byteCount: 1_024, alignment: 16)
-        addresses.initializeMemory(as: UInt8.self, repeating: 0, count: 1_024)
-        defer { addresses.deallocate() }
+        let buffer = UnsafeMutableRawPointer.allocate(byteCount: 1_024, alignment: 16)
+        buffer.initializeMemory(as: UInt8.self, repeating: 0, count: 1_024)
+        defer { buffer.deallocate() }
         var sum: UInt64 = 0
         for index in 0..<count {
-            let position = addresses + (index & 63) * 16
+            let position = buffer + (index & 63) * 16
             // Read the previous contents, so that the optimizer cannot remove any store.
             sum &+= UInt64(position.load(fromByteOffset: 3, as: UInt8.self))
             let size = AckEncoding.write(

@@ -43,23 +43,23 @@ enum DistScenarios {
 
     /// State machines are built once and shared by all scenarios, which run sequentially on one
     /// thread.
-    private nonisolated(unsafe) static var stages: [Int: DistStage] = [:]
+    private nonisolated(unsafe) static var stages: [Int: DistFixture] = [:]
 
-    private static func stage(filters: Int) -> DistStage {
+    private static func stage(filters: Int) -> DistFixture {
         if let stage = stages[filters] { return stage }
-        let stage = DistStage(filters: filters)
+        let stage = DistFixture(filters: filters)
         stages[filters] = stage
         return stage
     }
 
     private static func hits(topics: Int) -> (Int) -> UInt64 {
         let stage = stage(filters: 1_000)
-        var cache = RouteCache(own: DistStage.workers[0], seed: 7)
+        var cache = RouteCache(own: DistFixture.workers[0], seed: 7)
         for number in 0..<topics {
-            DistStage.topic(number).withUnsafeBytes { _ = stage.resolve($0, &cache) }
+            DistFixture.topic(number).withUnsafeBytes { _ = stage.resolve($0, &cache) }
         }
         var random = SeededRandom(seed: 3)
-        let asked = ByteList((0..<1_024).map { _ in DistStage.topic(random.below(topics)) })
+        let asked = ByteList((0..<1_024).map { _ in DistFixture.topic(random.below(topics)) })
         let holder = CacheHolder(cache)
         return { count in
             var sum: UInt64 = 0
@@ -76,7 +76,7 @@ enum DistScenarios {
         let stage = stage(filters: filters)
         var random = SeededRandom(seed: 3)
         let queries = ByteList(
-            (0..<1_024).map { _ in stage.query(DistStage.topic(random.below(filters))) })
+            (0..<1_024).map { _ in stage.query(DistFixture.topic(random.below(filters))) })
         return { count in
             var sum: UInt64 = 0
             for index in 0..<count {
@@ -88,12 +88,12 @@ enum DistScenarios {
 
     private static func misses(filters: Int) -> (Int) -> UInt64 {
         let stage = stage(filters: filters)
-        let holder = CacheHolder(RouteCache(own: DistStage.workers[0], seed: 7))
+        let holder = CacheHolder(RouteCache(own: DistFixture.workers[0], seed: 7))
         var random = SeededRandom(seed: 3)
         // Topics derived from the filters, with an eight-letter suffix that makes each one new.
         let topics = ByteList(
             (0..<1_024).map { _ in
-                DistStage.topic(random.below(filters)) + Array("/abcdefgh".utf8)
+                DistFixture.topic(random.below(filters)) + Array("/abcdefgh".utf8)
             })
         var next: UInt64 = 0
         return { count in
@@ -166,7 +166,7 @@ private final class ByteList {
 ///
 /// Of every ten filters, seven are exact, two contain `+` and one contains `#`. A topic in this mix
 /// has one to three receivers. Each thousand filters share their first two levels.
-final class DistStage {
+final class DistFixture {
     static let workers = (0..<2).map {
         WorkerAddress(node: NodeID(1), worker: WorkerIndex(UInt16($0)))
     }

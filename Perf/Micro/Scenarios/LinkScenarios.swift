@@ -92,7 +92,7 @@ enum LinkScenarios {
                 let now = near.machine.now + .microseconds(100)
                 (near.machine.now, far.machine.now) = (now, now)
                 let result = block.withUnsafeBytes {
-                    near.machine.send($0, to: far.address, .lasting)
+                    near.machine.send($0, to: far.address, .reliable)
                 }
                 if result != .taken { Output.fail("not sent: \(result)") }
                 near.machine.endTurn()

@@ -86,7 +86,7 @@ enum WorkerScenarios {
     /// Builds acknowledgements for the packets in `bytes`, which all have the same size.
     private static func respond(
         _ bytes: UnsafeRawBufferPointer, _ type: PacketType, _ count: Int,
-        _ position: ResponseTarget
+        _ position: AckBuffer
     ) -> UnsafeRawBufferPointer {
         let size = bytes.count / count
         for index in 0..<count {
@@ -101,7 +101,7 @@ enum WorkerScenarios {
         return UnsafeRawBufferPointer(start: position.base, count: count * 4)
     }
 
-    private final class ResponseTarget {
+    private final class AckBuffer {
         let base = UnsafeMutableRawPointer.allocate(byteCount: 4_096, alignment: 16)
         deinit { base.deallocate() }
     }
@@ -110,7 +110,7 @@ enum WorkerScenarios {
         _ version: ProtocolVersion, _ qos: QoS, batch: Int = 20, workers: Int = 1,
         expirySeconds: UInt32 = 0
     ) -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: workers)
+        let stage = WorkerFixture(workers: workers)
         let publisher = stage.client(version)
         let subscriber = stage.client(
             on: workers - 1, version, expirySeconds: expirySeconds)
@@ -127,16 +127,16 @@ enum WorkerScenarios {
 
     /// One batch of publishes, with all the acknowledgements that its QoS requires.
     private struct Exchange {
-        let publisher: StageClient
-        let subscriber: StageClient
+        let publisher: BenchClient
+        let subscriber: BenchClient
         let block: [UInt8]
         let batch: Int
         let qos: QoS
-        let position = ResponseTarget()
+        let position = AckBuffer()
         let pubrels: [UInt8]
 
         init(
-            _ publisher: StageClient, _ subscriber: StageClient, _ block: [UInt8], batch: Int,
+            _ publisher: BenchClient, _ subscriber: BenchClient, _ block: [UInt8], batch: Int,
             _ qos: QoS
         ) {
             self.publisher = publisher
@@ -168,12 +168,12 @@ enum WorkerScenarios {
     }
 
     private static func shared() -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: 1)
+        let stage = WorkerFixture(workers: 1)
         let publisher = stage.client()
         let members = (0..<10).map { _ in stage.client() }
         for member in members { member.subscribe(["$share/group/" + topic], qos: .atLeastOnce) }
         let block = publishes(20, .v5, .atLeastOnce)
-        let position = ResponseTarget()
+        let position = AckBuffer()
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<(count / 20) {
@@ -198,7 +198,7 @@ enum WorkerScenarios {
     }
 
     private static func fanOut(_ qos: QoS) -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: 1)
+        let stage = WorkerFixture(workers: 1)
         let publisher = stage.client()
         let subscribers = (0..<100).map { _ in stage.client() }
         for subscriber in subscribers { subscriber.subscribe([topic], qos: qos) }
@@ -217,7 +217,7 @@ enum WorkerScenarios {
     }
 
     private static func unmatched() -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: 1)
+        let stage = WorkerFixture(workers: 1)
         let publisher = stage.client()
         let block = publishes(20, .v5, .atMostOnce) + [0xC0, 0x00]
         return { count in
@@ -233,7 +233,7 @@ enum WorkerScenarios {
     }
 
     private static func unique(filters: Int) -> (Int) -> UInt64 {
-        let stage = WorkerStage(
+        let stage = WorkerFixture(
             workers: 1, settings: ["MaxTopicFiltersPerInbox": "\(filters)"])
         let publisher = stage.client()
         let subscriber = stage.client()
@@ -267,7 +267,7 @@ enum WorkerScenarios {
     }
 
     private static func subscribe() -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: 1)
+        let stage = WorkerFixture(workers: 1)
         let client = stage.client()
         var writer = ByteWriter()
         let options = SubscriptionOptions(
@@ -295,7 +295,7 @@ enum WorkerScenarios {
     }
 
     private static func connect() -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: 1)
+        let stage = WorkerFixture(workers: 1)
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<count {
@@ -310,7 +310,7 @@ enum WorkerScenarios {
     }
 
     private static func ping() -> (Int) -> UInt64 {
-        let stage = WorkerStage(workers: 1)
+        let stage = WorkerFixture(workers: 1)
         let client = stage.client()
         let block = (0..<20).flatMap { _ in [0xC0, 0x00] as [UInt8] }
         return { count in

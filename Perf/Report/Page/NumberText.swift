@@ -19,26 +19,26 @@ package enum NumberText {
     package static func number(_ value: Double?) -> String {
         guard let value, value.isFinite, value.magnitude < 1e15 else { return none }
         if value == 0 { return "0" }
-        var addresses = 0
+        var decimals = 0
         var size = value.magnitude
-        while size < 99.95, addresses < 6 {
+        while size < 99.95, decimals < 6 {
             size *= 10
-            addresses += 1
+            decimals += 1
         }
-        return fixed(value, addresses)
+        return fixed(value, decimals)
     }
 
-    /// Formats a number with up to `addresses` decimals. Trailing zeros are omitted.
-    package static func fixed(_ value: Double, _ addresses: Int) -> String {
+    /// Formats a number with up to `decimals` decimals. Trailing zeros are omitted.
+    package static func fixed(_ value: Double, _ decimals: Int) -> String {
         guard value.isFinite, value.magnitude < 1e15 else { return none }
         var scale = 1
-        for _ in 0..<addresses { scale *= 10 }
+        for _ in 0..<decimals { scale *= 10 }
         guard value.magnitude < 9e18 / Double(scale) else { return count(Int(value)) }
         let scaled = Int((value.magnitude * Double(scale)).rounded())
         var text = count(scaled / scale)
         if scaled % scale > 0 {
             let digits = String(scaled % scale)
-            let fraction = String(repeating: "0", count: addresses - digits.count) + digits
+            let fraction = String(repeating: "0", count: decimals - digits.count) + digits
             let kept = fraction.reversed().drop { $0 == "0" }.reversed()
             text += "." + String(kept)
         }
@@ -81,8 +81,8 @@ package enum NumberText {
     /// Formats a percentile such as `99.9%`, with enough decimals that it does not round to 100.
     package static func percentile(_ value: Double) -> String {
         if value >= 100 { return "max" }
-        for addresses in 0...7 where (fixed(value, addresses) != "100") {
-            let rounded = fixed(value, addresses)
+        for decimals in 0...7 where (fixed(value, decimals) != "100") {
+            let rounded = fixed(value, decimals)
             if let read = Double(rounded), (read - value).magnitude < (100 - value) / 50 {
                 return rounded + "%"
             }

@@ -60,13 +60,13 @@ struct ReportRuns: Sendable {
     }
 
     private static func grouped(_ entries: [Entry]) -> [Group] {
-        var addresses: [String: Int] = [:]
+        var indexByKey: [String: Int] = [:]
         var groups: [Group] = []
         for entry in entries {
-            if let position = addresses[entry.key] {
+            if let position = indexByKey[entry.key] {
                 groups[position].entries.append(entry)
             } else {
-                addresses[entry.key] = groups.count
+                indexByKey[entry.key] = groups.count
                 groups.append(Group(label: entry.label, style: entry.style, entries: [entry]))
             }
         }

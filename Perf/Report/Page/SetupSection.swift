@@ -45,11 +45,11 @@ enum SetupSection {
 
     private static func list(_ description: [(name: String, value: String)]) -> Markup {
         var result: Markup = "<dl>\n"
-        for metadataEntry in description {
-            let value = NumberText.short(metadataEntry.value, valueScalarsMax)
+        for entry in description {
+            let value = NumberText.short(entry.value, valueScalarsMax)
             let text: Markup =
-                metadataEntry.value.contains("\n") ? "<pre>\(value)</pre>" : "\(value)"
-            result += "<dt>\(metadataEntry.name)</dt><dd>\(text)</dd>\n"
+                entry.value.contains("\n") ? "<pre>\(value)</pre>" : "\(value)"
+            result += "<dt>\(entry.name)</dt><dd>\(text)</dd>\n"
         }
         result += "</dl>\n"
         return result

@@ -5,8 +5,8 @@ import Broker
 enum ClusterEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        guard case .nodes(let nodes) = try await request.client.demand(.nodes),
-            case .health(let health) = try await request.client.demand(.health)
+        guard case .nodes(let nodes) = try await request.client.queryOrThrow(.nodes),
+            case .health(let health) = try await request.client.queryOrThrow(.health)
         else {
             throw Problem(.unavailable)
         }
@@ -18,7 +18,7 @@ enum ClusterEndpoint {
 
     static func ranges(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        guard case .ranges(let ranges) = try await request.client.demand(.ranges) else {
+        guard case .ranges(let ranges) = try await request.client.queryOrThrow(.ranges) else {
             throw Problem(.unavailable)
         }
         return .json(["ranges": .list(ranges.map(\.json))])
@@ -28,27 +28,29 @@ enum ClusterEndpoint {
     /// it.
     static func initialize(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        _ = try await request.client.demand(.clusterInit)
+        _ = try await request.client.queryOrThrow(.clusterInit)
         return .json(["node": request.client.adminGateway.node.json], status: .created)
     }
 
     /// Moves leadership and clients away from the node, which remains a member.
     static func drain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: true))
+        _ = try await request.client.queryOrThrow(
+            .nodeDrain(try node(of: request), isDrained: true))
         return APIResponse(status: .accepted, contentType: nil)
     }
 
     static func undrain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        _ = try await request.client.demand(.nodeDrain(try node(of: request), isDrained: false))
+        _ = try await request.client.queryOrThrow(
+            .nodeDrain(try node(of: request), isDrained: false))
         return .nothing
     }
 
     /// Removes a running node: other nodes take over its data and work, then its process exits.
     static func leave(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
-        _ = try await request.client.demand(.nodeLeave(try node(of: request)))
+        _ = try await request.client.queryOrThrow(.nodeLeave(try node(of: request)))
         return APIResponse(status: .accepted, contentType: nil)
     }
 
@@ -58,7 +60,7 @@ enum ClusterEndpoint {
         try request.allowQuery("force")
         let isForced = try request.flag("force") ?? false
         let node = try node(of: request)
-        _ = try await request.client.demand(.nodeRemove(node, isForced: isForced))
+        _ = try await request.client.queryOrThrow(.nodeRemove(node, isForced: isForced))
         return .nothing
     }
 

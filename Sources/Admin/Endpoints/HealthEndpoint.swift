@@ -10,7 +10,7 @@ enum HealthEndpoint {
 
     /// Readiness: reports whether clients should be routed to this node, and every reason why not.
     static func ready(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        let responses = await request.client.askAll(.health)
+        let responses = await request.client.queryAll(.health)
         let reasons = reasons(request.client.adminGateway, responses)
         let tolerated = responses.compactMap { _, response -> Int? in
             guard case .health(let health) = response else { return nil }

@@ -10,7 +10,7 @@ enum MetricsEndpoint {
     static func metrics(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         var snapshot: [MetricsSnapshot] = []
         var silent = 0
-        for (position, response) in await request.client.askAll(.snapshot) {
+        for (position, response) in await request.client.queryAll(.snapshot) {
             var told: MetricsSnapshot?
             if case .snapshot(let fresh) = response { told = fresh } else { silent += 1 }
             if let last = request.admin.snapshot(of: position.worker, told: told) {

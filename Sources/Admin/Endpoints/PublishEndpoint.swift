@@ -19,7 +19,7 @@ enum PublishEndpoint {
         // Choose the worker by topic, so that messages published in order are delivered in order.
         let topic = BucketHash.hash(publish.message.topic)
         guard
-            case .published(let outcome) = try await request.client.demand(
+            case .published(let outcome) = try await request.client.queryOrThrow(
                 .publish(publish), .any(topic))
         else { throw Problem(.unavailable) }
         switch outcome {

@@ -17,7 +17,8 @@ enum RecoveryEndpoint {
         let recovery = RecoveryRequest(
             lost: try lostNodes(document),
             acceptsDataLoss: try document.flag("acceptDataLoss") ?? false)
-        guard case .recovery(let response) = try await request.client.demand(.recover(recovery))
+        guard
+            case .recovery(let response) = try await request.client.queryOrThrow(.recover(recovery))
         else {
             throw Problem(.unavailable)
         }

@@ -15,7 +15,7 @@ enum RetainedEndpoint {
         for _ in 0..<AdminLimits.queriesPerPage {
             list.limit = limit - items.count
             guard
-                case .retainedPage(let page) = try await request.client.demand(
+                case .retainedPage(let page) = try await request.client.queryOrThrow(
                     .retainedList(list))
             else { throw Problem(.unavailable) }
             items += page.items
@@ -42,7 +42,7 @@ enum RetainedEndpoint {
 
     static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        let response = try await request.client.demand(
+        let response = try await request.client.queryOrThrow(
             .retainedShow(try request.tenant(), topic: try topic(request)))
         guard case .message(let message, let expiresAt) = response else {
             throw Problem(.unavailable)
@@ -64,7 +64,7 @@ enum RetainedEndpoint {
 
     static func clear(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
-        _ = try await request.client.demand(
+        _ = try await request.client.queryOrThrow(
             .retainedClear(try request.tenant(), topic: try topic(request)))
         return .nothing
     }

@@ -47,7 +47,7 @@ enum SessionEndpoint {
             if case .refused(let refusal) = known { throw Problem(refusal) }
             response = known
         } else {
-            response = try await client.demand(.storedSessions(list))
+            response = try await client.queryOrThrow(.storedSessions(list))
         }
         guard case .sessionPage(let page) = response else { throw Problem(.unavailable) }
         return page
@@ -60,7 +60,7 @@ enum SessionEndpoint {
     ) async throws(Problem) -> PageCursor? {
         if !inner.isEmpty { return PageCursor(node: position.node, inner: inner) }
         guard presence != .offline else { return nil }
-        guard case .nodes(let nodes) = try await client.demand(.nodes) else {
+        guard case .nodes(let nodes) = try await client.queryOrThrow(.nodes) else {
             throw Problem(.unavailable)
         }
         // Visit nodes in ID order. Skip nodes that are down, because their connections no longer
@@ -82,7 +82,7 @@ enum SessionEndpoint {
     static func find(
         _ name: AdminSessionName, _ client: AdminClient
     ) async throws(Problem) -> AdminSession {
-        guard case .session(let session) = try await client.demand(.session(name)) else {
+        guard case .session(let session) = try await client.queryOrThrow(.session(name)) else {
             throw Problem(.unavailable)
         }
         return session
@@ -145,14 +145,15 @@ enum SessionEndpoint {
         let name = try name(request)
         let publishesWill = try request.flag("will") ?? true
         if try request.flag("discard") == true {
-            _ = try await request.client.demand(.terminate(name, publishesWill: publishesWill))
+            _ = try await request.client.queryOrThrow(
+                .terminate(name, publishesWill: publishesWill))
             return .nothing
         }
         let session = try await find(name, request.client)
         guard let owner = session.owner else {
             throw Problem(.conflict, "notConnected", "the session has no connection")
         }
-        _ = try await request.client.demand(
+        _ = try await request.client.queryOrThrow(
             .disconnect(AdminConnectionName(session: name, token: owner.token)),
             .address(owner.address))
         return .nothing

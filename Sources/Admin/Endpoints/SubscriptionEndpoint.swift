@@ -16,9 +16,9 @@ enum SubscriptionEndpoint {
         let session = try await SessionEndpoint.find(name, request.client)
         let response: AdminResponse
         if session.isStored {
-            response = try await request.client.demand(.subscribe(name, wanted))
+            response = try await request.client.queryOrThrow(.subscribe(name, wanted))
         } else if let owner = session.owner {
-            response = try await request.client.demand(
+            response = try await request.client.queryOrThrow(
                 .subscribeConnection(
                     AdminConnectionName(session: name, token: owner.token), wanted),
                 .address(owner.address))
@@ -42,9 +42,9 @@ enum SubscriptionEndpoint {
         guard filter.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let session = try await SessionEndpoint.find(name, request.client)
         if session.isStored {
-            _ = try await request.client.demand(.unsubscribe(name, filter: filter))
+            _ = try await request.client.queryOrThrow(.unsubscribe(name, filter: filter))
         } else if let owner = session.owner {
-            _ = try await request.client.demand(
+            _ = try await request.client.queryOrThrow(
                 .unsubscribeConnection(
                     AdminConnectionName(session: name, token: owner.token), filter: filter),
                 .address(owner.address))

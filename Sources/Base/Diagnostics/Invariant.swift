@@ -24,7 +24,7 @@ package func invariantFailed(
 /// Exits the process after an environment failure that would make it unsafe to continue, such as a
 /// disk losing data that it had accepted. Prints the reason and exits immediately, so that nothing
 /// more is acknowledged.
-package func endProcess(because reason: String) -> Never {
+package func exitProcess(because reason: String) -> Never {
     var text = "apus is exiting: \(reason)\n"
     text.withUTF8 { _ = write(STDERR_FILENO, $0.baseAddress, $0.count) }
     _exit(74)

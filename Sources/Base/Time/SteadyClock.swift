@@ -9,8 +9,8 @@
 /// Owned by one loop. The time is passed in as an argument.
 package struct SteadyClock {
     /// The interval between slew adjustments, in microseconds.
-    private static var leanInterval: UInt64 { 1_000_000 }
-    private static var leanPart: UInt64 { 100 }
+    private static var slewInterval: UInt64 { 1_000_000 }
+    private static var slewDivisor: UInt64 { 100 }
 
     /// The instant of the last adjustment, and this clock's time at that instant in microseconds
     /// since 1970.
@@ -26,10 +26,10 @@ package struct SteadyClock {
     package mutating func time(at now: Instant, _ readWallTime: () -> WallTime) -> WallTime {
         let passed = now.nanoseconds(since: anchor) / 1_000
         var time = anchorTime &+ passed
-        if passed >= Self.leanInterval {
+        if passed >= Self.slewInterval {
             let wanted = readWallTime().milliseconds &* 1_000
-            let lean = passed / Self.leanPart
-            time = wanted > time ? min(wanted, time &+ lean) : max(wanted, time &- lean)
+            let slew = passed / Self.slewDivisor
+            time = wanted > time ? min(wanted, time &+ slew) : max(wanted, time &- slew)
             anchor = now
             anchorTime = time
         }

@@ -83,7 +83,7 @@ package final class AdminGateway: Sendable {
     /// Whether the client listeners accept connections. The loops respond to requests before that.
     package var isListening: Bool { table.withLock { $0.isListening } }
 
-    func recordListening() { table.withLock { $0.isListening = true } }
+    func markListening() { table.withLock { $0.isListening = true } }
 
     /// The number of pending requests.
     package var openCount: Int { table.withLock { $0.open.count } }
@@ -107,7 +107,7 @@ package final class AdminGateway: Sendable {
     }
 
     /// An encoded request and the loop to post it to.
-    private struct Letter {
+    private struct Envelope {
         var ticket: UInt64
         var bytes: [UInt8]
         var handle: LoopHandle
@@ -116,7 +116,7 @@ package final class AdminGateway: Sendable {
     private func admit(
         _ request: NodeRequest, _ target: Target, _ completion: @escaping Completion,
         _ table: inout Table
-    ) -> Result<Letter, AdminFailure> {
+    ) -> Result<Envelope, AdminFailure> {
         guard !table.isClosed else { return .failure(.stopped) }
         guard !table.handles.isEmpty else { return .failure(.starting) }
         guard table.open.count < NodeRequestLimits.openMax else { return .failure(.busy) }
@@ -144,7 +144,7 @@ package final class AdminGateway: Sendable {
         table.nextTicket += 1
         table.byteCount += bytes.count
         table.open[ticket] = Open(byteCount: bytes.count, completion: completion)
-        return .success(Letter(ticket: ticket, bytes: bytes, handle: handle))
+        return .success(Envelope(ticket: ticket, bytes: bytes, handle: handle))
     }
 
     /// Cancels a request; its `completion` is not called.

@@ -90,13 +90,13 @@ package struct NodeOptions: Sendable {
     package var votersMax = 3
     /// The number of nodes that replicate the cluster's routes and retained messages. The other
     /// nodes query them.
-    package var copiesMax = NodeRegistry.usualCopies
+    package var copiesMax = NodeRegistry.defaultCopies
     /// Fault injection in the range hosts, for tests. The rate is in percent.
     package var faults: (percent: Int, splitsMax: Int)?
     /// The number of trie nodes that a range visits for one page of a topic's routes.
     package var matchVisits = DistLimits.pageVisits
     /// Set by the node.
-    var beats: LoopBeats?
+    var beats: LoopHeartbeats?
     var gate: DrainGate?
     /// Set this to accept admin requests before the node exists. If nil, the node creates its own.
     package var adminGateway: AdminGateway?
@@ -147,7 +147,7 @@ package final class Node {
             workers: options.loops.workers)
         let seed = options.seed
         let traits = options.listeners.map { WorkerShell.ListenerTraits($0, seed: seed) }
-        let beats = LoopBeats(workers: options.loops.workers)
+        let beats = LoopHeartbeats(workers: options.loops.workers)
         let gate = DrainGate(workers: options.loops.workers)
         options.beats = beats
         options.gate = gate
@@ -182,7 +182,7 @@ package final class Node {
             handles: group.handles, beats: beats, limits: options.limits, load: options.load,
             sysTopics: options.sysPublisher)
         if store != nil { try open(after: readiness, options) }
-        adminGateway.recordListening()
+        adminGateway.markListening()
         adminGateway.completeInit()
     }
 

@@ -4,7 +4,7 @@ import EventLoops
 /// The operations that threads other than the node's owner may perform on a node.
 package struct NodeHandle: Sendable {
     private let handles: [LoopHandle]
-    private let beats: LoopBeats
+    private let beats: LoopHeartbeats
     /// The node's limits. Their values are replaced on reload.
     package let limits: NodeLimitStore
     /// The current number of clients and connections, and the current memory use.
@@ -12,7 +12,7 @@ package struct NodeHandle: Sendable {
     private let sysTopics: SysTopicPublisher?
 
     init(
-        handles: [LoopHandle], beats: LoopBeats, limits: NodeLimitStore, load: NodeLoad,
+        handles: [LoopHandle], beats: LoopHeartbeats, limits: NodeLimitStore, load: NodeLoad,
         sysTopics: SysTopicPublisher?
     ) {
         self.handles = handles
@@ -45,7 +45,7 @@ package struct NodeHandle: Sendable {
 
 /// Counts the turns of each loop, for the watchdog. Written by the loops and readable from any
 /// thread.
-final class LoopBeats: Sendable {
+final class LoopHeartbeats: Sendable {
     /// The number of cells per loop: two cache lines, to avoid false sharing.
     private static let stride = 16
 

@@ -152,7 +152,7 @@ extension NodeOptions {
             plan.peers = addresses.filter { $0.key != list.ownID }.mapValues { ListenerAddress($0) }
             guard stage != .bootstrapped else { return }
             plan.epoch = directory.identity.epoch
-            let outcome = try Self.meetInitialMembers(plan, stage, directory, notice) {
+            let outcome = try Self.agreeOnBootstrap(plan, stage, directory, notice) {
                 list.hasMoved(from: addresses)
             }
             switch outcome {
@@ -170,7 +170,7 @@ extension NodeOptions {
         }
     }
 
-    private static func meetInitialMembers(
+    private static func agreeOnBootstrap(
         _ plan: ClusterLinks, _ stage: BootstrapStage, _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void, isOutdated: () -> Bool
     ) throws(StoreError) -> BootstrapShell.Outcome {

@@ -71,7 +71,7 @@ extension NodeOptions {
             case .warning(let warning): notice("gossip: \(warning)")
             case .joined, .hasLeft: break
             }
-            load.recordOthers(areFull: peerDirectory.haveFullDisks)
+            load.recordPeerDisks(areFull: peerDirectory.haveFullDisks)
         } failed: { error in
             notice("gossip failed: \(error)")
         }

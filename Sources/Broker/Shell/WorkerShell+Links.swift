@@ -29,7 +29,7 @@ extension WorkerShell: LinkOwner {
                 block.empty()
             }
             worker.peerEnded(node, epoch)
-        case .isHandshakeDone(let node, let address): worker.nodeHandshakeDone(node, from: address)
+        case .isHandshakeDone(let node, let address): worker.nodeAddressLearned(node, from: address)
         case .turnedAway(let hello, let verdict):
             // A joining node is always rejected at first, which is not an error.
             if verdict != .unknownNode, hello?.identity.cluster != ClusterID.none {
@@ -37,7 +37,7 @@ extension WorkerShell: LinkOwner {
                 options.notice("link from \(peer) refused: \(verdict)")
             }
             guard verdict == .unknownNode, let hello, let address = hello.address else { return }
-            worker.nodeKnocked(hello.identity.address.node, from: address)
+            worker.nodeRequestedJoin(hello.identity.address.node, from: address)
         case .refusedBy(_, let verdict, _): if verdict == .removed { options.isRemoved() }
         case .unreachable(let node, let failure):
             guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
@@ -51,7 +51,7 @@ extension WorkerShell: LinkOwner {
     /// acknowledgement send no more, and QoS 0 is dropped based on `backlog`.
     func sendLinked(_ block: SendBuffer.Block) -> Bool {
         guard let links else { return true }
-        switch links.send(block.bytes.bytes, to: block.address, .lasting) {
+        switch links.send(block.bytes.bytes, to: block.address, .reliable) {
         case .taken, .unknownPeer, .tooLarge, .dropped: return true
         case .full: return false
         }
@@ -85,7 +85,7 @@ extension WorkerShell: LinkOwner {
         for (node, entry) in nodeRegistry.nodes where entry.standing == .gone {
             options.peerDirectory[node] = nil
         }
-        options.load.recordOthers(areFull: options.peerDirectory.haveFullDisks)
+        options.load.recordPeerDisks(areFull: options.peerDirectory.haveFullDisks)
     }
 
     /// Saves the nodes' addresses to disk. Runs on the first loop only.
@@ -108,17 +108,17 @@ extension WorkerShell: LinkOwner {
     func followSeeds() {
         guard loop.worker == WorkerIndex(0), let links, let search = options.search else { return }
         for response in search.take() where !links.isReachable(response.node) {
-            worker.nodeHandshakeDone(response.node, from: response.address)
+            worker.nodeAddressLearned(response.node, from: response.address)
         }
     }
 
     /// If the node is leaving, notifies the cluster once none of its loops has a range that needs
     /// its vote.
     func leaveIfPossible() {
-        guard isLeaving, !hasLeft, worker.host.isReady, worker.host.votesNowhere else { return }
+        guard isLeaving, !hasLeft, worker.host.isReady, worker.host.isVoterInNoRange else { return }
         hasLeft = true
         guard options.departure?.pass() == true else { return }
-        worker.tellNodeLeft()
+        worker.proposeNodeLeft()
         // Proposals are sent at the end of a turn, so request one.
         loop.requestTurn()
     }

@@ -109,8 +109,8 @@ extension WorkerShell {
 
     // MARK: Admin requests and metrics
 
-    func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView {
-        OutsideView(
+    func describe(_ connection: ConnectionKey, listener: UInt16) -> ConnectionDetails {
+        ConnectionDetails(
             peer: loop.peerAddress(of: id(connection))?.description ?? "",
             listener: listenerName(listener), isWebSocket: stageOf(connection) >= 0)
     }

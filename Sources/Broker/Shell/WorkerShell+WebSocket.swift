@@ -106,7 +106,7 @@ extension WorkerShell {
 
     /// Appends the pending control frames after the output that the worker has written.
     private func appendControl(_ connection: ConnectionID, _ slot: Int32) {
-        if slot >= 0 { worker.settleOutput(slot) }
+        if slot >= 0 { worker.commitPendingOutput(slot) }
         loop.append(connection, control.bytes)
     }
 

@@ -18,7 +18,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         /// Set on WebSocket listeners.
         var upgrade: UpgradeOptions?
         /// Whether the listener uses TLS, so that a client may have presented a certificate.
-        var isSealed: Bool
+        var usesTLS: Bool
         /// The time allowed from accept to the end of CONNECT.
         var connectTimeout: Duration
         /// Shared by all loops.
@@ -31,7 +31,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             name = listener.name
             tenant = listener.tenant
             upgrade = listener.upgrade
-            isSealed = listener.socket.tls != nil
+            usesTLS = listener.socket.tls != nil
             connectTimeout = listener.connectTimeout
             gate = ListenerGate(listener.limits, seed: seed)
             limits = listener.limits
@@ -55,18 +55,18 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// Frames that the worker has sent to itself, to be handled in the next turn.
     private var selfMail: [UInt8] = []
     /// The self-addressed frames currently being handled; otherwise empty. Swapped with `selfMail`.
-    private var openMail: [UInt8] = []
+    private var selfMailInProgress: [UInt8] = []
     /// The capacity in bytes that each of the two buffers may keep for the next turn.
     private static let keptMailMax = 65_536
     /// The maximum number of rounds of self-addressed mail before the loop polls its sockets again.
     private static let roundsMax = 4
-    var selfMailBytes: Int { selfMail.capacity + openMail.capacity }
+    var selfMailBytes: Int { selfMail.capacity + selfMailInProgress.capacity }
     private var deadlineTimer = TimerID.none
     private var armedDeadline = Instant.distantFuture
     private var hasDrained = false
     /// The deadline until which a stopping node waits for other nodes to take over its leaderships.
-    private var handOverEnd = Instant.zero
-    private static let handOverTimeMax: Duration = .seconds(3)
+    private var leadershipTransferDeadline = Instant.zero
+    private static let leadershipTransferTimeMax: Duration = .seconds(3)
     /// The number of the final checkpoint of a draining node.
     private var lastCheckpoint: UInt64?
     /// The client of the state store, if there is a store.
@@ -90,7 +90,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     var hasLeft = false
     private var nextTrim = Instant.zero
     /// When a full disk may next reclaim the space of messages that clients have consumed.
-    private var nextRoom = Instant.zero
+    private var nextDiskReclaim = Instant.zero
     /// When to next log that startup or shutdown is taking long.
     private var nextNotice = Instant.zero
 
@@ -162,7 +162,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         }
         let traits = listeners[listener]
         var name = Self.name(of: peer, traits)
-        if traits.isSealed {
+        if traits.usesTLS {
             name.certificate = loop.peerCertificate(of: connection).map {
                 Policy.PeerCertificate($0)
             }
@@ -274,7 +274,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         var end = Self.end(of: reason)
         if stage >= 0 {
             end = stages[pointer: stage].pointee.end ?? end
-            worker.settleOutput(slot)
+            worker.commitPendingOutput(slot)
             stages.remove(stage)
             stageOfSlot[Int(slot)] = -1
         }
@@ -330,7 +330,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     func draining() {
         beginTurn()
-        handOverEnd = loop.now + Self.handOverTimeMax
+        leadershipTransferDeadline = loop.now + Self.leadershipTransferTimeMax
         nextNotice = loop.now + .seconds(5)
         worker.drain()
     }
@@ -347,8 +347,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func turnEnding() {
         let worker: Worker<WorkerShell> = self.worker
         beginTurn(worker)
-        takeCompletions(worker)
-        if wasReady { worker.recordTurn(withLoop { $0.turnLast }) }
+        takeAuthResults(worker)
+        if wasReady { worker.recordTurnDuration(withLoop { $0.turnLast }) }
         wasReady = isReady
         storePort?.deliver(to: worker.host)
         takeSelfMail(worker)
@@ -379,10 +379,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     private func takeSelfMail(_ worker: Worker<WorkerShell>) {
         guard !selfMail.isEmpty else { return }
-        swap(&selfMail, &openMail)
-        openMail.withUnsafeBytes { worker.mail($0, from: worker.address) }
+        swap(&selfMail, &selfMailInProgress)
+        selfMailInProgress.withUnsafeBytes { worker.mail($0, from: worker.address) }
         // Free the buffer if a traffic spike has made it large.
-        openMail.removeAll(keepingCapacity: openMail.capacity <= Self.keptMailMax)
+        selfMailInProgress.removeAll(
+            keepingCapacity: selfMailInProgress.capacity <= Self.keptMailMax)
     }
 
     /// Completes a drain. First waits for other nodes to take over this node's leaderships, so that
@@ -390,7 +391,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// next start is fast. It requests only one checkpoint, because ranges that other nodes lead
     /// keep changing.
     private func finishDraining() {
-        if worker.host.leadsForOthers, loop.now < handOverEnd {
+        if worker.host.leadsForOthers, loop.now < leadershipTransferDeadline {
             return loop.requestTurn(by: loop.now + .milliseconds(10))
         }
         if storePort != nil, !worker.host.isCovered {
@@ -405,7 +406,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.gate?.pass()
     }
 
-    private func takeCompletions(_ worker: Worker<WorkerShell>) {
+    private func takeAuthResults(_ worker: Worker<WorkerShell>) {
         let address = worker.address.worker
         access.results.take(address) { worker.completeAuthentication(token: $0, $1) }
         access.verdicts.take(address) { worker.completeAuthorization(token: $0, $1) }
@@ -501,10 +502,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
         }
         if worker.isDraining, loop.now >= nextNotice {
             nextNotice = loop.now + .seconds(5)
-            options.notice("still stopping: waiting for \(worker.drainObstacle)")
+            options.notice("still stopping: waiting for \(worker.pendingDrainWork)")
         }
-        for case let log as LogEventSink in options.sinks { log.writeDueSums() }
-        if let used = options.usedMemory { worker.recordMemory(used) }
+        for case let log as LogEventSink in options.sinks { log.writeDueSummaries() }
+        if let used = options.usedMemory { worker.recordMemoryUse(used) }
         if let store = options.store { measureDisk(store) }
         let span =
             options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
@@ -516,11 +517,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         guard let space = try? store.directory.space() else { return }
         let free = space.available
         options.load.recordDiskSpace(space)
-        worker.recordDisk(free: free)
-        guard options.load.isOwnDiskFull, loop.now >= nextRoom else { return }
+        worker.recordFreeDisk(free: free)
+        guard options.load.isOwnDiskFull, loop.now >= nextDiskReclaim else { return }
         // Do this rarely, because each checkpoint is one more for the store to merge, which itself
         // needs space.
-        nextRoom = loop.now + .seconds(30)
+        nextDiskReclaim = loop.now + .seconds(30)
         store.makeRoom(free: free)
     }
 

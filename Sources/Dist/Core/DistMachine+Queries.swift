@@ -87,7 +87,7 @@ extension DistMachine {
         writer.patch(bigEndian: UInt32(writer.count - flags - 5), at: flags + 1)
         if let next {
             writer.patch(bigEndian: DistQuery.more, at: flags)
-            recordPage(isSpent: used.visitsLeft <= 0)
+            recordPage(isBudgetExhausted: used.visitsLeft <= 0)
             var encoded = ByteWriter(capacity: 64)
             next.encode(into: &encoded)
             writer.append(string16: encoded.bytes)

@@ -52,7 +52,7 @@ package final class DistMachine: RangeMachine {
     private var applied: [UInt64]
     /// Whether to send an empty patch, which makes the workers report their progress once although
     /// nothing has changed.
-    private var asksProgress = false
+    private var needsProgressReport = false
     private var sweepPhase = SweepPhase.exact
     private var sweepPosition = 0
     /// Items of the patch being collected.
@@ -245,8 +245,8 @@ package final class DistMachine: RangeMachine {
 
     /// Sends the collected items to every worker of this node, under the next patch numbers.
     private func sendPatch(_ output: MachineOutput) {
-        guard patchCount > 0 || asksProgress else { return }
-        asksProgress = false
+        guard patchCount > 0 || needsProgressReport else { return }
+        needsProgressReport = false
         for worker in options.workers {
             output.sendBuffer.send(.routePatch, to: worker) { writer in
                 options.stamp.encode(into: &writer)
@@ -285,11 +285,11 @@ package final class DistMachine: RangeMachine {
     // MARK: Sweeping
 
     package var nextDue: WallTime {
-        table.addresses.fencedRoutes > 0 || asksProgress ? .zero : .distantFuture
+        table.addresses.fencedRoutes > 0 || needsProgressReport ? .zero : .distantFuture
     }
 
     package func applyDue(at position: ApplyPosition, output: MachineOutput) {
-        if asksProgress { sendPatch(output) }
+        if needsProgressReport { sendPatch(output) }
         var left = DistLimits.sweepSlice
         while left > 0, table.addresses.fencedRoutes > 0 {
             if sweepPosition >= table.slotCount(sweepPhase) { nextSweepPhase() }
@@ -317,9 +317,9 @@ package final class DistMachine: RangeMachine {
 
     func recordQuery() { metrics.queries += 1 }
 
-    func recordPage(isSpent: Bool) {
+    func recordPage(isBudgetExhausted: Bool) {
         metrics.fullPages += 1
-        if isSpent { metrics.spentPages += 1 }
+        if isBudgetExhausted { metrics.visitLimitedPages += 1 }
     }
 
     func recordUnreadable() { metrics.unreadableMessages += 1 }
@@ -339,7 +339,7 @@ package final class DistMachine: RangeMachine {
         options.startKey = key
         let other = DistMachine(options)
         other.patchNumber = patchNumber
-        other.asksProgress = patchNumber > 0
+        other.needsProgressReport = patchNumber > 0
         for (node, epoch) in table.addresses.fences.sorted(by: { $0.key < $1.key }) {
             _ = other.table.fence(node, through: epoch)
             other.writeFence(node, epoch, output)
@@ -378,7 +378,7 @@ package struct DistMetrics: Equatable, Sendable {
     /// The number of pages that ended before all receivers of their topic were written.
     package var fullPages: UInt64 = 0
     /// The number of pages that ended at the trie visit limit instead of the byte limit.
-    package var spentPages: UInt64 = 0
+    package var visitLimitedPages: UInt64 = 0
     package var unreadablePairs: UInt64 = 0
     package var unreadableMessages: UInt64 = 0
 }

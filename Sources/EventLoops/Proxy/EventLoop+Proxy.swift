@@ -8,7 +8,7 @@ extension EventLoop {
             proxy.trusts(arrival.peer.ip)
         else {
             let reason = "\(arrival.peer) may not send a PROXY header: not in a trusted network"
-            return doom(index, .handshakeFailed(reason), flush: false)
+            return beginClose(index, .handshakeFailed(reason), flush: false)
         }
     }
 
@@ -20,12 +20,12 @@ extension EventLoop {
         case .needMore:
             return 0
         case .refused(let fault):
-            doom(index, .handshakeFailed("PROXY header: \(fault)"), flush: false)
+            beginClose(index, .handshakeFailed("PROXY header: \(fault)"), flush: false)
             return bytes.count
         case .complete(let consumed, let source):
             passProxy(index, source, sealed: listener.tls != nil)
             let rest = UnsafeMutableRawBufferPointer(rebasing: bytes[consumed...])
-            if rest.isEmpty || table[index].pointee.flags.contains(.doomed) { return bytes.count }
+            if rest.isEmpty || table[index].pointee.flags.contains(.closing) { return bytes.count }
             if table[index].pointee.flags.contains(.paused) { return consumed }
             return consumed + ingest(index, rest)
         }
@@ -42,7 +42,7 @@ extension EventLoop {
             arrivals[pointer: slot].pointee.local = destination
         }
         table[index].pointee.stageSlot = -1
-        guard letIn(index, peer: arrivals[pointer: slot].pointee.peer) else {
+        guard admitted(index, peer: arrivals[pointer: slot].pointee.peer) else {
             arrivals.remove(slot)
             return
         }

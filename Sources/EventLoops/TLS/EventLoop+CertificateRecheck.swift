@@ -15,7 +15,7 @@ extension EventLoop {
         var index = start
         while index < end, budget > 0 {
             let record = table[index]
-            let isOpen = record.pointee.flags.intersection([.live, .doomed]) == .live
+            let isOpen = record.pointee.flags.intersection([.live, .closing]) == .live
             if isOpen, record.pointee.stage == .sealed, recheckCertificate(index) != .notNeeded {
                 budget -= 1
             }
@@ -34,7 +34,7 @@ extension EventLoop {
         else { return .notNeeded }
         let result = tls.recheck(record.pointee.stageSlot, against: store.current)
         if case .refused(let reason) = result {
-            doom(index, .handshakeFailed("TLS: " + reason), flush: false)
+            beginClose(index, .handshakeFailed("TLS: " + reason), flush: false)
         }
         return result
     }

@@ -23,17 +23,18 @@ extension EventLoop {
     }
 
     /// Starts the handshake of an outgoing connection and queues the ClientHello.
-    func greetServer(_ index: Int32, _ departure: Departure) {
+    func startClientHandshake(_ index: Int32, _ pendingTLSConnect: PendingTLSConnect) {
         let record = table[index]
         record.pointee.stage = .handshake
-        guard let slot = tls.open(departure.tls, serverName: departure.serverName) else {
+        guard let slot = tls.open(pendingTLSConnect.tls, serverName: pendingTLSConnect.serverName)
+        else {
             record.pointee.stage = .open
-            return doom(
+            return beginClose(
                 index, .handshakeFailed("too many TLS handshakes at once"), flush: false)
         }
         record.pointee.stageSlot = slot
         if case .failed(let reason) = tls.connect(slot) {
-            return doom(index, .handshakeFailed("TLS: " + reason), flush: false)
+            return beginClose(index, .handshakeFailed("TLS: " + reason), flush: false)
         }
         if takeSealed(record) { markDirtyUnlessSending(record, table.id(of: index)) }
     }
@@ -42,7 +43,7 @@ extension EventLoop {
         let record = table[index]
         let slot = record.pointee.stageSlot
         let event = tls.receive(slot, bytes)
-        if takeResponse(record) { markDirtyUnlessSending(record, table.id(of: index)) }
+        if queueEngineOutput(record) { markDirtyUnlessSending(record, table.id(of: index)) }
         switch event {
         case .none, .closed: break
         case .established:
@@ -52,16 +53,16 @@ extension EventLoop {
         case .failed(let reason):
             // Send the alert and give the peer time to read it.
             record.pointee.flags.insert(.lingers)
-            doom(index, .handshakeFailed("TLS: " + reason), flush: true)
+            beginClose(index, .handshakeFailed("TLS: " + reason), flush: true)
             return bytes.count
         }
         let ready = tls.plainCount(slot)
         var consumed = 0
-        if ready > 0, record.pointee.flags.isDisjoint(with: [.doomed, .paused]) {
+        if ready > 0, record.pointee.flags.isDisjoint(with: [.closing, .paused]) {
             consumed = present(index, UnsafeMutableRawBufferPointer(rebasing: bytes[..<ready]))
         }
         if tls.hasEnded(slot), !record.pointee.flags.contains(.paused) {
-            doom(index, .peerClosed, flush: true)
+            beginClose(index, .peerClosed, flush: true)
         }
         return tls.settle(slot, bytes, consumed: consumed)
     }
@@ -78,7 +79,7 @@ extension EventLoop {
     /// Replaces the plaintext part of the output chain with its encrypted form.
     func sealOutput(_ index: Int32) {
         guard !sealPlain(table[index]) else { return }
-        doom(index, .handshakeFailed("TLS: cannot encrypt output"), flush: false)
+        beginClose(index, .handshakeFailed("TLS: cannot encrypt output"), flush: false)
     }
 
     /// Encrypts the plaintext segments. Returns false if the session can no longer send, in which
@@ -139,7 +140,7 @@ extension EventLoop {
     /// Queues the output that the engine produced while reading (an alert or handshake data). It is
     /// inserted before the plaintext part, whose last segment may be claimed. Returns false if
     /// there is no such output.
-    private func takeResponse(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+    private func queueEngineOutput(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         guard tls.output.count > 0 else { return false }
         let tail = record.pointee.outputTail
         let plain = detachPlain(record)
@@ -185,7 +186,7 @@ extension EventLoop {
 
     /// Queues close_notify after all other output. A failed session encrypts nothing more, so its
     /// alert is the last thing that the peer receives.
-    func sayFarewell(_ index: Int32) {
+    func sendCloseNotify(_ index: Int32) {
         let record = table[index]
         _ = sealPlain(record)
         tls.shutDown(record.pointee.stageSlot)
@@ -207,7 +208,7 @@ extension EventLoop {
     }
 
     /// The parameters negotiated in a TLS connection's handshake.
-    package func tlsAgreement(of connection: ConnectionID) -> TLSAgreement? {
+    package func tlsParameters(of connection: ConnectionID) -> TLSNegotiatedParameters? {
         guard let record = table.find(connection), record.pointee.stage == .sealed
         else { return nil }
         return tls.agreement(record.pointee.stageSlot)

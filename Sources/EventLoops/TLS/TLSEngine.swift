@@ -36,7 +36,7 @@ package final class TLSEngine {
         var arrival: Int32 = -1
         /// The number of bytes that the established session has sent as automatic responses (key
         /// updates).
-        var answeredBytes: UInt32 = 0
+        var automaticResponseBytes: UInt32 = 0
     }
 
     enum Phase: UInt8 {
@@ -173,7 +173,7 @@ package final class TLSEngine {
         pipe.pointee.in = UnsafePointer((base + rawStart).assumingMemoryBound(to: UInt8.self))
         pipe.pointee.in_count = whole
         var event = TLSEvent.none
-        if session.pointee.phase == .handshaking { event = shakeHands(slot, whole) }
+        if session.pointee.phase == .handshaking { event = continueHandshake(slot, whole) }
         let plainBefore = session.pointee.window.plain
         if session.pointee.phase == .established, let end = read(slot, base) {
             // If the same input completes the handshake and ends the session, `hasEnded` reports
@@ -184,17 +184,20 @@ package final class TLSEngine {
         session.pointee.window.grow(0, dropping: whole - pipe.pointee.in_count - plain)
         pipe.pointee.in = nil
         pipe.pointee.in_count = 0
-        return checkResponses(slot, event)
+        return checkAutomaticResponses(slot, event)
     }
 
     /// Limits automatic responses. A peer could otherwise request endless key updates without
     /// reading the responses.
-    private func checkResponses(_ slot: Int32, _ event: TLSEvent) -> TLSEvent {
+    private func checkAutomaticResponses(_ slot: Int32, _ event: TLSEvent) -> TLSEvent {
         guard event == .none, sessions[pointer: slot].pointee.phase == .established else {
             return event
         }
-        sessions[pointer: slot].pointee.answeredBytes += UInt32(clamping: output.count)
-        guard sessions[pointer: slot].pointee.answeredBytes > limits.answeredBytesMax else {
+        sessions[pointer: slot].pointee.automaticResponseBytes += UInt32(clamping: output.count)
+        guard
+            sessions[pointer: slot].pointee.automaticResponseBytes
+                > limits.automaticResponseBytesMax
+        else {
             return event
         }
         return fail(slot, "too many key updates")
@@ -226,10 +229,10 @@ package final class TLSEngine {
     /// Starts the handshake of an outgoing connection. The first bytes to send are in `output`.
     package func connect(_ slot: Int32) -> TLSEvent {
         ERR_clear_error()
-        return shakeHands(slot, 0)
+        return continueHandshake(slot, 0)
     }
 
-    private func shakeHands(_ slot: Int32, _ received: Int) -> TLSEvent {
+    private func continueHandshake(_ slot: Int32, _ received: Int) -> TLSEvent {
         let session = sessions[pointer: slot]
         session.pointee.handshakeBytes &+= UInt32(clamping: received)
         guard session.pointee.handshakeBytes <= UInt32(clamping: limits.handshakeBytesMax) else {
@@ -437,7 +440,7 @@ package final class TLSEngine {
     }
 
     /// Version, cipher and application protocol of an established session.
-    package func agreement(_ slot: Int32) -> TLSAgreement? {
+    package func agreement(_ slot: Int32) -> TLSNegotiatedParameters? {
         guard let ssl = sessions[pointer: slot].pointee.ssl, SSL_is_init_finished(ssl) == 1,
             let version = SSL_get_version(ssl),
             let cipher = SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))
@@ -446,7 +449,7 @@ package final class TLSEngine {
         var count: UInt32 = 0
         SSL_get0_alpn_selected(ssl, &name, &count)
         let selected = UnsafeBufferPointer(start: name, count: Int(count))
-        return TLSAgreement(
+        return TLSNegotiatedParameters(
             version: String(cString: version), cipher: String(cString: cipher),
             applicationProtocol: selected.isEmpty
                 ? nil : String(decoding: selected, as: UTF8.self),

@@ -14,7 +14,7 @@ package enum TLSEvent: Equatable, Sendable {
 }
 
 /// The negotiated parameters of a session.
-package struct TLSAgreement: Equatable, Sendable {
+package struct TLSNegotiatedParameters: Equatable, Sendable {
     /// In OpenSSL's notation, for example `TLSv1.3`.
     package let version: String
     package let cipher: String
@@ -38,7 +38,7 @@ package struct TLSLimits: Sendable {
     package var handshakeBytesMax = 128 * 1024
     /// The maximum number of bytes that a session may send over its lifetime as automatic responses
     /// to key updates.
-    package var answeredBytesMax: UInt32 = 64 * 1024
+    package var automaticResponseBytesMax: UInt32 = 64 * 1024
     /// The maximum number of encrypted bytes that one call may produce.
     package var outputBytesMax = 64 << 20
     /// The largest output buffer that is kept between calls.

@@ -75,7 +75,7 @@ package protocol RangeMachine: AnyObject {
 
     /// Subtracts everything that the machine has counted in the worker's `UsageLedger`. Called when
     /// the replica is removed from its worker or replaced. Nothing is applied afterwards.
-    func takeBackUsage()
+    func releaseUsage()
 
     /// The usage that the machine has counted in the `UsageLedger`, to report to nodes without a
     /// replica.
@@ -103,7 +103,7 @@ package protocol RangeMachine: AnyObject {
 extension RangeMachine {
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
     /// Does nothing by default, for machines that count no usage.
-    package func takeBackUsage() {}
+    package func releaseUsage() {}
     package var holdings: [UsageLedger.Holding] { [] }
     package var isWhole: Bool { true }
     package var summary: [UInt8] { [] }

@@ -53,7 +53,7 @@ package final class UsageLedger {
             }
         }
         /// The amounts last reported to the worker.
-        fileprivate var told = Amounts()
+        fileprivate var reported = Amounts()
         fileprivate var isChanged = false
 
         fileprivate init(_ tenant: [UInt8], _ ledger: UsageLedger) {
@@ -87,8 +87,8 @@ package final class UsageLedger {
     package func drain(_ body: (_ tenant: [UInt8], _ changes: Amounts) -> Void) {
         for line in changed {
             line.isChanged = false
-            let changes = line.amounts - line.told
-            line.told = line.amounts
+            let changes = line.amounts - line.reported
+            line.reported = line.amounts
             if changes != Amounts() { body(line.tenant, changes) }
             // A machine that still references the line may keep using it: its changes are still
             // reported.

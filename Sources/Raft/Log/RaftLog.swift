@@ -151,7 +151,7 @@ extension RaftLog {
     /// Given one entry of another log, returns the last point at which this log could still match
     /// it: the highest index up to `index` whose term is at most `term`. A returned term of zero
     /// means that the term is unknown.
-    func latestAgreement(upTo index: UInt64, term: UInt64) -> EntryID {
+    func latestPossibleMatch(upTo index: UInt64, term: UInt64) -> EntryID {
         var index = index
         while index > 0 {
             do throws(LogReadError) {

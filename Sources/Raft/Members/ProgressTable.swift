@@ -45,9 +45,9 @@ package struct ProgressTable: ~Copyable, Sendable {
     }
 
     /// The highest index that a quorum of voters has acknowledged.
-    func agreedIndex() -> UInt64 {
+    func quorumIndex() -> UInt64 {
         let members = members
-        return configuration.voters.agreedIndex { id in
+        return configuration.voters.quorumIndex { id in
             Self.position(of: id, in: members).map { members[$0].match }
         }
     }
@@ -55,7 +55,7 @@ package struct ProgressTable: ~Copyable, Sendable {
     /// The latest read round that a quorum has confirmed.
     func confirmedRead() -> UInt64 {
         let members = members
-        return configuration.voters.agreedIndex { id in
+        return configuration.voters.quorumIndex { id in
             Self.position(of: id, in: members).map { members[$0].confirmedRead }
         }
     }

@@ -14,7 +14,7 @@ extension ReplicaSet {
     /// Returns the highest index that a majority has reached. `reached` returns nil for a replica
     /// that has not responded. An empty set agrees with any index, so that a joint configuration
     /// with one empty half behaves like its other half.
-    package func agreedIndex(_ reached: (ReplicaID) -> UInt64?) -> UInt64 {
+    package func quorumIndex(_ reached: (ReplicaID) -> UInt64?) -> UInt64 {
         if ids.isEmpty { return .max }
         return withUnsafeTemporaryAllocation(of: UInt64.self, capacity: ids.count) { sorted in
             for (position, id) in ids.enumerated() {
@@ -31,7 +31,7 @@ extension ReplicaSet {
     }
 
     /// Tallies a vote. `vote` returns nil for a replica that has not voted. An empty set always
-    /// wins, for the reason given at `agreedIndex`.
+    /// wins, for the reason given at `quorumIndex`.
     package func result(_ vote: (ReplicaID) -> Bool?) -> VoteResult {
         if ids.isEmpty { return .won }
         var granted = 0
@@ -66,8 +66,8 @@ package struct JointQuorum: Equatable, Sendable {
         incoming.contains(id) || outgoing.contains(id)
     }
 
-    package func agreedIndex(_ reached: (ReplicaID) -> UInt64?) -> UInt64 {
-        min(incoming.agreedIndex(reached), outgoing.agreedIndex(reached))
+    package func quorumIndex(_ reached: (ReplicaID) -> UInt64?) -> UInt64 {
+        min(incoming.quorumIndex(reached), outgoing.quorumIndex(reached))
     }
 
     package func result(_ vote: (ReplicaID) -> Bool?) -> VoteResult {

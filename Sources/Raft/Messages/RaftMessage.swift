@@ -44,7 +44,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 
     /// Whether the message asserts state that must be persisted before it is sent: a vote, or
     /// appended entries.
-    var isPromise: Bool {
+    var requiresPersistence: Bool {
         self == .appendResponse || self == .voteResponse || self == .preVoteResponse
     }
 }

@@ -23,7 +23,7 @@ extension RaftNode {
             if options.stepsDownOnRemoval { becomeFollower(term: term, leader: .none) }
             return
         }
-        if commitWhatIsAgreed() {
+        if advanceCommitIndex() {
             // The quorum is smaller now, so more entries were committed.
             broadcastAppend()
         } else {

@@ -4,20 +4,20 @@ extension RaftNode {
     mutating func stepFollower(_ message: RaftMessage) -> StepResult {
         switch message.kind {
         case .propose:
-            return passOnProposal(message)
+            return forwardProposal(message)
         case .append:
-            hear(message.from)
-            return takeEntries(message)
+            recordLeaderContact(message.from)
+            return handleAppend(message)
         case .heartbeat:
-            hear(message.from)
-            return takeHeartbeat(message)
+            recordLeaderContact(message.from)
+            return handleHeartbeat(message)
         case .snapshot:
-            hear(message.from)
-            return takeSnapshot(message)
+            recordLeaderContact(message.from)
+            return handleSnapshot(message)
         case .transferLeader:
-            passToLeader(message, "leader transfer msg")
+            forwardToLeader(message, "leader transfer msg")
         case .readIndex:
-            passToLeader(message, "index reading msg")
+            forwardToLeader(message, "index reading msg")
         case .readIndexResponse:
             readStates.append(ReadState(index: message.index, context: message.hint))
         case .timeoutNow:
@@ -33,26 +33,27 @@ extension RaftNode {
         return .taken
     }
 
-    private mutating func hear(_ sender: ReplicaID) {
+    private mutating func recordLeaderContact(_ sender: ReplicaID) {
         electionElapsedTicks = 0
         leader = sender
     }
 
-    private mutating func passOnProposal(_ message: RaftMessage) -> StepResult {
+    private mutating func forwardProposal(_ message: RaftMessage) -> StepResult {
         if leader == .none {
             lines.info("\(id) no leader at term \(term); dropping proposal")
             return .proposalDropped
         }
-        if options.dropsForeignProposals {
+        if options.disablesProposalForwarding {
             lines.info(
                 "\(id) not forwarding to leader \(leader) at term \(term); dropping proposal")
             return .proposalDropped
         }
-        passToLeader(message, "proposal")
+        forwardToLeader(message, "proposal")
         return .taken
     }
 
-    private mutating func passToLeader(_ message: RaftMessage, _ what: @autoclosure () -> String) {
+    private mutating func forwardToLeader(_ message: RaftMessage, _ what: @autoclosure () -> String)
+    {
         if leader == .none {
             lines.info("\(id) no leader at term \(term); dropping \(what())")
             return
@@ -62,7 +63,7 @@ extension RaftNode {
         send(message)
     }
 
-    private mutating func takeEntries(_ message: RaftMessage) -> StepResult {
+    private mutating func handleAppend(_ message: RaftMessage) -> StepResult {
         if message.index < log.committed {
             respond(message, index: log.committed)
             return .taken
@@ -76,7 +77,7 @@ extension RaftNode {
                 "\(id) [logterm: \(log.termOrZero(at: message.index)), index: \(message.index)] "
                     + "rejected MsgApp [logterm: \(message.logTerm), index: \(message.index)] from "
                     + "\(message.from)")
-            refuseEntries(message)
+            rejectAppend(message)
         case .contradicts:
             lines.error(
                 "\(id) refuses entries from \(message.from) that replace committed ones "
@@ -94,8 +95,8 @@ extension RaftNode {
     /// cannot match at an entry whose term is higher than the leader's term at the rejected index.
     /// With this hint, a long divergent tail costs one round trip per term instead of one per
     /// entry.
-    private mutating func refuseEntries(_ message: RaftMessage) {
-        let agreement = log.latestAgreement(
+    private mutating func rejectAppend(_ message: RaftMessage) {
+        let agreement = log.latestPossibleMatch(
             upTo: min(message.index, log.last.index), term: message.logTerm)
         var response = RaftMessage(
             .appendResponse, to: message.from, index: message.index, logTerm: agreement.term)
@@ -104,7 +105,7 @@ extension RaftNode {
         send(response)
     }
 
-    private mutating func takeHeartbeat(_ message: RaftMessage) -> StepResult {
+    private mutating func handleHeartbeat(_ message: RaftMessage) -> StepResult {
         if message.commit > log.last.index {
             // The leader believes that this replica has entries that it lacks. Either the leader is
             // wrong, or the local disk has lost acknowledged entries, in which case this replica's
@@ -115,7 +116,7 @@ extension RaftNode {
             return .refused
         }
         log.commit(upTo: message.commit)
-        if message.index > 0, standStill(at: message) { return .taken }
+        if message.index > 0, quiesce(at: message) { return .taken }
         var response = RaftMessage(.heartbeatResponse, to: message.from)
         response.hint = message.hint
         send(response)
@@ -126,7 +127,7 @@ extension RaftNode {
 // MARK: - Snapshots
 
 extension RaftNode {
-    private mutating func takeSnapshot(_ message: RaftMessage) -> StepResult {
+    private mutating func handleSnapshot(_ message: RaftMessage) -> StepResult {
         guard let snapshot = message.snapshot, snapshot.last.index > 0,
             max(snapshot.last.index, snapshot.last.term) < 1 << 62,
             snapshot.configuration.isConsistent

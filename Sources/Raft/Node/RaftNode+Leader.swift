@@ -31,14 +31,14 @@ extension RaftNode {
         }
         table.members[position].isRecentlyActive = true
         if message.kind == .heartbeatResponse {
-            takeHeartbeatResponse(message, at: position)
+            handleHeartbeatResponse(message, at: position)
         } else if message.isRejected {
-            takeRejection(message, at: position)
+            handleRejection(message, at: position)
         } else if message.index > log.last.index {
             // A follower cannot have acknowledged entries that the leader does not have.
             return .refused
         } else {
-            takeAcknowledgement(message, at: position)
+            handleAcknowledgement(message, at: position)
         }
         return .taken
     }
@@ -46,13 +46,13 @@ extension RaftNode {
     /// Handles an append rejection: the follower lacks the entry that precedes the new ones. `hint`
     /// and `logTerm` indicate where its log may match. The leader's own log can narrow that down,
     /// because no entry with a term higher than the follower's `logTerm` can match.
-    private mutating func takeRejection(_ message: RaftMessage, at position: Int) {
+    private mutating func handleRejection(_ message: RaftMessage, at position: Int) {
         lines.debug(
             "\(id) received MsgAppResp(rejected, hint: (index \(message.hint), term "
                 + "\(message.logTerm))) from \(message.from) for index \(message.index)")
         var hint = message.hint
         if message.logTerm > 0 {
-            hint = log.latestAgreement(upTo: hint, term: message.logTerm).index
+            hint = log.latestPossibleMatch(upTo: hint, term: message.logTerm).index
         }
         guard table.members[position].reject(message.index, hint: hint) else { return }
         lines.debug(
@@ -63,7 +63,7 @@ extension RaftNode {
 
     /// Handles an acknowledgement, from a follower or the local disk, of all entries up to an
     /// index.
-    private mutating func takeAcknowledgement(_ message: RaftMessage, at position: Int) {
+    private mutating func handleAcknowledgement(_ message: RaftMessage, at position: Int) {
         let isNew = table.members[position].accept(message.index)
         let progress = table.members[position]
         // An acknowledgement that does not advance `match` may still be the response to a probe.
@@ -83,7 +83,7 @@ extension RaftNode {
         case .replicate:
             table.members[position].inflights.free(upTo: message.index)
         }
-        sendWhatIsNew(to: position)
+        sendAfterAcknowledgement(to: position)
         if message.from == transferee, table.members[position].match == log.last.index {
             lines.info("\(id) sent MsgTimeoutNow to \(message.from) after received MsgAppResp")
             send(RaftMessage(.timeoutNow, to: message.from))
@@ -92,10 +92,10 @@ extension RaftNode {
 
     /// Called after an acknowledgement. Broadcasts the commit index if it advanced, and sends the
     /// follower as many entries as its window allows.
-    private mutating func sendWhatIsNew(to position: Int) {
+    private mutating func sendAfterAcknowledgement(to position: Int) {
         let isOwn = table.members[position].id == id
-        if commitWhatIsAgreed() {
-            startEarlyReads()
+        if advanceCommitIndex() {
+            startDeferredReads()
             broadcastAppend()
         } else if !isOwn, table.members[position].canRaiseCommit(to: log.committed) {
             sendAppend(to: position)
@@ -105,7 +105,7 @@ extension RaftNode {
         while trySendAppend(to: position, evenIfEmpty: false, &slice) {}
     }
 
-    private mutating func takeHeartbeatResponse(_ message: RaftMessage, at position: Int) {
+    private mutating func handleHeartbeatResponse(_ message: RaftMessage, at position: Int) {
         table.members[position].isFlowPaused = false
         // Send even an empty append. If every append in a full window was lost, the response frees
         // the window.
@@ -122,8 +122,8 @@ extension RaftNode {
     /// Raises the commit index to the highest index that a quorum has, but only if that entry is
     /// from the current term. An entry from an older term can still be overwritten even if a
     /// majority has it (Raft thesis, figure 3.7).
-    mutating func commitWhatIsAgreed() -> Bool {
-        let index = table.agreedIndex()
+    mutating func advanceCommitIndex() -> Bool {
+        let index = table.quorumIndex()
         guard index > log.committed, log.contains(EntryID(term: term, index: index)) else {
             return false
         }

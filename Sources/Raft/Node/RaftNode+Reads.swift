@@ -16,7 +16,7 @@ extension RaftNode {
         } else if log.termOrZero(at: log.committed) != term {
             // Until it commits an entry of its own term, the leader may not know what earlier
             // leaders committed.
-            earlyReads.append(message)
+            deferredReads.append(message)
         } else {
             startRead(message)
         }
@@ -37,10 +37,10 @@ extension RaftNode {
     }
 
     /// Starts the deferred reads, once the first entry of the term is committed.
-    mutating func startEarlyReads() {
-        if earlyReads.isEmpty { return }
-        let messages = earlyReads
-        earlyReads = []
+    mutating func startDeferredReads() {
+        if deferredReads.isEmpty { return }
+        let messages = deferredReads
+        deferredReads = []
         for message in messages { startRead(message) }
     }
 

@@ -3,7 +3,7 @@ import Base
 extension RaftNode {
     /// Whether `ready` would return any work.
     package var hasReady: Bool {
-        !messages.isEmpty || !promises.isEmpty || log.unstable.hasNextEntries
+        !messages.isEmpty || !messagesAfterAppend.isEmpty || log.unstable.hasNextEntries
             || log.hasNextCommitted(fromUnstable: appliesUnstable) || hardState != lastHardState
             || softState != lastSoftState || log.unstable.hasNextSnapshot || !readStates.isEmpty
     }
@@ -32,9 +32,9 @@ extension RaftNode {
         if options.hasAsynchronousStorage {
             addStorageWork(to: &ready)
         } else {
-            addPromises(to: &ready)
+            addMessagesAfterAppend(to: &ready)
         }
-        promises.removeAll(keepingCapacity: true)
+        messagesAfterAppend.removeAll(keepingCapacity: true)
         log.acceptUnstable()
         log.accept(applying: ready.committedEntries, fromUnstable: appliesUnstable)
     }
@@ -54,10 +54,10 @@ extension RaftNode {
     }
 
     /// Handles synchronous storage. The batch is persisted before its messages are sent, so
-    /// `promises` can be sent with them. Those addressed to this replica are delivered in
-    /// `advance`.
-    private mutating func addPromises(to ready: inout Ready) {
-        for promise in promises {
+    /// `messagesAfterAppend` can be sent with them. Those addressed to this replica are delivered
+    /// in `advance`.
+    private mutating func addMessagesAfterAppend(to ready: inout Ready) {
+        for promise in messagesAfterAppend {
             if promise.to == id {
                 completions.append(promise)
             } else {
@@ -72,11 +72,11 @@ extension RaftNode {
 
     private mutating func addStorageWork(to ready: inout Ready) {
         if !ready.entries.isEmpty || ready.hardState != nil || ready.hasSnapshot
-            || !promises.isEmpty
+            || !messagesAfterAppend.isEmpty
         {
             var work = StorageWork(hardState: ready.hardState)
             if ready.hasSnapshot { work.snapshot = ready.snapshot }
-            swap(&work.responses, &promises)
+            swap(&work.responses, &messagesAfterAppend)
             // This response goes after the promises, so that the leader counts its own copy while
             // the new entries are still in the unstable log, where their terms are cheap to look
             // up.

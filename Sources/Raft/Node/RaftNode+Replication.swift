@@ -9,7 +9,7 @@ struct SentSlice {
 extension RaftNode {
     /// Raises the commit index when the shell has learned out of band that entries of this log are
     /// committed.
-    package mutating func learnCommit(upTo index: UInt64) {
+    package mutating func raiseCommit(upTo index: UInt64) {
         log.commit(upTo: min(index, log.last.index))
     }
 
@@ -101,7 +101,7 @@ extension RaftNode {
 
     /// Sends a heartbeat to every follower. Its commit index is capped at what that follower is
     /// known to have.
-    mutating func broadcastHeartbeat(stillAt last: EntryID? = nil) {
+    mutating func broadcastHeartbeat(quiescingAt last: EntryID? = nil) {
         for position in table.members.indices where table.members[position].id != id {
             let commit = min(table.members[position].match, log.committed)
             var message = RaftMessage(

@@ -15,7 +15,7 @@ extension RaftNode {
     /// invalid message is rejected with `refused`.
     @discardableResult
     package mutating func receive(_ message: RaftMessage) -> StepResult {
-        guard message.kind.isForNetwork, message.isPlausible, message.to == id,
+        guard message.kind.isForNetwork, message.hasValidNumbers, message.to == id,
             message.from != .none, message.from != id || message.kind == .transferLeader
         else { return .refused }
         return admit(message)
@@ -37,7 +37,7 @@ extension RaftNode {
 
     mutating func step(_ message: RaftMessage) -> StepResult {
         if message.term > term {
-            if !meetHigherTerm(message) { return .taken }
+            if !handleHigherTerm(message) { return .taken }
         } else if message.term != 0, message.term < term {
             respondToLowerTerm(message)
             return .taken
@@ -71,9 +71,9 @@ extension RaftNode {
 
     /// Handles a message with a higher term, normally by becoming a follower in that term. Returns
     /// false if the message must be ignored.
-    private mutating func meetHigherTerm(_ message: RaftMessage) -> Bool {
+    private mutating func handleHigherTerm(_ message: RaftMessage) -> Bool {
         let isVote = message.kind == .vote || message.kind == .preVote
-        if isVote, !message.isTransfer, hasLiveLeader {
+        if isVote, !message.isTransfer, hasActiveLeader {
             let remaining = options.electionTicks - electionElapsedTicks
             lines.info(
                 "\(voteLine) ignored \(message.kind) from \(message.from) [logterm: "
@@ -95,7 +95,7 @@ extension RaftNode {
     }
 
     /// Whether a leader was heard from so recently that no election can be needed.
-    private var hasLiveLeader: Bool {
+    private var hasActiveLeader: Bool {
         options.checksQuorum && leader != .none && electionElapsedTicks < options.electionTicks
     }
 
@@ -134,7 +134,7 @@ extension RaftNode {
 extension RaftMessage {
     /// Whether the message's numbers could come from a real log: they are far below the 64-bit
     /// limit, so that sums cannot overflow, and the entries are consecutive.
-    var isPlausible: Bool {
+    var hasValidNumbers: Bool {
         let isRead = kind == .readIndex || kind == .readIndexResponse
         let numbers = term | index | logTerm | commit | (isRead ? 0 : hint)
         let hasNoTerm = kind == .propose || kind == .readIndex

@@ -23,8 +23,8 @@ extension RaftNode {
         }
         if role != .leader || heartbeatElapsedTicks < options.heartbeatTicks { return }
         heartbeatElapsedTicks = 0
-        if options.isQuiescenceAllowed, canStandStill {
-            standStill()
+        if options.isQuiescenceAllowed, canQuiesce {
+            quiesce()
         } else {
             broadcastHeartbeat()
         }
@@ -75,23 +75,23 @@ extension RaftNode {
 /// knows no leader. After quiescing, a leader does not trust its lease until a quorum has
 /// responded.
 extension RaftNode {
-    var canStandStill: Bool {
+    var canQuiesce: Bool {
         log.committed == log.last.index && log.applied == log.committed && transferee == .none
-            && reads.isEmpty && earlyReads.isEmpty && !table.configuration.voters.isJoint
+            && reads.isEmpty && deferredReads.isEmpty && !table.configuration.voters.isJoint
             && table.members.allSatisfy { member in
                 member.match == log.last.index && (member.id == id || member.isRecentlyActive)
             }
     }
 
-    private mutating func standStill() {
-        broadcastHeartbeat(stillAt: log.last)
+    private mutating func quiesce() {
+        broadcastHeartbeat(quiescingAt: log.last)
         isQuiescent = true
         isLeaseProven = false
     }
 
     /// Handles the leader's request to quiesce. Returns false if the follower cannot quiesce and
     /// must respond.
-    mutating func standStill(at message: RaftMessage) -> Bool {
+    mutating func quiesce(at message: RaftMessage) -> Bool {
         let end = EntryID(term: message.logTerm, index: message.index)
         guard options.isQuiescenceAllowed, end == log.last, message.commit == end.index else {
             return false

@@ -31,7 +31,7 @@ package struct RaftNode: ~Copyable {
     var messages: [RaftMessage] = []
     /// Messages that may be sent only once all earlier state is on disk: votes and append
     /// acknowledgements. Some are addressed to this replica.
-    var promises: [RaftMessage] = []
+    var messagesAfterAppend: [RaftMessage] = []
     /// With synchronous storage, the messages that `advance` delivers to this replica.
     var completions: [RaftMessage] = []
 
@@ -45,7 +45,7 @@ package struct RaftNode: ~Copyable {
 
     var reads = ReadQueue()
     /// Reads that arrived before the leader committed an entry in its term.
-    var earlyReads: [RaftMessage] = []
+    var deferredReads: [RaftMessage] = []
     var readStates: [ReadState] = []
 
     /// Ticks since the last election timeout or the last message from the leader.
@@ -130,8 +130,8 @@ extension RaftNode {
             .storageApplyResponse:
             message.term = term
         }
-        if message.kind.isPromise {
-            promises.append(message)
+        if message.kind.requiresPersistence {
+            messagesAfterAppend.append(message)
         } else {
             invariant(message.to != id, "\(id) sends \(message.kind) to itself")
             messages.append(message)
@@ -162,7 +162,7 @@ extension RaftNode {
         pendingChangeIndex = 0
         uncommittedByteCount = 0
         reads = ReadQueue()
-        earlyReads = []
+        deferredReads = []
         isQuiescent = false
         isLeaseProven = true
     }

@@ -42,7 +42,7 @@ package struct RaftOptions: Sendable {
     package var hasPreVote = false
     package var readMode = ReadMode.safe
     /// Whether a follower drops proposals instead of forwarding them to the leader.
-    package var dropsForeignProposals = false
+    package var disablesProposalForwarding = false
     /// Whether a configuration change is appended even if it is invalid for the current
     /// configuration. For a shell that serializes changes itself.
     package var acceptsAnyChange = false

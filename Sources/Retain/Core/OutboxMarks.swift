@@ -23,7 +23,7 @@ struct OutboxMarks {
 
     /// Returns true if a later message of the same outbox has already been applied. Otherwise
     /// records this message as the latest.
-    mutating func isOvertaken(_ source: OutboxSource, at time: WallTime) -> Bool {
+    mutating func isSuperseded(_ source: OutboxSource, at time: WallTime) -> Bool {
         if recent.count >= RetainLimits.marksMax
             || time.milliseconds >= since + RetainLimits.marksMilliseconds
         {

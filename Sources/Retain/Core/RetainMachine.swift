@@ -91,7 +91,7 @@ package final class RetainMachine: RangeMachine {
             case .set: return try set(tenant, command, &reader, source, output)
             case .clear:
                 let topic = try reader.takeLengthPrefixed16(command)
-                if isOvertaken(source) { return RetainResult(code: .overtaken, version: 1) }
+                if isSuperseded(source) { return RetainResult(code: .overtaken, version: 1) }
                 return clear(tenant, command.extracting(topic.range), output)
             case .expireTenant: return expire(tenant, output)
             }
@@ -102,8 +102,8 @@ package final class RetainMachine: RangeMachine {
         }
     }
 
-    private func isOvertaken(_ source: OutboxSource?) -> Bool {
-        source.map { marks.isOvertaken($0, at: time) } ?? false
+    private func isSuperseded(_ source: OutboxSource?) -> Bool {
+        source.map { marks.isSuperseded($0, at: time) } ?? false
     }
 
     private func set(
@@ -116,7 +116,7 @@ package final class RetainMachine: RangeMachine {
         let bytesMax = try reader.readUInt64(command)
         let record = try reader.takeLengthPrefixed32(command)
         guard !topicRange.isEmpty else { return RetainResult(code: .malformed, version: 0) }
-        if isOvertaken(source) { return RetainResult(code: .overtaken, version: 1) }
+        if isSuperseded(source) { return RetainResult(code: .overtaken, version: 1) }
         return command.extracting(topicRange.range).withUnsafeBytes { topic in
             let known = index.tenant(tenant).flatMap { index.find($0, topic) }
             let held = index.tenant(tenant).flatMap { index.tenants[$0] }
@@ -132,7 +132,7 @@ package final class RetainMachine: RangeMachine {
                 bytes: Int(record.count) - (known.map { Int(index.recordBytes($0)) } ?? 0))
             let entry = index.set(
                 tenant, topic, version: version, expiry: expiry, recordBytes: record.count)
-            command.extracting(record.range).withUnsafeBytes { index.keepWritten($0, of: entry) }
+            command.extracting(record.range).withUnsafeBytes { index.cacheWritten($0, of: entry) }
             var value = ByteWriter(capacity: RetainKeys.valueHead + Int(record.count))
             value.append(RetainKeys.valueVersion)
             value.append(bigEndian: version)
@@ -213,7 +213,7 @@ package final class RetainMachine: RangeMachine {
         return holdings
     }
 
-    package func takeBackUsage() {
+    package func releaseUsage() {
         for case let tenant? in index.tenants {
             count(tenant.name, topics: -tenant.chargedTopics, bytes: -tenant.chargedBytes)
         }
@@ -359,7 +359,7 @@ package final class RetainMachine: RangeMachine {
             value.withUnsafeBytes {
                 let version = $0.loadUnaligned(fromByteOffset: 1, as: UInt64.self)
                 guard UInt64(bigEndian: version) == index.version(entry) else { return }
-                index.keepRecord(
+                index.cacheRecord(
                     UnsafeRawBufferPointer(rebasing: $0[RetainKeys.valueHead...]), of: entry)
             }
         }

@@ -37,14 +37,14 @@ extension RetainMachine {
             return RetainFound()
         }
         return page.filter.withUnsafeBytes { filter in
-            let leap = FilterLeap(filter)
+            let leap = FilterSeeker(filter)
             let start = page.cursor.isEmpty ? leap.first : page.cursor
             return walk(number, leap, from: start, page)
         }
     }
 
     private func walk(
-        _ tenant: Int, _ leap: FilterLeap, from start: [UInt8], _ page: RetainPage
+        _ tenant: Int, _ leap: FilterSeeker, from start: [UInt8], _ page: RetainPage
     ) -> RetainFound {
         var found = RetainFound()
         var bytes = 0

@@ -39,7 +39,7 @@ extension RetainMachine {
         metrics.walks += 1
         guard let tenant = index.tenant(walk.tenant), !walk.filter.isEmpty else { return .done }
         return walk.filter.withUnsafeBytes { filter in
-            let leap = FilterLeap(filter)
+            let leap = FilterSeeker(filter)
             let start = walk.cursor.isEmpty ? leap.first : walk.cursor
             var steps = TopicSteps(start.withUnsafeBytes { index.lowerBound(tenant, $0) })
             var visitsLeft = RetainLimits.pageVisits

@@ -9,7 +9,7 @@ import MQTT
 ///            heap position u32 | tenant u32 | topic length u16 | topic
 ///            (stored in an arena and referred to by handle)
 ///   tenant:  sorted blocks of at most 512 handles each; a wildcard query skips through
-///            them with `FilterLeap`
+///            them with `FilterSeeker`
 ///   heap:    handles of the topics that expire, ordered by (expiry, version)
 /// ```
 /// Records stay in the storage engine. Some of those that were written or read are also cached in
@@ -171,7 +171,7 @@ struct TopicIndex: ~Copyable {
         let number = makeTenant(tenant)
         let known = find(number, topic)
         let entry = known ?? insert(number, topic)
-        forgetRecord(entry)
+        uncacheRecord(entry)
         let before = UInt64(self.recordBytes(entry))
         tenants[number]?.bytes += UInt64(recordBytes)
         tenants[number]?.bytes -= before
@@ -252,7 +252,7 @@ struct TopicIndex: ~Copyable {
         if tenants[number]?.blocks[position.block].isEmpty == true {
             tenants[number]?.blocks.remove(at: position.block)
         }
-        forgetRecord(entry)
+        uncacheRecord(entry)
         arena.free(entry, Entry.topic + topic.count)
         count -= 1
         removals += 1
@@ -266,18 +266,18 @@ struct TopicIndex: ~Copyable {
     // MARK: Records
 
     /// Caches a record that has just been written, if the cache has room.
-    mutating func keepWritten(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
-        if records.hasRoom(for: record.count) { keepRecord(record, of: entry) }
+    mutating func cacheWritten(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
+        if records.hasRoom(for: record.count) { cacheRecord(record, of: entry) }
     }
 
     /// Caches a record that has been read, so that the next query finds it in memory.
-    mutating func keepRecord(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
+    mutating func cacheRecord(_ record: UnsafeRawBufferPointer, of entry: UInt32) {
         guard record.count == Int(recordBytes(entry)), self.record(entry) == nil else { return }
         let position = records.keep(record)
         arena[entry].storeBytes(of: position, toByteOffset: Entry.record, as: UInt64.self)
     }
 
-    private mutating func forgetRecord(_ entry: UInt32) {
+    private mutating func uncacheRecord(_ entry: UInt32) {
         let position = arena[entry].load(fromByteOffset: Entry.record, as: UInt64.self)
         records.forget(position, recordBytes(entry))
         arena[entry].storeBytes(of: UInt64(0), toByteOffset: Entry.record, as: UInt64.self)

@@ -45,11 +45,11 @@ enum TopicOrder {
 /// ```
 /// A scan of an index in `TopicOrder` can therefore skip ahead. A topic that does not match costs
 /// nothing unless it is at a position where a match could be.
-struct FilterLeap {
+struct FilterSeeker {
     private let levels: [UnsafeRawBufferPointer]
     /// The filter has no wildcard.
     let isExact: Bool
-    private let startsWild: Bool
+    private let startsWithWildcard: Bool
 
     /// The result of comparing a topic with the filter.
     enum Verdict: Equatable {
@@ -69,7 +69,7 @@ struct FilterLeap {
         }
         self.levels = levels
         isExact = !levels.contains { Self.isPlus($0) || Self.isHash($0) }
-        startsWild = Self.isPlus(levels[0]) || Self.isHash(levels[0])
+        startsWithWildcard = Self.isPlus(levels[0]) || Self.isHash(levels[0])
     }
 
     private static func isPlus(_ level: UnsafeRawBufferPointer) -> Bool {
@@ -84,7 +84,9 @@ struct FilterLeap {
     var first: [UInt8] { path([], from: 0) }
 
     func verdict(_ topic: UnsafeRawBufferPointer) -> Verdict {
-        if startsWild, topic.first == UInt8(ascii: "$") { return .next([UInt8(ascii: "$") + 1]) }
+        if startsWithWildcard, topic.first == UInt8(ascii: "$") {
+            return .next([UInt8(ascii: "$") + 1])
+        }
         var start = 0
         for (index, level) in levels.enumerated() {
             if Self.isHash(level) { return .matches }

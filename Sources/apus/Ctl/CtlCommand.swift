@@ -29,7 +29,7 @@ extension CtlSubcommand {
             let report = try perform(try options.client())
             print(options.json ? String(decoding: report.json.encoded, as: UTF8.self) : report.text)
         } catch {
-            Terminal.complain("error: \(error.text)")
+            Terminal.printError("error: \(error.text)")
             throw ExitCode(error.kind.rawValue)
         }
     }

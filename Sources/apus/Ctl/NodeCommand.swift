@@ -34,10 +34,10 @@ struct NodeCommand: ParsableCommand {
             else { return nil }
             guard now["isDrained"]?.flag == true else { return "the node is not drained" }
             // A range keeps its leader if no other voter can take over.
-            let heirs = nodes.filter(\.isInService).map(\.id)
+            let transferees = nodes.filter(\.isInService).map(\.id)
             let led = try client.send(.GET, "cluster/ranges").items("ranges").count { range in
                 range["leader"] == node.id
-                    && (range["voters"]?.list ?? []).contains(where: heirs.contains)
+                    && (range["voters"]?.list ?? []).contains(where: transferees.contains)
             }
             if now["version"] == "" {
                 return "the node's client count is unknown here; use the node's own --url"

@@ -216,7 +216,7 @@ struct AskedTests {
         publisher.publish("denied/a", "y", qos: .atLeastOnce)
         access.settle([publisher]) { authoriser.waitingCount == 1 }
         // The loop is late: it drops QoS 0.
-        access.rig.rigWorkers[0].worker.recordTurn(.max)
+        access.rig.rigWorkers[0].worker.recordTurnDuration(.max)
         authoriser.respond()
         access.settle([publisher]) { publisher.sending.isEmpty }
         #expect(access.drops(.loopLate) == 1)

@@ -466,7 +466,7 @@ struct ClusterTests {
         let worker = rig.rigWorkers[0].worker
         #expect(worker.host.nodeRegistry.nodes.isEmpty)
         let moved = MovedNode(node: NodeID(2), address: .ip(.v4Loopback, port: 7947))
-        worker.nodeHandshakeDone(moved.node, from: moved.address)
+        worker.nodeAddressLearned(moved.node, from: moved.address)
         var told: Set<WorkerIndex> = []
         for block in worker.sendBuffer.blocks {
             _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in

@@ -16,7 +16,8 @@ struct PartialReplicaTests {
         let rig = Rig(seed: 7, options)
         #expect(
             rig.run(40_000) { rig.rigWorkers.flatMap(\.worker.host.ranges).count == 5 + 12 * 3 })
-        #expect(rig.rigWorkers.map(\.worker.client.asksLeadersForRoutes) == (0..<5).map { $0 >= 3 })
+        #expect(
+            rig.rigWorkers.map(\.worker.client.queriesLeadersForRoutes) == (0..<5).map { $0 >= 3 })
         return rig
     }
 
@@ -104,10 +105,10 @@ struct PartialReplicaTests {
         let rig = Self.rig()
         let heir = rig.rigWorkers[3].worker
         rig.kill(0, losesPower: false)
-        #expect(rig.run(200_000) { !heir.client.asksLeadersForRoutes })
+        #expect(rig.run(200_000) { !heir.client.queriesLeadersForRoutes })
         Self.checkDelivery(rig, from: 3, "with routes")
         rig.revive(0)
-        #expect(rig.run(100_000) { heir.client.asksLeadersForRoutes && rig.isServing(0) })
+        #expect(rig.run(100_000) { heir.client.queriesLeadersForRoutes && rig.isServing(0) })
         Self.checkDelivery(rig, from: 3, "without routes")
         Self.checkDelivery(rig, from: 0, "back")
         #expect(

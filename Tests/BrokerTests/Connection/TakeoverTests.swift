@@ -86,7 +86,7 @@ struct TakeoverTests {
     func packetWithoutEnd() throws {
         let (wills, waited) = try comeBack({ _ in .never })
         #expect(wills == ["discarded"])
-        #expect(waited < WorkerLimits.evictionWithin + .milliseconds(100))
+        #expect(waited < WorkerLimits.evictionTimeout + .milliseconds(100))
     }
 
     @Test("how clients left is not forgotten while their range is out of reach for long")

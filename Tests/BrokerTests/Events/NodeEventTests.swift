@@ -41,13 +41,13 @@ struct NodeEventTests {
         let stage = try RigStage(workers: 1) { $0.limits = NodeLimitStore(wanted) }
         let client = stage.client("client")
         let worker = stage.rig.rigWorkers[0].worker
-        worker.recordTurn(250_000_000)
+        worker.recordTurnDuration(250_000_000)
         stage.pass([client])
         stage.rig.skip(.seconds(60))
         stage.settle([client]) { stage.count(.overloadEnded) == 1 }
-        worker.recordMemory(1_200)
-        worker.recordMemory(1_300)
-        worker.recordMemory(100)
+        worker.recordMemoryUse(1_200)
+        worker.recordMemoryUse(1_300)
+        worker.recordMemoryUse(100)
         stage.pass([client])
         let told = stage.rig.events.map(\.event).filter {
             $0.kind == .overloadStarted || $0.kind == .overloadEnded

@@ -131,7 +131,7 @@ struct OverloadTests {
                 ConnectOutcome.publish(topic, [1], qos: .atLeastOnce, packetID: packetID))
             return HostileRow.respond(publisher, .v5)
         }
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 999) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         #expect(respond("stored/a", 1) == .puback(0x97))
         #expect(respond("a", 2) == .puback(0))
         #expect(live.next()?.last == 1)
@@ -142,9 +142,9 @@ struct OverloadTests {
         }
         #expect(drops == 1)
         // An eighth above the reserve it is over.
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 1_100) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 1_100) }
         #expect(respond("stored/a", 3) == .puback(0x97))
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 1_125) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 1_125) }
         #expect(respond("stored/a", 4) == .puback(0))
     }
 
@@ -170,7 +170,7 @@ struct OverloadTests {
         publish("a", [1], retain: true)
         publisher.hears(.puback(0))
         #expect(live.delivery()?.payload == [1])
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 999) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         publish("a", [2], retain: true)
         publisher.hears(.puback(0x97))
         publish("a", [3], .exactlyOnce)
@@ -185,7 +185,7 @@ struct OverloadTests {
         // To delete makes room.
         publish("a", [], retain: true)
         publisher.hears(.puback(0))
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 2_000) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 2_000) }
         publish("jobs", [6])
         publisher.hears(.puback(0))
         #expect(member.delivery()?.payload == [6])
@@ -201,13 +201,13 @@ struct OverloadTests {
         let load = node.rig.options.load
         let live = try node.subscriber("live")
         let publisher = try node.open("publisher")
-        load.recordOthers(areFull: true)
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 2_000) }
+        load.recordPeerDisks(areFull: true)
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 2_000) }
         publisher.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce, retain: true))
         publisher.hears(.puback(0x97))
         // Or two nodes would keep each other full for ever.
         #expect(!load.isOwnDiskFull)
-        load.recordOthers(areFull: false)
+        load.recordPeerDisks(areFull: false)
         publisher.send(ConnectOutcome.publish("a", [2], qos: .atLeastOnce, retain: true))
         publisher.hears(.puback(0))
         #expect(live.delivery()?.payload == [2])
@@ -226,7 +226,7 @@ struct OverloadTests {
         stored.send(ConnectOutcome.subscribe("$share/g/jobs"))
         stored.hears(.suback([0]))
         let publisher = try node.open("publisher")
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 999) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         for topic in ["a", "jobs"] {
             publisher.send(ConnectOutcome.publish(topic, Array(topic.utf8)))
             #expect(stored.delivery()?.payload == Array(topic.utf8))
@@ -248,7 +248,7 @@ struct OverloadTests {
             member.hears(.suback([1]))
         }
         let publisher = try node.open("publisher")
-        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordDisk(free: 999) }
+        for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         var responses: [HostileRow.Response?] = []
         for _ in 0..<9 {
             publisher.send(ConnectOutcome.publish("jobs", qos: .atLeastOnce))

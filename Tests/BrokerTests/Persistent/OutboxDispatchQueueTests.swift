@@ -59,13 +59,13 @@ struct OutboxDispatchQueueTests {
         busy.add(Self.ready(1))
         var lanes = OutboxDispatchQueues(keptMax: 4)
         for identity in 1...4 as ClosedRange<UInt64> { lanes[identity] = busy }
-        lanes.forgetIdle()
+        lanes.evictIdle()
         lanes[5] = OutboxDispatchQueue(origin: 7)
-        lanes.forgetIdle()
+        lanes.evictIdle()
         let isKept = lanes[5] != nil
         #expect(isKept, "nothing was idle the last time: not before there are 8")
         for identity in 6...8 as ClosedRange<UInt64> { lanes[identity] = busy }
-        lanes.forgetIdle()
+        lanes.evictIdle()
         let left = (1...8 as ClosedRange<UInt64>).filter { lanes[$0] != nil }
         #expect(left == [1, 2, 3, 4, 6, 7, 8])
     }

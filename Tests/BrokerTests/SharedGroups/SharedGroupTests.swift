@@ -431,7 +431,7 @@ struct SharedGroupTests {
         }
         _ = rig.settle(all, 5) { false }
         member.acknowledges = false
-        rig.skip(WorkerLimits.groupCreditAgain)
+        rig.skip(WorkerLimits.groupCreditInterval)
         _ = rig.settle(all, 5) { false }
         for _ in 0..<6 { publish(50) }
         #expect(rig.settle(all) { member.received.count > 200 + WorkerLimits.groupCreditMessages })

@@ -36,7 +36,7 @@ final class GossipLoop: LoopHandler {
     ) { _ = gossip.datagram(bytes, from: peer, socket: socket) }
     func turnEnding() {
         gossip.turnEnding()
-        if isDraining, !gossip.isTalking { loop.stop() }
+        if isDraining, !gossip.isGossiping { loop.stop() }
     }
     func draining() {
         isDraining = true

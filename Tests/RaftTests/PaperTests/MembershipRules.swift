@@ -74,7 +74,7 @@ struct MembershipRules {
         ]
         for (voters, result) in sets {
             #expect(quorum.result { voters.contains($0.rawValue) ? true : nil } == result)
-            let reached = quorum.agreedIndex { voters.contains($0.rawValue) ? 7 : 1 }
+            let reached = quorum.quorumIndex { voters.contains($0.rawValue) ? 7 : 1 }
             #expect(reached == (result == .won ? 7 : 1))
         }
     }

@@ -67,14 +67,14 @@ struct QuorumScript {
 
     private func committed(_ quorum: JointQuorum, _ response: (ReplicaID) -> String?) -> String {
         let reached: (ReplicaID) -> UInt64? = { response($0).flatMap { UInt64($0) } }
-        let index = quorum.agreedIndex(reached)
+        let index = quorum.quorumIndex(reached)
         var text = chart(quorum.all, reached)
         let others = [
             JointQuorum(incoming: quorum.outgoing, outgoing: quorum.incoming),
             isJoint ? quorum : JointQuorum(incoming: quorum.incoming, outgoing: quorum.incoming),
         ]
-        for other in others where other.agreedIndex(reached) != index {
-            text += "\(other.agreedIndex(reached)) <-- via \(other)\n"
+        for other in others where other.quorumIndex(reached) != index {
+            text += "\(other.quorumIndex(reached)) <-- via \(other)\n"
         }
         return text + (index == .max ? "∞" : "\(index)")
     }

@@ -19,7 +19,7 @@ package struct RigOptions: Sendable {
     package var clocksBehind: [Int: UInt64] = [:]
     package var rangesPerStore = 4
     /// Nodes that replicate routes and retained messages.
-    package var copiesMax = NodeRegistry.usualCopies
+    package var copiesMax = NodeRegistry.defaultCopies
     /// Per cent of proposals, questions and answers that the range hosts lose, refuse or delay.
     package var hostFaultPercent = 0
     /// Ranges that are cut while the rig runs.
@@ -269,7 +269,7 @@ package final class Rig {
         }
         if let asked = unaware.randomElement(using: &random) {
             beginTurn(asked)
-            rigWorkers[asked].worker.nodeKnocked(id, from: Self.address(of: id))
+            rigWorkers[asked].worker.nodeRequestedJoin(id, from: Self.address(of: id))
             return false
         }
         settings.initialMembers[id] = Self.address(of: id)

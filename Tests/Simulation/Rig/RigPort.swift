@@ -204,8 +204,8 @@ package final class RigPort: WorkerPort {
         }
     }
 
-    package func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView {
-        OutsideView(
+    package func describe(_ connection: ConnectionKey, listener: UInt16) -> ConnectionDetails {
+        ConnectionDetails(
             peer: "127.0.0.1:\(connection.rawValue)", listener: "rig", isWebSocket: false)
     }
 

@@ -38,7 +38,7 @@ struct AuthorizationTracker {
         guard authorization.waiting > 0 else { return }
         pending[lastNumber] = authorization
         authorization.timer = timers.schedule(
-            at: now + WorkerLimits.accessResponseWithin, token: lastNumber,
+            at: now + WorkerLimits.authorizerTimeout, token: lastNumber,
             kind: TimerKind.access.rawValue)
     }
 

@@ -11,7 +11,7 @@ import Policy
 extension Worker {
     // MARK: Packets
 
-    func askPublish(
+    func queryPublishPermission(
         _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> PublishRefusal? {
@@ -31,7 +31,7 @@ extension Worker {
 
     /// Authorizes the entries of a SUBSCRIBE or UNSUBSCRIBE. Returns false if the packet must wait
     /// for the verdicts.
-    func askFilters(
+    func queryFilterPermissions(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         guard session.pointee.access?.isAsked == true else { return true }
@@ -84,12 +84,14 @@ extension Worker {
     // MARK: Connections
 
     /// Asks the authorizer whether the client may connect. Calls `admitted` if it may.
-    func askConnect(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func queryConnectPermission(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         let authorization = ask([.connect], .connect, session, index)
-        if authorization.waiting == 0 { connectAuthorized(authorization, session, index) }
+        if authorization.waiting == 0 {
+            connectAuthorizationCompleted(authorization, session, index)
+        }
     }
 
-    private func connectAuthorized(
+    private func connectAuthorizationCompleted(
         _ authorization: PendingAuthorization, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
@@ -109,30 +111,30 @@ extension Worker {
     func askAgain(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         guard session.pointee.phase == .live else { return }
         let authorization = ask([.connect], .standing, session, index)
-        if authorization.waiting == 0 { standingAuthorized(authorization, session, index) }
+        if authorization.waiting == 0 { reauthorizationCompleted(authorization, session, index) }
     }
 
     /// A failed query changes nothing, because the client's next action is authorized anyway.
-    private func standingAuthorized(
+    private func reauthorizationCompleted(
         _ authorization: PendingAuthorization, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
         guard case .denied? = authorization.verdicts.first.flatMap({ $0 }) else { return }
-        withdraw(session, index)
+        disconnectUnauthorized(session, index)
     }
 
     // MARK: Checks that cannot wait
 
     /// A delivery cannot wait for an asynchronous response. Without an immediate verdict, the check
     /// counts as failed.
-    func asksDelivery(
+    func authorizeDeliveryNow(
         _ topic: String, _ qos: QoS, _ access: AccessState,
         _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         isAllowedNow(.receive(topic: topic, qos: qos.rawValue), access, session)
     }
 
-    func asksWill(
+    func authorizeWillNow(
         _ will: WillMessage, _ access: AccessState, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         let topic = String(decoding: will.topic, as: UTF8.self)
@@ -181,8 +183,8 @@ extension Worker {
     private func authorizationFinished(_ authorization: PendingAuthorization) {
         withSession(authorization.session) { session, index in
             switch authorization.purpose {
-            case .connect: connectAuthorized(authorization, session, index)
-            case .standing: standingAuthorized(authorization, session, index)
+            case .connect: connectAuthorizationCompleted(authorization, session, index)
+            case .standing: reauthorizationCompleted(authorization, session, index)
             case .packet:
                 // If compiled rules have replaced per-action authorization, the packet will not use
                 // these verdicts.

@@ -99,7 +99,7 @@ extension Worker {
         guard isUpToDate(session, index) else { return .notAuthorized }
         guard let access = session.pointee.access else { return nil }
         let name = UnsafeRawBufferPointer(rebasing: topic[2...])
-        if access.isAsked { return askPublish(name, packet, session, index) }
+        if access.isAsked { return queryPublishPermission(name, packet, session, index) }
         guard let permissions = access.permissions, !permissions.allowsEveryPublish else {
             return nil
         }
@@ -159,7 +159,7 @@ extension Worker {
         guard session.pointee.flags.contains(.checksDelivery),
             let access = session.pointee.access
         else { return true }
-        if access.isAsked { return asksDelivery(message.topicText, qos, access, session) }
+        if access.isAsked { return authorizeDeliveryNow(message.topicText, qos, access, session) }
         guard let permissions = access.permissions else { return true }
         let topic = RawSpan(_unsafeBytes: message.topicName)
         return withIdentity(access, session) {
@@ -172,7 +172,7 @@ extension Worker {
         _ will: WillMessage, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         guard let access = session.pointee.access else { return true }
-        if access.isAsked { return asksWill(will, access, session) }
+        if access.isAsked { return authorizeWillNow(will, access, session) }
         guard let permissions = access.permissions else { return true }
         return will.topic.withRawSpan { topic in
             withIdentity(access, session) {
@@ -208,7 +208,7 @@ extension Worker {
         case .claiming, .attaching, .live: break
         }
         guard refetch(session, index) else {
-            withdraw(session, index)
+            disconnectUnauthorized(session, index)
             return
         }
         if session.pointee.access?.isAsked == true { askAgain(session, index) }
@@ -218,7 +218,7 @@ extension Worker {
     }
 
     /// D07: disconnects a client that is no longer authorized to be connected.
-    func withdraw(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+    func disconnectUnauthorized(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
         disconnect(
             session, index, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
             because: session.pointee.access?.permissions?.disconnectCause)
@@ -228,7 +228,7 @@ extension Worker {
     /// reached it yet. Such a client is sent nothing more. A message that another client or its
     /// next connection could receive instead must not count as delivered.
     @inline(__always)
-    func awaitsWithdrawal(
+    func isAccessRevoked(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         authorizations.isReauthorizing && !isUpToDate(session, index)

@@ -9,7 +9,7 @@ import KV
 /// ```
 /// If the other node's process stops, its pending requests fail with `moved`.
 extension AdminHandler {
-    func passOn(_ bytes: UnsafeRawBufferPointer, _ letter: NodeRequest.Letter) {
+    func passOn(_ bytes: UnsafeRawBufferPointer, _ letter: NodeRequest.Envelope) {
         let node = letter.address.node
         guard node != worker.address.node, worker.host.nodeRegistry[node]?.isOver == false,
             !worker.cluster.isLost(node)

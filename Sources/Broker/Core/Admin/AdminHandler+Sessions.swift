@@ -99,7 +99,7 @@ extension AdminHandler {
     func recordShown(_ name: AdminSessionName, _ ticket: UInt64, _ result: RawSpan) {
         let summary = SessionSummary.decode(result.array)
         let record = summary.flatMap { $0.isStored ? AdminSession($0) : nil }
-        askInbox(
+        queryInbox(
             .owner(name.inboxName), name,
             AdminTask(ticket: ticket, step: .owner(record, clientID: name.clientID)))
     }
@@ -184,7 +184,7 @@ extension AdminHandler {
 
     /// Proposes the deletion once the owner is known. If there is no persistent session, the
     /// response depends on whether there was an owner.
-    func ownerToEnd(
+    func proposeTerminate(
         _ name: AdminSessionName, _ publishesWill: Bool, _ ticket: UInt64, _ result: RawSpan
     ) {
         let task = AdminTask(

@@ -182,7 +182,7 @@ extension AdminHandler {
             accepted = worker.changeRoute(route, .admin(task)) { $0.remove(route) }
         }
         if !accepted {
-            worker.carryOutLater(change.intents)
+            worker.retryIntentsLater(change.intents)
             respond(change.ticket, .refused(.unknown))
         }
     }
@@ -190,7 +190,7 @@ extension AdminHandler {
     func storedRouteChanged(_ change: AdminStoredChange, _ result: RawSpan) {
         let code = RouteResultDecoder.codes(result)?.first
         guard code?.isDone == true else {
-            worker.carryOutLater(change.intents)
+            worker.retryIntentsLater(change.intents)
             return respond(
                 change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
         }

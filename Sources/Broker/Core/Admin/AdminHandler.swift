@@ -57,13 +57,13 @@ final class AdminHandler<Port: WorkerPort> {
         case .storedSessions(let list): listStored(list, ticket)
         case .connectedSessions(let list): listConnected(list, ticket)
         case .session(let name):
-            askInbox(.show(name.inboxName), name, AdminTask(ticket: ticket, step: .record(name)))
+            queryInbox(.show(name.inboxName), name, AdminTask(ticket: ticket, step: .record(name)))
         case .connection(let name):
             withConnection(name, ticket) { session, index in
                 respond(ticket, .connection(describe(session)))
             }
         case .subscriptions(let name, let skip):
-            askInbox(
+            queryInbox(
                 .subscriptions(name.inboxName, skip: skip), name,
                 AdminTask(ticket: ticket, step: .subscriptions))
         case .connectionSubscriptions(let name, let skip):
@@ -78,7 +78,7 @@ final class AdminHandler<Port: WorkerPort> {
                 respond(ticket, .done)
             }
         case .terminate(let name, let publishesWill):
-            askInbox(
+            queryInbox(
                 .owner(name.inboxName), name,
                 AdminTask(
                     ticket: ticket, step: .terminateOwner(name, publishesWill: publishesWill)))
@@ -103,7 +103,7 @@ final class AdminHandler<Port: WorkerPort> {
 
     // MARK: Ranges
 
-    func askInbox(_ query: InboxQuery, _ name: AdminSessionName, _ task: AdminTask) {
+    func queryInbox(_ query: InboxQuery, _ name: AdminSessionName, _ task: AdminTask) {
         let key = InboxKeys.routingKey(name.inboxName)
         if !worker.ask(.inbox, key, .admin(task), query.encoded) {
             respond(task.ticket, .refused(.busy))
@@ -113,7 +113,7 @@ final class AdminHandler<Port: WorkerPort> {
     /// Handles a range's response to the query or command of an admin request.
     func rangeResponded(_ task: AdminTask, _ completion: Completion, _ result: RawSpan) {
         if completion.status != .done, case .route(let change) = task.step {
-            worker.carryOutLater(change.intents)
+            worker.retryIntentsLater(change.intents)
         }
         switch completion.status {
         case .done: break
@@ -131,7 +131,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .owner(let record, let clientID): ownerShown(record, clientID, ticket, result)
         case .subscriptions: subscriptionsShown(ticket, result)
         case .terminateOwner(let name, let publishesWill):
-            ownerToEnd(name, publishesWill, ticket, result)
+            proposeTerminate(name, publishesWill, ticket, result)
         case .terminate(let name, let owner): terminated(name, owner, ticket, result)
         case .subscribe(let change): storedChanged(change, result)
         case .route(let change): storedRouteChanged(change, result)

@@ -66,7 +66,7 @@ package enum MetricTable {
         clientRows + messageRows + rangeRows + loopRows + memoryRows
 
     /// The help text suffix for a metric that every node with a replica of the same range counts.
-    private static let ofReplicas =
+    private static let perReplicaSuffix =
         ", in the ranges replicated on this node. Across nodes, take the maximum, "
         + "not the sum."
 
@@ -87,7 +87,7 @@ package enum MetricTable {
             .sessionsLive, "sessions_connected", .gauge, "Sessions with a live connection."),
         MetricDescriptor(
             .storedSessions, "sessions_stored", .gauge,
-            "Persistent sessions, connected or not" + ofReplicas),
+            "Persistent sessions, connected or not" + perReplicaSuffix),
         MetricDescriptor(
             .storedSessionsAttached, "sessions_stored_connected", .gauge,
             "Persistent sessions that are connected."),
@@ -141,7 +141,7 @@ package enum MetricTable {
     private static let rangeRows = [
         MetricDescriptor(
             .storedMessages, "messages_stored", .gauge,
-            "Messages queued for persistent sessions" + ofReplicas),
+            "Messages queued for persistent sessions" + perReplicaSuffix),
         MetricDescriptor(
             .storedMessageBytes, "message_bytes_stored", .gauge,
             "Bytes of messages queued for persistent sessions."),
@@ -157,7 +157,7 @@ package enum MetricTable {
             "How many more nodes can fail without any range losing its quorum."),
         MetricDescriptor(
             .retainedTopics, "retained_topics", .gauge,
-            "Topics with a retained message" + ofReplicas),
+            "Topics with a retained message" + perReplicaSuffix),
         MetricDescriptor(
             .retainedBytes, "retained_index_bytes", .gauge,
             "Memory used by the index of retained topics."),

@@ -27,7 +27,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
     package var tenants: [Tenant] = []
     /// The number of tenants beyond `NodeRequestLimits.tenantsInMetrics`. They are aggregated in
     /// the last element of `tenants`, whose name is empty.
-    package var hiddenTenants: UInt32 = 0
+    package var aggregatedTenants: UInt32 = 0
 
     package init(worker: WorkerIndex) {
         self.worker = worker
@@ -53,7 +53,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
                 }
             }
         }
-        writer.append(bigEndian: hiddenTenants)
+        writer.append(bigEndian: aggregatedTenants)
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
@@ -70,7 +70,7 @@ package struct MetricsSnapshot: Equatable, Sendable {
             tenant.drops = try Self.counts(bytes, &reader)
             return tenant
         }
-        hiddenTenants = try reader.readUInt32(bytes)
+        aggregatedTenants = try reader.readUInt32(bytes)
     }
 
     private static func counts(
@@ -135,8 +135,8 @@ extension MetricsSnapshot {
     /// Adds a tenant's counters to the aggregate entry for tenants that are not reported
     /// individually.
     mutating func hide(_ tenant: Tenant) {
-        if hiddenTenants == 0 { tenants.append(Tenant(name: "")) }
-        hiddenTenants += 1
+        if aggregatedTenants == 0 { tenants.append(Tenant(name: "")) }
+        aggregatedTenants += 1
         let last = tenants.count - 1
         tenants[last].connections += tenant.connections
         tenants[last].events.merge(tenant.events, uniquingKeysWith: +)

@@ -174,7 +174,7 @@ extension NodeRequest {
     }
 
     /// A decoded envelope: a request with its ticket and target worker.
-    package struct Letter {
+    package struct Envelope {
         package var ticket: UInt64
         package var address: WorkerAddress
         /// Nil if the request could not be decoded.
@@ -236,13 +236,14 @@ extension NodeRequest {
     }
 
     /// Decodes an envelope. Returns nil if its header is invalid.
-    package static func decode(letter: RawSpan) -> Letter? {
+    package static func decode(letter: RawSpan) -> Envelope? {
         var reader = ByteReader(letter)
         do throws(ByteShortage) {
             guard try reader.readUInt8(letter) == formatVersion else { return nil }
             let ticket = try reader.readUInt64(letter)
             let address = try reader.readWorkerAddress(letter)
-            return Letter(ticket: ticket, address: address, request: decodeFields(letter, &reader))
+            return Envelope(
+                ticket: ticket, address: address, request: decodeFields(letter, &reader))
         } catch {
             return nil
         }

@@ -9,10 +9,10 @@ struct AwaitedOutcomes {
     var hasTimer = false
     /// The serial of the oldest publish at the time that timer was set.
     var oldestAtTimer: UInt32?
-    var isQueryOpen = false
+    var isQueryInFlight = false
 
     var oldestSerial: UInt32? { waiting.first?.serial }
-    var isOldestUnnamed: Bool { waiting.first?.sequence == 0 }
+    var isOldestSequenceUnknown: Bool { waiting.first?.sequence == 0 }
 
     mutating func add(serial: UInt32, sequence: UInt64) { waiting.append((serial, sequence)) }
 

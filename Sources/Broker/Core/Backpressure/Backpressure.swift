@@ -24,12 +24,12 @@ struct Backpressure {
     var pausedSubscribers: [SessionRef] = []
     var pausedSubscriberSet: Set<SessionRef> = []
     /// Publishers whose input is paused because too many commands are pending for an inbox range.
-    var crowdedRanges: [CrowdedRange] = []
+    var congestedRanges: [CongestedRange] = []
 }
 
 /// An inbox range with too many pending commands, and the publishers that were paused because of
 /// it.
-struct CrowdedRange {
+struct CongestedRange {
     let range: RangeID
     let key: [UInt8]
     var publishers: [SessionRef]

@@ -23,7 +23,7 @@ final class StoredQueueDelays {
 
         /// Whether two batches can be merged. Batches that wait for a full queue are released
         /// together.
-        func waitsLike(_ other: Batch) -> Bool {
+        func canMerge(_ other: Batch) -> Bool {
             target == nil && other.target == nil && deadline == other.deadline
                 && waitsWhileFull == other.waitsWhileFull && isQueried == other.isQueried
         }
@@ -33,7 +33,7 @@ final class StoredQueueDelays {
     let name: SessionName
     let tenant: TenantSlot
     var timer = TimerID.none
-    private(set) var isQueryOpen = false
+    private(set) var isQueryInFlight = false
     /// The time between a response and the next query. It grows while the subscriber consumes
     /// nothing.
     private(set) var interval = WorkerLimits.progressInterval
@@ -58,7 +58,7 @@ final class StoredQueueDelays {
     }
 
     func beginQuery() {
-        isQueryOpen = true
+        isQueryInFlight = true
         for index in batches.indices { batches[index].isQueried = true }
     }
 
@@ -66,7 +66,7 @@ final class StoredQueueDelays {
     /// need to wait. `deadline` is the new deadline of those that keep waiting for an offline
     /// subscriber.
     func endQuery(_ progress: QueueProgress?, deadline: Instant) -> [TrackerRef] {
-        isQueryOpen = false
+        isQueryInFlight = false
         guard let progress else { return [] }
         interval =
             progress.consumed == lastConsumed
@@ -111,7 +111,7 @@ final class StoredQueueDelays {
         for var batch in batches {
             if isReleased(&batch) {
                 released += batch.trackers
-            } else if kept.last?.waitsLike(batch) == true {
+            } else if kept.last?.canMerge(batch) == true {
                 kept[kept.count - 1].trackers += batch.trackers
             } else {
                 kept.append(batch)

@@ -34,7 +34,7 @@ extension Worker {
         guard isNearlyFull(session), message.publisherHash != session.pointee.publisherHash else {
             return
         }
-        recordSlow(session)
+        reportSlowConsumer(session)
         let ref = ref(session, index)
         let delays = backpressure.cleanSessions[ref] ?? CleanSessionDelays()
         let acknowledgement = backpressure.current ?? DelayedAcknowledgement()
@@ -123,7 +123,7 @@ extension Worker {
             let deadline = delays.deadline
         else { return }
         // After a stall of this worker, the client's acknowledgements may still be unread.
-        let due = max(deadline, silenceCountsFrom)
+        let due = max(deadline, timeoutsDeferredUntil)
         guard now < due else { return disconnectSlowConsumer(.slowConsumer, session, index) }
         delays.timer = timers.schedule(
             at: due, token: connectionToken(session, index), kind: TimerKind.cleanDelays.rawValue)

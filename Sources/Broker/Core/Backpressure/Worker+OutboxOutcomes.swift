@@ -24,7 +24,7 @@ extension Worker {
     ) {
         guard let stored = session.pointee.cold?.stored else { return }
         stored.outcomes.add(serial: serial, sequence: sequence)
-        if sequence == 0 { askOutcome(session, index) }
+        if sequence == 0 { queryOutcome(session, index) }
         scheduleOutcomeTimer(stored, session, index)
     }
 
@@ -55,20 +55,20 @@ extension Worker {
         guard let stored = session.pointee.cold?.stored else { return }
         stored.outcomes.hasTimer = false
         if stored.outcomes.oldestSerial == stored.outcomes.oldestAtTimer {
-            askOutcome(session, index)
+            queryOutcome(session, index)
         }
         scheduleOutcomeTimer(stored, session, index)
     }
 
     /// Queries the outcome of the oldest waiting publish. PUBRECs are sent in order, so no later
     /// publish could be acknowledged first.
-    func askOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard let stored = session.pointee.cold?.stored, !stored.outcomes.isQueryOpen,
+    func queryOutcome(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        guard let stored = session.pointee.cold?.stored, !stored.outcomes.isQueryInFlight,
             let serial = stored.outcomes.oldestSerial,
             let packetID = session.pointee.windows.inbound.packetID(of: serial)
         else { return }
         let name = sessionName(session)
-        stored.outcomes.isQueryOpen = ask(
+        stored.outcomes.isQueryInFlight = ask(
             .inbox, InboxKeys.routingKey(name), .outboxOutcome(ref(session, index), serial: serial),
             InboxQuery.outboxOutcome(name, packetID: packetID).encoded)
     }
@@ -78,13 +78,13 @@ extension Worker {
         _ index: Int32
     ) {
         guard let stored = session.pointee.cold?.stored else { return }
-        stored.outcomes.isQueryOpen = false
+        stored.outcomes.isQueryInFlight = false
         guard let outcome else { return }
         guard outcome.state != .pending else {
             return stored.outcomes.setSequence(outcome.sequence, of: serial)
         }
         if stored.outcomes.remove(serial: serial) { complete(serial, outcome, session, index) }
-        if session.pointee.phase == .live { askOutcome(session, index) }
+        if session.pointee.phase == .live { queryOutcome(session, index) }
     }
 
     func receiveOutboxOutcome(_ body: RawSpan) {
@@ -100,8 +100,8 @@ extension Worker {
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)
             else { return }
             complete(serial, outcome, session, index)
-            if stored.outcomes.isOldestUnnamed, session.pointee.phase == .live {
-                askOutcome(session, index)
+            if stored.outcomes.isOldestSequenceUnknown, session.pointee.phase == .live {
+                queryOutcome(session, index)
             }
         }
     }

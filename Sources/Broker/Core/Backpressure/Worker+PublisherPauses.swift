@@ -70,7 +70,7 @@ extension Worker {
             } else if session.pointee.windows.isStored,
                 queried.count < WorkerLimits.ownQueueQueriesMax
             {
-                askProgress(sessionName(session), .ownQueueProgress(ref))
+                queryProgress(sessionName(session), .ownQueueProgress(ref))
                 queried.append(ref)
             } else {
                 paused.append(ref)
@@ -118,37 +118,37 @@ extension Worker {
     /// Called after the publisher currently being read has proposed a message. Pauses the publisher
     /// if the range's pending commands have reached half of their limit, so that no publish has to
     /// be rejected.
-    func pauseIfCrowded(_ batch: InsertBatches.Batch) {
+    func pauseIfRangeCongested(_ batch: InsertBatches.Batch) {
         guard let reading = input.reading,
             !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
             beginYield(sessions[pointer: reading])
         else { return }
         let publisher = ref(sessions[pointer: reading], reading)
-        if let known = backpressure.crowdedRanges.firstIndex(where: { $0.range == batch.range }) {
-            backpressure.crowdedRanges[known].publishers.append(publisher)
+        if let known = backpressure.congestedRanges.firstIndex(where: { $0.range == batch.range }) {
+            backpressure.congestedRanges[known].publishers.append(publisher)
         } else {
-            backpressure.crowdedRanges.append(
-                CrowdedRange(
+            backpressure.congestedRanges.append(
+                CongestedRange(
                     range: batch.range, key: InboxKeys.bucketStart(batch.bucket),
                     publishers: [publisher]))
         }
     }
 
     /// Whether any range for which publishers were paused has room again.
-    var hasUncrowdedRange: Bool {
-        backpressure.crowdedRanges.contains { client.hasRoom(.inbox, key: $0.key) }
+    var hasRangeWithRoomAgain: Bool {
+        backpressure.congestedRanges.contains { client.hasRoom(.inbox, key: $0.key) }
     }
 
     /// For each range that has room again, schedules the longest-waiting publishers to resume in
     /// the next turn.
-    func resumeUncrowded() {
-        for index in backpressure.crowdedRanges.indices
-        where client.hasRoom(.inbox, key: backpressure.crowdedRanges[index].key) {
-            let first = backpressure.crowdedRanges[index].publishers.prefix(
+    func resumePublishersWithRoom() {
+        for index in backpressure.congestedRanges.indices
+        where client.hasRoom(.inbox, key: backpressure.congestedRanges[index].key) {
+            let first = backpressure.congestedRanges[index].publishers.prefix(
                 WorkerLimits.resumedPerTurn)
             for publisher in first { input.waitForTurn(publisher) }
-            backpressure.crowdedRanges[index].publishers.removeFirst(first.count)
+            backpressure.congestedRanges[index].publishers.removeFirst(first.count)
         }
-        backpressure.crowdedRanges.removeAll { $0.publishers.isEmpty }
+        backpressure.congestedRanges.removeAll { $0.publishers.isEmpty }
     }
 }

@@ -22,7 +22,7 @@ extension Worker {
     }
 
     /// The insert terms for a published message.
-    func insertTerms(_ tenant: TenantSlot, _ groups: GroupCount) -> InsertTerms {
+    func insertTerms(_ tenant: TenantSlot, _ groups: FanOutProgress) -> InsertTerms {
         var terms = insertTerms(tenant)
         // A message that is returned to its shared group is retried until there is room.
         if case .group = groups.origin { return terms }
@@ -82,7 +82,7 @@ extension Worker {
             return backpressure.storedQueues[delays.key] = nil
         }
         let spacing = WorkerLimits.progressQuerySpacing * backpressure.storedQueues.count
-        let next = delays.isQueryOpen ? deadline : now + max(delays.interval, spacing)
+        let next = delays.isQueryInFlight ? deadline : now + max(delays.interval, spacing)
         delays.timer = timers.schedule(
             at: min(next, deadline), token: delays.key, kind: TimerKind.storedDelays.rawValue)
     }
@@ -91,9 +91,9 @@ extension Worker {
         guard let delays = backpressure.storedQueues[key] else { return }
         delays.timer = .none
         let (expired, missed) = delays.expire(at: isDraining ? .distantFuture : now)
-        if let missed, !isDraining { askProgress(delays.name, timeout: missed, .unanswered) }
-        if delays.deadline != nil, !delays.isQueryOpen,
-            askProgress(delays.name, .queueProgress(delays))
+        if let missed, !isDraining { queryProgress(delays.name, timeout: missed, .unanswered) }
+        if delays.deadline != nil, !delays.isQueryInFlight,
+            queryProgress(delays.name, .queueProgress(delays))
         {
             delays.beginQuery()
         }
@@ -102,7 +102,7 @@ extension Worker {
     }
 
     @discardableResult
-    func askProgress(
+    func queryProgress(
         _ name: SessionName, timeout: ProgressQuery.Timeout? = nil, _ operation: Operation
     ) -> Bool {
         let query = ProgressQuery(

@@ -29,16 +29,16 @@ extension Worker {
     func receiveNodeRegistry(_ body: RawSpan, from sender: WorkerAddress) {
         host.receive(.nodeRegistry, body, from: sender, now: now)
         if sender.node != address.node {
-            return tellLoops(.nodeRegistry) { $0.append(body) }
+            return broadcastToLoops(.nodeRegistry) { $0.append(body) }
         }
         port.nodeRegistryChanged(host.nodeRegistry)
-        recordLiveness()
-        followDrain()
-        introduceNode()
+        applyNodeEpochs()
+        updateDrainState()
+        registerOwnAddress()
     }
 
     /// Sends a message to every other loop of this node.
-    private func tellLoops(_ kind: MessageKind, _ write: (inout ByteWriter) -> Void) {
+    private func broadcastToLoops(_ kind: MessageKind, _ write: (inout ByteWriter) -> Void) {
         for worker in 0..<host.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
             sendBuffer.send(kind, to: loop, write)
@@ -49,7 +49,7 @@ extension Worker {
     // MARK: Node addresses
 
     /// Ensures that the node registry holds this node's address. Runs on the first worker only.
-    func introduceNode() {
+    func registerOwnAddress() {
         guard address.worker == WorkerIndex(0), !cluster.isRegistering,
             let advertised = options.initialMembers[address.node],
             host.nodeRegistry[address.node]?.address != advertised
@@ -77,9 +77,9 @@ extension Worker {
     /// Passes a node's listen address to all loops. Called when the node has opened a link and
     /// stated its address, or has responded at that address as a seed. The node registry may be out
     /// of date or not available yet.
-    package func nodeHandshakeDone(_ node: NodeID, from address: ListenAddress) {
+    package func nodeAddressLearned(_ node: NodeID, from address: ListenAddress) {
         let moved = MovedNode(node: node, address: address)
-        tellLoops(.nodeMoved) { moved.encode(into: &$0) }
+        broadcastToLoops(.nodeMoved) { moved.encode(into: &$0) }
     }
 
     func receiveMove(_ body: RawSpan) {
@@ -92,7 +92,7 @@ extension Worker {
 
     /// Proposes to admit a node that has this cluster's key but is not in the node registry. The
     /// node retries until it is admitted.
-    package func nodeKnocked(_ node: NodeID, from address: ListenAddress) {
+    package func nodeRequestedJoin(_ node: NodeID, from address: ListenAddress) {
         guard host.nodeRegistry.votersMax > 0, host.nodeRegistry[node] == nil else { return }
         _ = change(.admit(node, address), .guest)
     }
@@ -100,7 +100,7 @@ extension Worker {
     /// Tells the `system` range that this node has left, and retries until the node registry shows
     /// it. Called when no range on any worker of this node needs the node's vote. Only after that
     /// does the end of this node epoch also end the node's membership.
-    func tellNodeLeft() {
+    func proposeNodeLeft() {
         guard host.nodeRegistry[address.node]?.standing == .leaves else { return }
         if !change(.left(address.node), .left) { retryLater(.nodeLeft) }
     }
@@ -122,7 +122,7 @@ extension Worker {
         case .own:
             cluster.endRegistering()
             // A successful change comes back as a registry update. If there was no response, retry.
-            if response == nil { introduceNode() }
+            if response == nil { registerOwnAddress() }
         case .guest: break
         case .admin(let ticket):
             admin.respond(ticket, AdminHandler<Port>.response(to: response, completion.status))

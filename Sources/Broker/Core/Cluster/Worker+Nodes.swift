@@ -42,7 +42,7 @@ extension Worker {
     /// Applies the node epochs from the node registry: which have begun and which are fenced. The
     /// link to a new epoch may open later, and a link may still be open to a process that does not
     /// know it has been fenced.
-    func recordLiveness() {
+    func applyNodeEpochs() {
         if host.isOver { port.nodeWasFenced() }
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
@@ -88,7 +88,7 @@ extension Worker {
             announce(owner(session, Int32(index)), of: session, wanted)
             // The previous leader may have finished the fan-out of this session's QoS 2 publishes
             // without reporting the outcome.
-            askOutcome(session, Int32(index))
+            queryOutcome(session, Int32(index))
         }
         for owner in departing.values.sorted(by: { $0.connectionToken < $1.connectionToken }) {
             announce(owner, wanted)

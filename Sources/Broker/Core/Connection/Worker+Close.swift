@@ -158,7 +158,7 @@ extension Worker {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
             if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
-            recordLeaving(session)
+            recordSessionEnd(session)
         }
         timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
@@ -180,9 +180,9 @@ extension Worker {
                 .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent
             ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
-        giveBackReservedSession(session)
+        releaseReservedSession(session)
         tenants.giveBackConnection(session)
-        if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.giveBackSeat() }
+        if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.releaseClientSlot() }
         session.pointee.transition(.closed)
     }
 
@@ -262,7 +262,7 @@ extension Worker {
     /// The number of seconds to postpone the will because this node is shutting down or draining; 0
     /// if the will is not postponed.
     private func willPostponement(_ session: UnsafeMutablePointer<Session>) -> UInt16 {
-        guard let cold = session.pointee.cold, cold.isSentAway, cold.will != nil,
+        guard let cold = session.pointee.cold, cold.isClosedByDrain, cold.will != nil,
             tenants[session.pointee.tenant].pointee.settings.noWillWhenServerShuttingDown == nil
         else { return 0 }
         // A client with an assigned id cannot be recognized when it reconnects, so a postponed will

@@ -26,7 +26,7 @@ extension Worker {
         if packet.properties.requestProblemInformation {
             session.pointee.flags.insert(.problemInformation)
         }
-        guard mayEnter(session, index) else { return }
+        guard admitConnect(session, index) else { return }
         guard hasUsableClientID(packet) else {
             refuseConnect(
                 session, index, .clientIdentifierNotValid, .channel(.identifierRejected),
@@ -94,7 +94,7 @@ extension Worker {
         reportDerivedTenant(principal, packet, session)
         let settings = tenants[tenant].pointee.settings
         if let refusal = refusal(of: packet, settings, session) {
-            if refusal.isUnsayable, packet.version != .v5 {
+            if refusal.hasNoMQTT3Code, packet.version != .v5 {
                 // MQTT 3.x has no return code for a rejected will or an oversized packet
                 // [MQTT-3.2.2-6].
                 end(session, index, refusal.event, because: refusal.cause)
@@ -110,7 +110,7 @@ extension Worker {
             return
         }
         if session.pointee.access?.isAsked == true {
-            askConnect(session, index)
+            queryConnectPermission(session, index)
         } else {
             admitted(session, index)
         }
@@ -167,7 +167,7 @@ extension Worker {
         var event: Event
         var cause: EventCause
         /// Whether MQTT 3.x has no return code for this rejection.
-        var isUnsayable = false
+        var hasNoMQTT3Code = false
     }
 
     private func refusal(
@@ -185,7 +185,7 @@ extension Worker {
                 code: .packetTooLarge,
                 event: .channel(.protocolError(statement: "CONNECT too large")),
                 cause: EventCause("the packet is too large", "MaxUserPayloadBytes"),
-                isUnsayable: true)
+                hasNoMQTT3Code: true)
         }
         if packet.clientID.count > settings.clientIDBytesMax {
             return ConnectRefusal(
@@ -210,7 +210,7 @@ extension Worker {
             ConnectRefusal(
                 code: code, event: .channel(.protocolError(statement: reason)),
                 cause: EventCause(reason, option),
-                isUnsayable: true)
+                hasNoMQTT3Code: true)
         }
         if Int(will.qos.rawValue) > settings.maximumQoS {
             return refuse(
@@ -233,7 +233,7 @@ extension Worker {
         if !isNameFine {
             return ConnectRefusal(
                 code: .topicNameInvalid, event: .channel(.malformedWillTopic),
-                cause: .topicLimits("the will's topic"), isUnsayable: true)
+                cause: .topicLimits("the will's topic"), hasNoMQTT3Code: true)
         }
         if will.payloadFormat == 1, settings.payloadFormatValidationEnabled,
             !isText(will.payload)
@@ -339,7 +339,7 @@ extension Worker {
         }
         session.pointee.ownerEpoch = response.ownerEpoch
         session.pointee.flags.insert(.owned)
-        guard mayStay(response.hasRecord, session, index) else { return }
+        guard admitUnderMemoryPressure(response.hasRecord, session, index) else { return }
         guard let cold = session.pointee.cold else { return }
         if session.pointee.windows.isStored || response.hasRecord || cold.will != nil {
             attach(session, index, sentThrough: response.sentThrough)
@@ -387,7 +387,7 @@ extension Worker {
         }
         metrics.sessionsLive &+= 1
         if session.pointee.windows.isStored { metrics.storedLive &+= 1 }
-        if !sessionPresent { recordStarted(session) }
+        if !sessionPresent { recordSessionStart(session) }
         let limit = Int(session.pointee.packetSizeMax)
         guard send(session, { connack.encode(packet.version, limit: limit, into: &$0) }) else {
             end(
@@ -405,7 +405,7 @@ extension Worker {
         }
         sessions.dropColdStateIfUnused(session)
         // The tenant's settings may have changed since CONNECT arrived.
-        bringUpToDate(session, index)
+        refreshSessionSettings(session, index)
         resumeInput(session, from: .controlPacket)
         if let eviction = cold.eviction, eviction.epoch == session.pointee.ownerEpoch,
             session.pointee.phase == .live
@@ -437,12 +437,12 @@ extension Worker {
         properties.subscriptionIDAvailable = settings.subscriptionIdentifierEnabled
         properties.sharedSubscriptionAvailable = settings.sharedSubscriptionEnabled
         if !settings.wildcardSubscriptionEnabled {
-            session.pointee.flags.insert(.toldNoWildcards)
+            session.pointee.flags.insert(.announcedNoWildcards)
         }
         if !settings.subscriptionIdentifierEnabled {
-            session.pointee.flags.insert(.toldNoSubscriptionIDs)
+            session.pointee.flags.insert(.announcedNoSubscriptionIDs)
         }
-        if !settings.sharedSubscriptionEnabled { session.pointee.flags.insert(.toldNoShares) }
+        if !settings.sharedSubscriptionEnabled { session.pointee.flags.insert(.announcedNoShares) }
         if session.pointee.keepAlive != packet.keepAlive {
             properties.serverKeepAlive = session.pointee.keepAlive
         }

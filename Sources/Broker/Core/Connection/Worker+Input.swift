@@ -46,13 +46,13 @@ extension Worker {
     }
 
     /// Whether connections wait for route lookups although there is room again.
-    var hasRoutesAgain: Bool { input.hasWaitingForRoutes && !isAheadOfRoutes }
+    var canResumeRouteWaiters: Bool { input.hasWaitingForRoutes && !isRouteBacklogHigh }
 
     /// Resumes the connections whose yield is over. Called at the end of each turn.
     func resumeYielded() {
         input.adaptQuantum(deliveriesCaused: metrics.deliveriesCaused)
-        if hasRoutesAgain { input.releaseWaitingForRoutes() }
-        if !backpressure.crowdedRanges.isEmpty { resumeUncrowded() }
+        if canResumeRouteWaiters { input.releaseWaitingForRoutes() }
+        if !backpressure.congestedRanges.isEmpty { resumePublishersWithRoom() }
         guard input.hasWaitingForTurn else { return }
         let waiting = input.takeWaitingForTurn()
         metrics.inputsYielded &+= UInt64(waiting.count)

@@ -6,7 +6,7 @@ import Policy
 extension Worker {
 
     /// Commits pending output before the port writes to the connection directly.
-    package func settleOutput(_ index: Int32) { output.settle(sessions[pointer: index]) }
+    package func commitPendingOutput(_ index: Int32) { output.settle(sessions[pointer: index]) }
 
     /// Called when a connection's pending output has fallen to the low watermark.
     package func outputDrained(_ index: Int32) {

@@ -16,13 +16,13 @@ extension Worker {
         input.beginReading(index)
         let consumed = handlePackets(bytes, session, index)
         input.endReading()
-        holdIfOutputBacklogged(session)
+        pauseIfOutputBacklogged(session)
         return consumed
     }
 
     /// Stops reading from a client whose unsent output exceeds `outputHeldMax`. This is the only
     /// bound on queued responses. `outputDrained` resumes reading.
-    private func holdIfOutputBacklogged(_ session: UnsafeMutablePointer<Session>) {
+    private func pauseIfOutputBacklogged(_ session: UnsafeMutablePointer<Session>) {
         guard output.isAbove(WorkerLimits.outputHeldMax, session),
             session.pointee.phase == .live, !session.pointee.pause.isPaused,
             output.isAbove(WorkerLimits.outputHeldMax + outputAllowance(session), session)
@@ -65,10 +65,10 @@ extension Worker {
                 }
                 if metrics.deliveriesCaused > yieldsAt { yieldInput(session, index) }
             case .needMore(let size):
-                recordIncomplete(size: size, received: bytes.count &- offset, session, index)
+                handleIncompletePacket(size: size, received: bytes.count &- offset, session, index)
                 return offset
             case .fault(let fault):
-                recordVersion(span, offset, session)
+                guessProtocolVersion(span, offset, session)
                 refuse(fault, session, index, size: Self.announcedSize(span, offset))
                 return bytes.count
             }
@@ -99,7 +99,7 @@ extension Worker {
     }
 
     @inline(__always)
-    private func recordIncomplete(
+    private func handleIncompletePacket(
         size: Int, received: Int, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         if session.pointee.phase == .awaitsConnect {
@@ -154,7 +154,7 @@ extension Worker {
                 try handleBeforeLive(header, bytes, session, index)
             }
         } catch {
-            recordVersion(bytes, header.body.end - header.totalSize, session)
+            guessProtocolVersion(bytes, header.body.end - header.totalSize, session)
             let text = error.concernsText ? self.text(at: header, bytes, session) : nil
             refuse(error, session, index, text)
         }
@@ -162,7 +162,7 @@ extension Worker {
 
     /// If an invalid CONNECT looks like MQTT 5.0, sets the session's version so that the response
     /// uses the 5.0 format.
-    private func recordVersion(
+    private func guessProtocolVersion(
         _ bytes: RawSpan, _ offset: Int, _ session: UnsafeMutablePointer<Session>
     ) {
         guard session.pointee.phase == .awaitsConnect,

@@ -31,17 +31,17 @@ extension Worker {
         }
         evictions.append(
             Eviction(
-                message: message, leader: leader, latest: now + WorkerLimits.evictionWithin))
+                message: message, leader: leader, latest: now + WorkerLimits.evictionTimeout))
     }
 
     /// Applies the evictions that are due. A client may send DISCONNECT and reconnect before its
     /// old connection has been read. Evicting it immediately would publish its will, so each
     /// eviction waits `evictionTurns` turns. The count restarts when the broker resumes input that
     /// it had paused.
-    func carryOutEvictions() {
+    func applyEvictions() {
         guard !evictions.isEmpty else { return }
         for index in evictions.indices {
-            let isHeld = isHeldBack(evictions[index])
+            let isHeld = isEvictionDeferred(evictions[index])
             evictions[index].turnsLeft =
                 isHeld ? WorkerLimits.evictionTurns : evictions[index].turnsLeft - 1
         }
@@ -52,7 +52,7 @@ extension Worker {
 
     /// Whether the broker has paused the connection, for example for a retained-message replay, so
     /// that it may have unread packets.
-    func isHeldBack(_ eviction: Eviction) -> Bool {
+    func isEvictionDeferred(_ eviction: Eviction) -> Bool {
         guard now < eviction.latest,
             let session = find(sessionRef(ofToken: eviction.message.connectionToken))
         else { return false }

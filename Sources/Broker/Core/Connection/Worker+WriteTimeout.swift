@@ -21,7 +21,7 @@ extension Worker {
         let seconds = tenants[session.pointee.tenant].pointee.settings.writeTimeoutSeconds
         guard unsent > 0, seconds > 0 else { return output.stopWatching(session) }
         let stall = output.watch(session, unsent: unsent, now: now)
-        guard stall >= .seconds(seconds), now >= silenceCountsFrom else { return }
+        guard stall >= .seconds(seconds), now >= timeoutsDeferredUntil else { return }
         disconnect(session, index, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
     }
 }

@@ -49,7 +49,7 @@ final class FanOutQueue {
     private(set) var tasks: [FanOutTask] = []
     /// The number of messages at the front that form the current batch. It is 0 before the first
     /// slice.
-    private(set) var trainCount = 0
+    private(set) var batchMessageCount = 0
     /// The index of the batch's next receiver.
     var position = 0
     /// Publishers whose input is paused until the queue is short again.
@@ -63,24 +63,24 @@ final class FanOutQueue {
 
     /// Starts a batch from the leading messages that have the same receivers, unless a batch is
     /// already in progress.
-    func formTrain(messagesMax: Int, bytesMax: Int) {
-        guard trainCount == 0, let first = tasks.first else { return }
+    func formBatch(messagesMax: Int, bytesMax: Int) {
+        guard batchMessageCount == 0, let first = tasks.first else { return }
         position = 0
-        trainCount = 1
+        batchMessageCount = 1
         var bytes = first.record.count
-        while trainCount < min(tasks.count, messagesMax) {
-            let next = tasks[trainCount]
+        while batchMessageCount < min(tasks.count, messagesMax) {
+            let next = tasks[batchMessageCount]
             bytes += next.record.count
             guard next.receivers === first.receivers, bytes <= bytesMax else { return }
-            trainCount += 1
+            batchMessageCount += 1
         }
     }
 
     /// Removes and returns the batch after it has reached its last receiver.
-    func takeTrain() -> [FanOutTask] {
-        let done = Array(tasks.prefix(trainCount))
-        tasks.removeFirst(trainCount)
-        trainCount = 0
+    func takeCompletedBatch() -> [FanOutTask] {
+        let done = Array(tasks.prefix(batchMessageCount))
+        tasks.removeFirst(batchMessageCount)
+        batchMessageCount = 0
         position = 0
         return done
     }

@@ -63,7 +63,7 @@ package struct FrameCache: ~Copyable {
 
 /// A temporary pointer to a variant's bytes. They are either in the packet in which the message
 /// arrived, or in the frame cache, where they stay valid until it encodes another variant.
-struct PlacedFrame {
+struct BorrowedFrame {
     var bytes: UnsafeRawPointer?
     var count = 0
     var packetIDOffset = 0

@@ -37,10 +37,10 @@ extension Worker {
             deliverQoS0(&message, options, session)
             return
         }
-        let mayGo =
+        let canSendNow =
             options.qos != .atMostOnce && session.pointee.windows.queue.isEmpty
             && session.pointee.windows.hasSendQuota && !isOutputBlocked(session)
-        if mayGo {
+        if canSendNow {
             var options = options
             options.packetID = session.pointee.windows.openOutbound(options.qos)
             if !write(&message, options, to: session) {
@@ -71,7 +71,7 @@ extension Worker {
             session.pointee.pause.isFor(.outputBacklog)
                 || output.isAbove(WorkerLimits.outputQoS0Max + outputAllowance(session), session)
         else { return false }
-        recordSlow(session)
+        reportSlowConsumer(session)
         drop(.slowConsumer, message, session)
         return true
     }
@@ -97,7 +97,7 @@ extension Worker {
         let isWritten =
             isShared && isPlain && message.payload.count < WorkerLimits.sharedPayloadMin
             ? writeCopy(message, options, variant, expiry, session)
-            : writeOwn(&message, options, expiry, version, session)
+            : writeUnshared(&message, options, expiry, version, session)
         guard isWritten else { return false }
         recordPushed(message, options, session)
         if options.qos != .atMostOnce {
@@ -136,9 +136,9 @@ extension Worker {
     func locateFrame(
         _ variant: Int, _ message: borrowing Message, _ options: Delivery, _ expiry: UInt32?,
         _ session: UnsafeMutablePointer<Session>
-    ) -> PlacedFrame {
+    ) -> BorrowedFrame {
         if message.original.variant == variant {
-            return PlacedFrame(
+            return BorrowedFrame(
                 bytes: message.original.bytes.baseAddress.unsafelyUnwrapped,
                 count: message.original.bytes.count,
                 packetIDOffset: message.original.packetIDOffset, variant: variant)
@@ -146,7 +146,7 @@ extension Worker {
         let frame =
             frames.frame(variant)
             ?? encodeVariant(variant, message, options, expiry, session.pointee.windows.version)
-        return PlacedFrame(
+        return BorrowedFrame(
             bytes: frames.bytes.bytes.baseAddress.unsafelyUnwrapped + Int(frame.offset),
             count: Int(frame.count), packetIDOffset: Int(frame.packetIDOffset), variant: variant)
     }
@@ -194,7 +194,7 @@ extension Worker {
 
     /// Encodes a frame for this receiver alone, directly into its output. A large payload is sent
     /// by reference.
-    private func writeOwn(
+    private func writeUnshared(
         _ message: inout Message, _ options: Delivery, _ expiry: UInt32?,
         _ version: ProtocolVersion, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {

@@ -17,12 +17,12 @@ extension Worker {
             if case .outbox(let task) = origin { outboxFannedOut(task) }
             return
         }
-        var groups = GroupCount(origin: origin, waits: message.qos != .atMostOnce)
+        var groups = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
         if case .outbox = origin { groups.waits = true }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
-        if !plan.stored.isEmpty, isDiskFull, isSpared(message, groups) {
+        if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, groups) {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
             var receivers = StoredReceivers(
@@ -41,7 +41,7 @@ extension Worker {
         }
         for address in plan.addresses { send(&message, plan, to: address, &groups) }
         if !plan.ownTokens.isEmpty, isNew(origin),
-            deliverOwn(&message, plan.ownTokens) == .later, groups.waits
+            deliverLocal(&message, plan.ownTokens) == .later, groups.waits
         {
             endNewestFanOut(.publish(track(&groups)))
         }
@@ -71,7 +71,7 @@ extension Worker {
     /// Delivers to the sessions of this worker that subscribe to the filters in `tokens`. Delivery
     /// is immediate, or in slices if there are many receivers.
     @discardableResult
-    func deliverOwn(
+    func deliverLocal(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
         frames.removeAll()
@@ -79,7 +79,7 @@ extension Worker {
         if tokens.count == 1 {
             let subscribers = filters.subscribers(FilterToken(tokens[0]))
             if subscribers.count > sliceAbove {
-                let verdict = defers(&message, tokens, subscribers)
+                let verdict = sliceIfNeeded(&message, tokens, subscribers)
                 if verdict != .now { return verdict }
             }
             isFanOut = subscribers.count > 1
@@ -112,14 +112,14 @@ extension Worker {
         _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
     ) {
         let isSmall = message.payload.count < WorkerLimits.sharedPayloadMin
-        var frame = PlacedFrame()
+        var frame = BorrowedFrame()
         var copied = 0
         var copiedBytes = 0
         for subscriber in subscribers {
             let session = sessions[pointer: subscriber.session]
             let options = SubscriptionOptions(rawValue: subscriber.options)
             let qos = min(message.qos, options.maximumQoS)
-            guard qos == .atMostOnce, isSmall, session.pointee.takesCopies, !options.noLocal,
+            guard qos == .atMostOnce, isSmall, session.pointee.acceptsPlainCopies, !options.noLocal,
                 subscriber.subscriptionID == 0
             else {
                 deliver(&message, to: subscriber)
@@ -184,7 +184,7 @@ extension Worker {
             }
         }
         if merging.count > sliceAbove {
-            let verdict = defersMerged(&message, tokens)
+            let verdict = sliceMergedIfNeeded(&message, tokens)
             if verdict != .now { return verdict }
         }
         isFanOut = merging.count > 1
@@ -208,7 +208,7 @@ extension Worker {
     /// ```
     private func send(
         _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
-        _ groups: inout GroupCount
+        _ groups: inout FanOutProgress
     ) {
         if cluster.isLost(address.address.node) { return }
         let tokens = plan.otherTokens
@@ -227,7 +227,7 @@ extension Worker {
 
     private func sendTokens(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress,
-        isFirst: Bool, _ groups: inout GroupCount
+        isFirst: Bool, _ groups: inout FanOutProgress
     ) {
         if !groups.waits, isCrowded(address) {
             dropBeforeReceivers(.mailboxFull, message, tokens.count)
@@ -248,7 +248,7 @@ extension Worker {
     func sendDelivery(
         _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress, flags: DeliveryFlags,
         count: Int,
-        _ groups: inout GroupCount, returning message: GroupReturn? = nil,
+        _ groups: inout FanOutProgress, returning message: GroupReturn? = nil,
         _ write: (inout ByteWriter) -> Void
     ) {
         metrics.deliveriesSent &+= UInt64(count)
@@ -359,7 +359,7 @@ extension Worker {
         var verdict = FanOutVerdict.now
         if let tenant = tenant(ofTokens: tokens) {
             var message = Message(record: rest, tenant: tenant)
-            verdict = deliverOwn(&message, tokens)
+            verdict = deliverLocal(&message, tokens)
         }
         if isAwaited { acknowledgeDelivery(verdict, to: sender) }
     }
@@ -412,7 +412,7 @@ extension Worker {
 
     /// Makes the publish wait for `count` more responses from a receiver group. Creates the tracker
     /// on first use.
-    func track(_ groups: inout GroupCount, _ count: Int = 1) -> TrackerRef {
+    func track(_ groups: inout FanOutProgress, _ count: Int = 1) -> TrackerRef {
         if let tracker = groups.tracker {
             trackers.addLegs(count, to: tracker)
             return tracker
@@ -429,7 +429,7 @@ extension Worker {
     /// Records that a receiver group failed to store the message. The publish must not be
     /// acknowledged as successful.
     func fanOutLegFailed(_ tracker: TrackerRef, _ outcome: PublishOutcome) {
-        trackers.recordFailure(outcome, of: tracker)
+        trackers.recordSocketFailure(outcome, of: tracker)
         fanOutLegDone(tracker)
     }
 }
@@ -448,7 +448,7 @@ struct DeliveryFlags: OptionSet {
 
 /// The fan-out state of a publish: whether it waits for its receiver groups, and its tracker once a
 /// response is pending.
-struct GroupCount {
+struct FanOutProgress {
     let origin: PublishOrigin
     /// True for QoS 1 and 2: every receiver group must respond.
     var waits: Bool

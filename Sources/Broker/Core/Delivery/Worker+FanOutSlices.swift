@@ -25,7 +25,7 @@ extension Worker {
     /// Queues the message for the subscribers of one filter if necessary. Returns `now` if the
     /// caller must deliver it immediately.
     @inline(never)
-    func defers(
+    func sliceIfNeeded(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>,
         _ subscribers: UnsafeBufferPointer<Subscriber>
     ) -> FanOutVerdict {
@@ -48,10 +48,10 @@ extension Worker {
         return take(&message, key, receivers, sharing: false)
     }
 
-    /// Like `defers`, for the subscribers of several filters. The merge table holds each of them
-    /// once.
+    /// Like `sliceIfNeeded`, for the subscribers of several filters. The merge table holds each of
+    /// them once.
     @inline(never)
-    func defersMerged(
+    func sliceMergedIfNeeded(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
         let key = laneKey(message)
@@ -102,12 +102,12 @@ extension Worker {
             record: record, tenant: message.tenant, receivers: receivers, byteCount: size)
         let lane = fanOuts.append(task, key)
         sliceAbove = 0
-        if lane.tasks.count >= WorkerLimits.fanOutAheadMax { holdReader(lane) }
+        if lane.tasks.count >= WorkerLimits.fanOutAheadMax { pauseCurrentPublisher(lane) }
         return .later
     }
 
     /// Pauses the publisher whose packets are being read, because it is far ahead of its receivers.
-    private func holdReader(_ lane: FanOutQueue) {
+    private func pauseCurrentPublisher(_ lane: FanOutQueue) {
         guard let reading = input.reading else { return }
         let session = sessions[pointer: reading]
         guard session.pointee.phase == .live else { return }
@@ -142,12 +142,12 @@ extension Worker {
     /// those receivers.
     @discardableResult
     private func advance(_ lane: FanOutQueue, upTo most: Int) -> Int {
-        lane.formTrain(
+        lane.formBatch(
             messagesMax: WorkerLimits.fanOutAheadMax, bytesMax: WorkerLimits.fanOutTrainBytes)
         guard let first = lane.tasks.first else { return 0 }
         let start = lane.position
         let end = start + min(most, first.receivers.count - start)
-        for number in 0..<lane.trainCount { deliverSlice(lane.tasks[number], start..<end) }
+        for number in 0..<lane.batchMessageCount { deliverSlice(lane.tasks[number], start..<end) }
         metrics.fanOutSlices &+= 1
         lane.position = end
         if end == first.receivers.count { finishTrain(lane) }
@@ -155,7 +155,7 @@ extension Worker {
     }
 
     private func finishTrain(_ lane: FanOutQueue) {
-        let done = lane.takeTrain()
+        let done = lane.takeCompletedBatch()
         fanOuts.finished(done, of: lane)
         if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
         for task in done {
@@ -189,7 +189,7 @@ extension Worker {
         let mayHaveLeft = receivers.unsubscriptions != unsubscriptions
         var start = range.lowerBound
         for position in range {
-            let isHere = isThere(position, receivers, mayHaveLeft)
+            let isHere = isStillSubscribed(position, receivers, mayHaveLeft)
             let identifiers = isHere ? identifiers(position, receivers) : nil
             if isHere, identifiers == nil { continue }
             deliverAll(&message, receivers.subscribers(start..<position))
@@ -215,7 +215,7 @@ extension Worker {
     }
 
     /// Whether the receiver is still the same session and is still subscribed.
-    private func isThere(
+    private func isStillSubscribed(
         _ position: Int, _ receivers: FanOutReceivers, _ mayHaveLeft: Bool
     ) -> Bool {
         let (subscriber, generation) = receivers[position]

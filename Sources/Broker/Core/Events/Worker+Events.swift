@@ -79,7 +79,7 @@ extension Worker {
     }
 
     /// Records that a PUBREC was received.
-    func recordReceived(_ packetID: UInt16, _ session: UnsafeMutablePointer<Session>) {
+    func recordPubrec(_ packetID: UInt16, _ session: UnsafeMutablePointer<Session>) {
         events.count(.qos2Received, session.pointee.tenant)
         guard tenants.isAnyDebugged else { return }
         describe(.qos2Received, session) { .push(.qos2Received(packetID: Int(packetID))) }
@@ -209,7 +209,7 @@ extension Worker {
 
     // MARK: Session life cycle
 
-    func recordStarted(_ session: UnsafeMutablePointer<Session>) {
+    func recordSessionStart(_ session: UnsafeMutablePointer<Session>) {
         let isStored = session.pointee.windows.isStored
         report(.mqttSessionStart, session) {
             .session(.sessionStart(sessionID: sessionID(session), isStored: isStored))
@@ -218,7 +218,7 @@ extension Worker {
 
     /// Called when an established connection ends. Counts and reports everything that is lost with
     /// it.
-    func recordLeaving(_ session: UnsafeMutablePointer<Session>) {
+    func recordSessionEnd(_ session: UnsafeMutablePointer<Session>) {
         dropAcknowledgements(session)
         guard !session.pointee.windows.isStored else { return }
         while !session.pointee.windows.queue.isEmpty {
@@ -229,7 +229,7 @@ extension Worker {
             if queued.flight == 0 {
                 drop(.sessionClosed, message, session)
             } else {
-                giveBackWaiting(queued.flight, session)
+                returnQueuedToGroup(queued.flight, session)
             }
             queued.releaseAll()
         }
@@ -286,7 +286,7 @@ extension Worker {
     // MARK: Slow clients
 
     /// Reports a slow consumer. The report is not repeated until the client has caught up.
-    func recordSlow(_ session: UnsafeMutablePointer<Session>) {
+    func reportSlowConsumer(_ session: UnsafeMutablePointer<Session>) {
         guard !session.pointee.flags.contains(.slow) else { return }
         session.pointee.flags.insert(.slow)
         let count = session.pointee.windows.queue.count
@@ -301,7 +301,7 @@ extension Worker {
     func recordOverflow(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32, isOldest: Bool
     ) {
-        recordSlow(session)
+        reportSlowConsumer(session)
         events.recordOverflow(ref(session, index), coldState(session), isOldest: isOldest)
     }
 

@@ -61,7 +61,8 @@ struct DrainController {
                 cursor += 1
                 continue
             }
-            guard overload.nodeLoad.leavers.take(1, overload.limits.drainRate, now: now) else {
+            guard overload.nodeLoad.drainDisconnects.take(1, overload.limits.drainRate, now: now)
+            else {
                 nextDeadline = now + .milliseconds(10)
                 return nil
             }

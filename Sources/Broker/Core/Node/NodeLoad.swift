@@ -43,7 +43,7 @@ package final class NodeLoad: Sendable {
 
     private let cells = AtomicCells(count: Cell.allCases.count)
     private let connects = SharedBucket()
-    let leavers = SharedBucket()
+    let drainDisconnects = SharedBucket()
     /// Shared by the `LargePacketGate` of every loop: the bytes reserved, and the number of waiting
     /// connections.
     let largePacketCells = AtomicCells(count: 2)
@@ -68,14 +68,14 @@ package final class NodeLoad: Sendable {
     }
 
     /// Counts a new client. Returns false if the node's client limit is reached.
-    func takeSeat(_ limits: NodeLimits) -> Bool {
+    func acquireClientSlot(_ limits: NodeLimits) -> Bool {
         let before = cells.add(Cell.clients.rawValue, 1)
         guard limits.connections > 0, before >= UInt64(limits.connections) else { return true }
         cells.subtract(Cell.clients.rawValue, 1)
         return false
     }
 
-    func giveBackSeat() { cells.subtract(Cell.clients.rawValue, 1) }
+    func releaseClientSlot() { cells.subtract(Cell.clients.rawValue, 1) }
 
     /// The number of clients on the node. `connections` also includes connections that are not
     /// clients yet or are closing.
@@ -94,7 +94,7 @@ package final class NodeLoad: Sendable {
 
     /// Records whether enough other nodes' disks are full to affect this node. See
     /// `PeerDirectory.haveFullDisks`.
-    package func recordOthers(areFull: Bool) {
+    package func recordPeerDisks(areFull: Bool) {
         cells.publish(Cell.othersFull.rawValue, areFull ? 1 : 0)
     }
 

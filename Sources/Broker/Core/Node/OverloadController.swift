@@ -83,7 +83,7 @@ struct OverloadController {
     // MARK: Measurements
 
     /// Takes the node's memory use in bytes. Returns an event if pressure has begun or ended.
-    func recordMemory(_ used: Int) -> NodeEvent? {
+    func recordMemoryUse(_ used: Int) -> NodeEvent? {
         let wasShort = nodeLoad.measured(used, limits) != .none
         guard wasShort != (nodeLoad.pressure != .none) else { return nil }
         return wasShort
@@ -92,7 +92,7 @@ struct OverloadController {
     }
 
     /// Takes the free bytes of the data disk. Returns an event if the disk has filled or recovered.
-    func recordDisk(free: UInt64) -> NodeEvent? {
+    func recordFreeDisk(free: UInt64) -> NodeEvent? {
         let wasFull = nodeLoad.measuredDisk(free: free, limits)
         guard wasFull != nodeLoad.isOwnDiskFull else { return nil }
         return wasFull
@@ -108,7 +108,7 @@ struct OverloadController {
     func admit(mayResume: @autoclosure () -> Bool, now: Instant) -> Admission {
         if nodeLoad.pressure != .none, !mayResume() { return .shortOfMemory }
         if isLate(at: now) { return .loopLate }
-        return nodeLoad.takeSeat(limits) ? .admitted : .connectionLimit
+        return nodeLoad.acquireClientSlot(limits) ? .admitted : .connectionLimit
     }
 
     /// Remembers a publisher that was paused for `PauseReasons.memoryPressure`.

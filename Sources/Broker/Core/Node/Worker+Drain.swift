@@ -20,7 +20,7 @@ extension Worker {
 
     /// Called when the node registry changes: an operator may have drained this node or returned it
     /// to service.
-    func followDrain() {
+    func updateDrainState() {
         let isWanted = host.isClustered && host.nodeRegistry[address.node]?.isDrained == true
         draining.setOutOfService(isWanted, now: now)
     }
@@ -43,7 +43,7 @@ extension Worker {
         // Do not rotate by session index: successive rejected clients reuse the same index.
         let turn = Int(metrics.connectsShed & 0xFFFF)
         guard let reference = serverReference(for: session, turn: turn) else {
-            return refuseEntry(.serverUnavailable, EventCause(reason), session, index)
+            return rejectAtAdmission(.serverUnavailable, EventCause(reason), session, index)
         }
         metrics.connectsShed &+= 1
         writeConnack(
@@ -56,14 +56,14 @@ extension Worker {
     /// Closes as many connections as the drain rate currently allows.
     func drainSome() {
         while let index = draining.nextSession(in: sessions, overload, now: now) {
-            sendAway(sessions[pointer: index], index)
+            disconnectForDrain(sessions[pointer: index], index)
         }
     }
 
     /// Disconnects a client, with a Server Reference if other nodes advertise their addresses
     /// [MQTT5 4.11].
-    private func sendAway(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        session.pointee.cold?.isSentAway = true
+    private func disconnectForDrain(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
+        session.pointee.cold?.isClosedByDrain = true
         guard session.pointee.phase == .live,
             let reference = serverReference(for: session, turn: Int(index))
         else {
@@ -78,8 +78,10 @@ extension Worker {
     }
 
     /// Describes, for the log, what a draining worker is still waiting for.
-    package var drainObstacle: String {
-        let ranges = client.debtors.prefix(4).map { "\($0.store) range \($0.number)" }
+    package var pendingDrainWork: String {
+        let ranges = client.rangesWithPendingCommands.prefix(4).map {
+            "\($0.store) range \($0.number)"
+        }
         let groups =
             groupReturns.isEmpty
             ? "" : ", and for room in the inboxes of \(groupReturns.groupCount) shared groups"

@@ -15,7 +15,7 @@ extension Worker {
     // MARK: State
 
     /// Records that the last turn took `length` nanoseconds.
-    package func recordTurn(_ length: UInt64) {
+    package func recordTurnDuration(_ length: UInt64) {
         guard overload.isTooLong(turn: length) else { return }
         metrics.lateTurns &+= 1
         if let event = overload.recordLateTurn(length, now: now) { report(event) }
@@ -23,13 +23,13 @@ extension Worker {
 
     /// Records a measurement of the node's memory use. Called only on the loop that takes the
     /// measurement.
-    package func recordMemory(_ used: Int) {
-        if let event = overload.recordMemory(used) { report(event) }
+    package func recordMemoryUse(_ used: Int) {
+        if let event = overload.recordMemoryUse(used) { report(event) }
     }
 
     /// Records the free space on the disk that holds the node's data.
-    package func recordDisk(free: UInt64) {
-        if let event = overload.recordDisk(free: free) { report(event) }
+    package func recordFreeDisk(free: UInt64) {
+        if let event = overload.recordFreeDisk(free: free) { report(event) }
     }
 
     /// Checks a message that may have to be stored while the disk is full. Returns true if the
@@ -52,7 +52,7 @@ extension Worker {
 
     /// Whether the message is dropped while the disk is full: the remaining space is not used for
     /// QoS 0. A message that goes only to connected sessions needs no disk space.
-    func isSpared(_ message: borrowing Message, _ groups: GroupCount) -> Bool {
+    func isDroppedOnFullDisk(_ message: borrowing Message, _ groups: FanOutProgress) -> Bool {
         message.qos == .atMostOnce && isLogged(message, groups)
     }
 
@@ -63,13 +63,14 @@ extension Worker {
 
     /// Returns whether a CONNECT may proceed, and rejects it otherwise. Called before any expensive
     /// work.
-    func mayEnter(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    func admitConnect(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         if isDraining {
-            refuseEntry(.serverUnavailable, EventCause("the node is stopping"), session, index)
+            rejectAtAdmission(
+                .serverUnavailable, EventCause("the node is stopping"), session, index)
         } else if draining.isOutOfService {
             turnAway(session, index)
         } else if session.pointee.flags.contains(.tooFast) {
-            refuseEntry(
+            rejectAtAdmission(
                 .connectionRateExceeded,
                 EventCause(
                     "the address connects too often", "listeners.NAME.connectRatePerAddress"),
@@ -93,13 +94,13 @@ extension Worker {
         case .connectionLimit:
             cause = EventCause("the node has reached its connection limit", "limits.connections")
         }
-        refuseEntry(.serverBusy, cause, session, index)
+        rejectAtAdmission(.serverBusy, cause, session, index)
         return false
     }
 
     /// Rejects a client without a persistent session under memory pressure. Called once it is known
     /// whether such a session exists.
-    func mayStay(
+    func admitUnderMemoryPressure(
         _ hasSession: Bool, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         guard !hasSession, nodeLoad.pressure != .none else { return true }
@@ -108,10 +109,10 @@ extension Worker {
     }
 
     private func refuseForMemory(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        refuseEntry(.serverBusy, .shortOfMemory, session, index)
+        rejectAtAdmission(.serverBusy, .shortOfMemory, session, index)
     }
 
-    func refuseEntry(
+    func rejectAtAdmission(
         _ code: ReasonCode, _ cause: EventCause, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) {
@@ -183,7 +184,7 @@ extension Worker {
 
     /// Frees memory by disconnecting clients that do not read their output.
     private func shedSlowReaders() {
-        var left = WorkerLimits.shedPerLook
+        var left = WorkerLimits.shedPerCheck
         for index in 0..<sessions.cellCount where left > 0 {
             guard let session = sessions.session(at: index), session.pointee.phase == .live,
                 session.pointee.flags.contains(.outputFull) || hasUncheckedBacklog(session)

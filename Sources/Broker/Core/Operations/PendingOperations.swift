@@ -5,7 +5,7 @@ import KV
 ///
 /// Owned by one worker. The token that `RangeClient` carries for a request is the index of its
 /// `Operation` here. Bounded by `WorkerLimits.operationsMax` and `WorkerLimits.retriesMax`; work
-/// that must not be lost (`RetriedWork.isPromised`) may exceed the second limit.
+/// that must not be lost (`RetriedWork.mustNotBeDropped`) may exceed the second limit.
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
     private var retries: [RetriedWork] = []
@@ -57,7 +57,7 @@ struct PendingOperations: ~Copyable {
     /// Queues work for the retry timer. Returns false if the queue is full.
     mutating func retryLater(_ work: RetriedWork, _ timers: inout TimerWheel, now: Instant) -> Bool
     {
-        guard retries.count < WorkerLimits.retriesMax || work.isPromised else { return false }
+        guard retries.count < WorkerLimits.retriesMax || work.mustNotBeDropped else { return false }
         if retries.isEmpty {
             _ = timers.schedule(
                 at: now + WorkerLimits.retryAfter, token: 0, kind: TimerKind.retry.rawValue)

@@ -7,7 +7,7 @@ enum RetriedWork {
     case returns(GroupReturnQueue)
     case leave(GroupMembership)
     case take(GroupLease)
-    case farewell(GroupCreditMessage)
+    case finalCredit(GroupCreditMessage)
     case transfer(GroupLease, UInt64)
     /// At most one per member. Runs after `pause` retry intervals.
     case refusedTransfers(SessionRef, pause: Int)
@@ -32,7 +32,7 @@ enum RetriedWork {
 
     /// Whether the work is retried even beyond `retriesMax`. This applies if publishers were told
     /// that their messages are safe, or if the node could otherwise never stop.
-    var isPromised: Bool {
+    var mustNotBeDropped: Bool {
         if case .returns = self { return true }
         if case .nodeLeft = self { return true }
         if case .leaderCommand = self { return true }

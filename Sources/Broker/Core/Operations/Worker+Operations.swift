@@ -113,7 +113,7 @@ extension Worker {
         case .groupAcknowledge(let membership, let entries):
             groupAcknowledged(membership, entries, isDone: isDone)
         case .sessionSubscriptions(let ref, let skip):
-            if isDone { subscriptionsTold(ref, skip: skip, result) }
+            if isDone { subscriptionsReceived(ref, skip: skip, result) }
         case .intentsCompleted(let task): intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated): if !isDone { removeRouteLater(vacated) }
         case .outboxDone(let task):
@@ -140,7 +140,7 @@ extension Worker {
         }
     }
 
-    private func subscriptionsTold(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
+    private func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
         guard let page = SubscriptionsResponse.decode(result.array) else { return }
         withSession(ref) { session, index in
             restoreMemberships(

@@ -6,7 +6,7 @@ extension Worker {
     func retryLater(_ work: RetriedWork) { _ = isRetried(work) }
 
     /// Schedules a retry and returns true. If `retriesMax` retries are already pending, drops work
-    /// that is not `isPromised` and returns false.
+    /// that is not `mustNotBeDropped` and returns false.
     func isRetried(_ work: RetriedWork) -> Bool {
         if operations.retryLater(work, &timers, now: now) { return true }
         metrics.retriesLost &+= 1
@@ -24,7 +24,7 @@ extension Worker {
                 }
             case .leave(let membership): leaveWhenSettled(membership)
             case .take(let lease): take(lease)
-            case .farewell(let message): sendGroupCredit(message)
+            case .finalCredit(let message): sendGroupCredit(message)
             case .transfer(let lease, let incarnation): transfer(lease, incarnation)
             case .refusedTransfers(let member, let pause) where pause > 0:
                 retryLater(.refusedTransfers(member, pause: pause - 1))
@@ -33,15 +33,15 @@ extension Worker {
                 guard !membership.isMarked else { continue }
                 membership.isMarked = true
                 groupAcknowledging.append(membership)
-            case .subscription(let task, let positions): changeAgain(task, positions)
+            case .subscription(let task, let positions): retryBusyFilters(task, positions)
             case .intents(let message): carryOut(IntentTask(message, isOwn: true))
             case .routeRemoval(let vacated): removeRoute(vacated)
             case .departure(let task): depart(task)
             case .replay(let task): replayAgain(task)
             case .outboxPut(let ref, let serial, let pause):
-                respondLater(serial, pause: pause, ref)
+                acknowledgeLater(serial, pause: pause, ref)
             case .outboxDone(let task): outboxFinished(task)
-            case .nodeLeft: tellNodeLeft()
+            case .nodeLeft: proposeNodeLeft()
             case .leaderCommand(let message): propose(message)
             case .storedChange(let change):
                 admin.changeStored(

@@ -89,11 +89,11 @@ package struct OutboxDispatchQueues {
     private let keptMax: Int
     /// The count at which idle queues are next evicted. It is twice the number left by the last
     /// eviction, so that busy queues are not scanned for every message.
-    private var forgetsAt: Int
+    private var evictionThreshold: Int
 
     package init(keptMax: Int) {
         self.keptMax = keptMax
-        forgetsAt = keptMax
+        evictionThreshold = keptMax
     }
 
     package subscript(identity: UInt64) -> OutboxDispatchQueue? {
@@ -101,9 +101,9 @@ package struct OutboxDispatchQueues {
         _modify { yield &lanes[identity] }
     }
 
-    package mutating func forgetIdle() {
-        guard lanes.count >= forgetsAt else { return }
+    package mutating func evictIdle() {
+        guard lanes.count >= evictionThreshold else { return }
         lanes = lanes.filter { !$0.value.unfinished.isEmpty || !$0.value.unknown.isEmpty }
-        forgetsAt = max(keptMax, lanes.count * 2)
+        evictionThreshold = max(keptMax, lanes.count * 2)
     }
 }

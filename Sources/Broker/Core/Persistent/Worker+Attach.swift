@@ -75,7 +75,7 @@ extension Worker {
     func attached(
         _ result: AttachResult, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
-        giveBackReservedSession(session)
+        releaseReservedSession(session)
         guard let cold = session.pointee.cold else { return }
         if result.isStored {
             cold.stored = StoredState(result, limits: cold.queueLimits)

@@ -10,7 +10,7 @@ import Policy
 extension Worker {
     func store(
         _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
-        _ groups: inout GroupCount, returning returned: GroupReturn? = nil,
+        _ groups: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
         inserts.begin(
@@ -43,12 +43,12 @@ extension Worker {
 
     /// Whether the message reaches persistent sessions through the Raft log. If not, only connected
     /// sessions receive it.
-    func isLogged(_ message: borrowing Message, _ groups: GroupCount) -> Bool {
+    func isLogged(_ message: borrowing Message, _ groups: FanOutProgress) -> Bool {
         groups.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
     }
 
     private func propose(
-        _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ groups: inout GroupCount,
+        _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ groups: inout FanOutProgress,
         returning returned: GroupReturn?, round: GroupDiversion.Round?
     ) {
         let task = InsertTask(
@@ -62,7 +62,7 @@ extension Worker {
         }
         task.diversionRound = round
         round?.openInserts += 1
-        pauseIfCrowded(batch)
+        pauseIfRangeCongested(batch)
     }
 
     /// Fails the inserts that could not be proposed, and notifies their publishers.

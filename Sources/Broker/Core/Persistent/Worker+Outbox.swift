@@ -37,7 +37,7 @@ extension Worker {
             return
         }
         lane.add(ready)
-        outboxQueues.forgetIdle()
+        outboxQueues.evictIdle()
         outboxQueues[source.identity] = lane
         advanceOutbox(source.identity)
     }

@@ -42,7 +42,7 @@ extension Worker {
             awaitOutcome(serial: serial, sequence: item?.sequence ?? 0, session, index)
         case .ok, .duplicate: completePublish(serial, .success, session, index)
         case .crowded:
-            respondLater(serial, pause: WorkerLimits.crowdedPause, ref(session, index))
+            acknowledgeLater(serial, pause: WorkerLimits.crowdedPause, ref(session, index))
         case .quotaExceeded: finishPublish(serial, .refused(.quotaExceeded), session, index)
         case .malformed, .staleOwner, .noSession, .notAuthorised, .superseded, .repeated,
             .notLeader, nil:
@@ -58,7 +58,7 @@ extension Worker {
     /// Acknowledges a stored publish after `pause` retry intervals. In the meantime the client's
     /// own window slows it down and its outbox drains. Acknowledges at once if many retries are
     /// already pending.
-    func respondLater(_ serial: UInt32, pause: Int, _ ref: SessionRef) {
+    func acknowledgeLater(_ serial: UInt32, pause: Int, _ ref: SessionRef) {
         if pause > 0, operations.hasRoomForOptionalRetry,
             isRetried(.outboxPut(ref, serial: serial, pause: pause - 1))
         {

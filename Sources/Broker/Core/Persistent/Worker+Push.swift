@@ -101,7 +101,9 @@ extension Worker {
                 let stored = session.pointee.cold?.stored
             else { return }
             // The entries stay in the session's queue.
-            guard !awaitsWithdrawal(session, index) else { return withdraw(session, index) }
+            guard !isAccessRevoked(session, index) else {
+                return disconnectUnauthorized(session, index)
+            }
             for entry in message.entries {
                 if entry.sequence == 0, let leader = stored.leader, leader != sender {
                     // Drop QoS 0 from the previous leader, because the new leader's messages may
@@ -127,7 +129,7 @@ extension Worker {
         _ entry: PushMessage.Entry, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         entry.record.withUnsafeBytes { record in
-            recordSlow(session)
+            reportSlowConsumer(session)
             drop(.slowConsumer, Message(record: record, tenant: session.pointee.tenant), session)
         }
         finishStored(0, size: entry.record.count, session, index)

@@ -61,7 +61,7 @@ struct PublishBatch {
 }
 
 /// The limits that receivers impose on a batch of packets that is copied to all of them.
-struct CopyTerms {
+struct BatchCopyLimits {
     /// The number of packets that fit in every receiver's window.
     var count = Int.max
     /// The largest packet that every receiver accepts, in bytes.

@@ -38,12 +38,12 @@ extension Worker {
             sendQueued(session, index)
         case .release(let sequence):
             if let share = session.pointee.cold?.share { finishFlight(sequence, share, session) }
-            recordReceived(packetID, session)
+            recordPubrec(packetID, session)
             sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
                 reasonCode: .success)
         case .commitReceived(let sequence):
-            recordReceived(packetID, session)
+            recordPubrec(packetID, session)
             acknowledgeStored(sequence, .received, session, index)
         case .releaseUnknown:
             sendAcknowledgement(
@@ -158,7 +158,7 @@ extension Worker {
     /// Sends queued messages of a transient session, as far as the send window and the socket
     /// allow.
     func sendQueued(_ session: UnsafeMutablePointer<Session>, _ index: Int32) {
-        guard !awaitsWithdrawal(session, index) else { return }
+        guard !isAccessRevoked(session, index) else { return }
         let queuedBefore = session.pointee.windows.queue.count
         defer {
             if session.pointee.flags.contains(.delaysPublishers) {
@@ -182,7 +182,9 @@ extension Worker {
             queued.releaseAll()
         }
         if !session.pointee.flags.contains(.outputFull) { session.pointee.flags.remove(.slow) }
-        if let share = session.pointee.cold?.share, !share.toldBusy.isEmpty, mayGo(session) {
+        if let share = session.pointee.cold?.share, !share.workersNotifiedBusy.isEmpty,
+            canSendNow(session)
+        {
             announceRoom(share)
         }
     }

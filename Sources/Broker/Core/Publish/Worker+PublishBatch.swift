@@ -31,13 +31,13 @@ extension Worker {
         _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) -> Int? {
-        guard let plan = run.plan, run.changes == routing.changes, isUndisturbed,
+        guard let plan = run.plan, run.changes == routing.changes, allowsBatching,
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
             return copyBatch(start, bytes, plan, session, index)
         }
-        guard plan.isOneGroupHere else { return nil }
+        guard plan.isSingleLocalGroup else { return nil }
         let turn = plan.groups[0].turn
         if let end = shareBatch(start, bytes, plan, session) { return end }
         // Restore the group's rotation: packets that are processed one by one advance it
@@ -76,7 +76,7 @@ extension Worker {
     }
 
     /// Whether nothing is in progress that requires every message to be inspected.
-    private var isUndisturbed: Bool {
+    private var allowsBatching: Bool {
         !overload.isShedding && !authorizations.isReauthorizing && !tenants.isAnyDebugged
             && retainOrder.isEmpty
     }
@@ -157,12 +157,13 @@ extension Worker {
     /// packet ids. Returns nil if any receiver needs its own encoding.
     private func copyTerms(
         _ receivers: UnsafeBufferPointer<Subscriber>, _ version: ProtocolVersion, _ qos: QoS
-    ) -> CopyTerms? {
-        var terms = CopyTerms()
+    ) -> BatchCopyLimits? {
+        var terms = BatchCopyLimits()
         for receiver in receivers {
             let session = sessions[pointer: receiver.session]
             let options = SubscriptionOptions(rawValue: receiver.options)
-            guard session.pointee.takesCopies, receiver.subscriptionID == 0, !options.noLocal,
+            guard session.pointee.acceptsPlainCopies, receiver.subscriptionID == 0,
+                !options.noLocal,
                 (session.pointee.windows.version == .v5) == (version == .v5)
             else { return nil }
             terms.packetSize = min(terms.packetSize, Int(session.pointee.packetSizeMax))
@@ -239,7 +240,7 @@ extension Worker {
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) {
         let version = session.pointee.windows.version
-        var groups = GroupCount(
+        var groups = FanOutProgress(
             origin: .batch(ref(session, index), serial: serial, count: UInt32(batch.count)),
             waits: run.first.qos != .atMostOnce)
         withCommonMessage(bytes, session) { message in
@@ -282,7 +283,7 @@ extension Worker {
             return
         }
         batch.forEach(tenant) { message in
-            let verdict = deliverOwn(&message, tokens)
+            let verdict = deliverLocal(&message, tokens)
             if isAwaited { acknowledgeDelivery(verdict, to: sender) }
         }
     }

@@ -45,7 +45,7 @@ extension Worker {
                 if qos == .atLeastOnce {
                     let block = block(of: packets, batch, bytes, session)
                     keep(
-                        SharedRun(
+                        SharedInFlightBatch(
                             membership: membership, first: first, count: batch.count, block: block,
                             isRecord: false), share, sessions[pointer: index])
                 }

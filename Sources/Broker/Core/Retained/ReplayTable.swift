@@ -14,8 +14,8 @@ struct ReplayTable {
         /// The most messages that the pages in flight can contain together.
         var requestedCount = 0
         /// The newest retained message of each topic that was delivered live meanwhile, by topic
-        /// hash. Replays skip it and older ones. Bounded by `WorkerLimits.liveNotesMax`.
-        var live: [UInt64: LiveNote] = [:]
+        /// hash. Replays skip it and older ones. Bounded by `WorkerLimits.liveRetainedVersionsMax`.
+        var live: [UInt64: LiveRetainedVersion] = [:]
     }
 
     /// By session generation.
@@ -138,13 +138,13 @@ struct ReplayTable {
 
     /// Records that a retained message was delivered live while the client was subscribing.
     mutating func recordLive(
-        _ note: LiveNote, topicHash: UInt64, _ session: UnsafeMutablePointer<Session>
+        _ note: LiveRetainedVersion, topicHash: UInt64, _ session: UnsafeMutablePointer<Session>
     ) {
         session.pointee.flags.insert(.replays)
         let generation = session.pointee.generation
         if let known = entries[generation]?.live[topicHash] {
             if (known.version, known.qos) >= (note.version, note.qos) { return }
-        } else if entries[generation]?.live.count ?? 0 >= WorkerLimits.liveNotesMax {
+        } else if entries[generation]?.live.count ?? 0 >= WorkerLimits.liveRetainedVersionsMax {
             return
         }
         entries[generation, default: Entry()].live[topicHash] = note
@@ -153,7 +153,7 @@ struct ReplayTable {
     /// The hash is computed only if the session has any live copies, which is rare.
     func liveCopy(
         topicHash: @autoclosure () -> UInt64, _ session: UnsafeMutablePointer<Session>
-    ) -> LiveNote? {
+    ) -> LiveRetainedVersion? {
         guard let live = entries[session.pointee.generation]?.live, !live.isEmpty else {
             return nil
         }

@@ -14,7 +14,7 @@ final class ReplayTask {
     /// The key of the next range whose version must be queried before the replay waits for its
     /// client. Nil if no version query is needed.
     var survey: [UInt8]?
-    private var isSurveyed = false
+    private var hasAllVersions = false
     /// The version of each range when the replay began, by the range's first key, in key order.
     private var snapshots: [(key: [UInt8], version: UInt64)] = []
     /// The number of messages that the tenant's limit still allows.
@@ -58,7 +58,7 @@ final class ReplayTask {
     func snapshot(_ version: UInt64) -> UInt64 {
         let key = position.key
         if let known = snapshots.last(where: {
-            isSurveyed ? !key.lexicographicallyPrecedes($0.key) : $0.key == key
+            hasAllVersions ? !key.lexicographicallyPrecedes($0.key) : $0.key == key
         }) {
             return known.version
         }
@@ -69,17 +69,17 @@ final class ReplayTask {
     /// Starts querying the versions of the remaining ranges, which must be known before the replay
     /// waits for its client. Starts at the current range if that has not responded yet, otherwise
     /// at the next one. Returns false if all versions are known.
-    func beginSurvey() -> Bool {
-        guard !isSurveyed else { return false }
+    func beginVersionScan() -> Bool {
+        guard !hasAllVersions else { return false }
         survey = snapshots.last?.key == position.key ? position.nextKey : position.key
         return survey != nil
     }
 
-    func surveyed(_ version: UInt64, next: [UInt8]?) {
+    func recordRangeVersion(_ version: UInt64, next: [UInt8]?) {
         guard let key = survey else { return }
         snapshots.append((key, version))
         survey = next
-        isSurveyed = next == nil
+        hasAllVersions = next == nil
     }
 }
 
@@ -99,7 +99,7 @@ struct ReplayPage {
 }
 
 /// A retained message that was delivered live to a session during a replay.
-struct LiveNote {
+struct LiveRetainedVersion {
     var version: UInt64
     var qos: UInt8
 }

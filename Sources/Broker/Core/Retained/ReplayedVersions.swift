@@ -20,8 +20,8 @@ package struct ReplayedVersions: ~Copyable {
     private static let span = Duration.seconds(spanSeconds)
 
     private let generationMax: Int
-    private var young = ReplayNotes()
-    private var old = ReplayNotes()
+    private var young = ReplayGeneration()
+    private var old = ReplayGeneration()
     private var youngSince = Instant.zero
 
     package init(generationMax: Int) { self.generationMax = generationMax }
@@ -39,7 +39,7 @@ package struct ReplayedVersions: ~Copyable {
             return
         }
         young.remove(key)
-        young.add(ReplayNotes.Note(key: key, version: version, qos: qos))
+        young.add(ReplayGeneration.Note(key: key, version: version, qos: qos))
     }
 
     /// Called for a live message. Returns whether the session has already received it. A live
@@ -69,16 +69,16 @@ package struct ReplayedVersions: ~Copyable {
 
     private mutating func turn(at now: Instant) {
         swap(&young, &old)
-        young = ReplayNotes()
+        young = ReplayGeneration()
         // After a long idle period, both generations have expired.
-        if youngSince + Self.span + Self.span <= now { old = ReplayNotes() }
+        if youngSince + Self.span + Self.span <= now { old = ReplayGeneration() }
         youngSince = now
     }
 }
 
 /// One generation: the newest version for each session and topic. The keys are already keyed
 /// hashes.
-private struct ReplayNotes: ~Copyable {
+private struct ReplayGeneration: ~Copyable {
     struct Note {
         var key: UInt64
         var version: UInt64

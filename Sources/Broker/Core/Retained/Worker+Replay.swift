@@ -43,14 +43,14 @@ extension Worker {
         task.holder = holder
         holder.replaying += 1
         replays.start(task, session)
-        askRetained(task, session)
+        requestNextPage(task, session)
     }
 
     /// Cancels the replays for filters that were unsubscribed or subscribed to again.
     func cancelReplays(of filters: Set<[UInt8]>, _ session: UnsafeMutablePointer<Session>) {
         guard let cancelled = replays.cancel(filters, session) else { return }
         for task in cancelled { settle(task, session) }
-        advanceLine(session)
+        resumeQueuedReplays(session)
     }
 
     /// Stops a replay from keeping the connection's input paused. Called when the replay has ended
@@ -90,11 +90,11 @@ extension Worker {
 
     /// Requests the next page, or waits. The replay waits until the client has consumed its pending
     /// messages, or for pages in flight that may use all the capacity.
-    private func askRetained(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func requestNextPage(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         let room = replayRoom(session)
         guard room > 0 else {
-            if task.beginSurvey() {
-                askVersion(task, session)
+            if task.beginVersionScan() {
+                queryRangeVersion(task, session)
             } else {
                 wait(task, session)
             }
@@ -107,21 +107,21 @@ extension Worker {
             // Read one page per turn, so that other clients do not wait for the whole replay.
             replays.scheduleLocalPage(task)
         } else {
-            askPage(task, free, session)
+            queryPage(task, free, session)
         }
     }
 
     /// Resumes the replays that waited for capacity reserved by pages in flight.
-    private func advanceLine(_ session: UnsafeMutablePointer<Session>) {
+    private func resumeQueuedReplays(_ session: UnsafeMutablePointer<Session>) {
         while replays.hasWaitingForPages(session) {
             let room = replayRoom(session)
             if room > 0, room <= replays.requestedCount(session) { return }
             guard let task = replays.nextWaitingForPages(session) else { return }
-            askRetained(task, session)
+            requestNextPage(task, session)
         }
     }
 
-    private func askPage(
+    private func queryPage(
         _ task: ReplayTask, _ room: Int, _ session: UnsafeMutablePointer<Session>
     ) {
         let tenant = tenants.name(of: session.pointee.tenant)
@@ -162,7 +162,7 @@ extension Worker {
         let room = replayRoom(session) - replays.requestedCount(session)
         guard room > 0, let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
-        else { return askRetained(task, session) }
+        else { return requestNextPage(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
         let snapshot = task.snapshot(machine.lastVersion)
         var page = ReplayPage()
@@ -186,11 +186,12 @@ extension Worker {
         meterMatches(page, session)
         task.left -= page.messages
         switch end {
-        case .done: goOn(task, at: nil, rangeEnd: machine.rangeEnd, session)
-        case .more(let cursor): goOn(task, at: cursor, rangeEnd: machine.rangeEnd, session)
+        case .done: continueReplay(task, at: nil, rangeEnd: machine.rangeEnd, session)
+        case .more(let cursor):
+            continueReplay(task, at: cursor, rangeEnd: machine.rangeEnd, session)
         case .unread(let cursor):
             task.advance(to: cursor, rangeEnd: machine.rangeEnd)
-                ? askPage(task, max(room - page.messages, 1), session) : endReplay(task, session)
+                ? queryPage(task, max(room - page.messages, 1), session) : endReplay(task, session)
         }
     }
 
@@ -213,7 +214,7 @@ extension Worker {
     }
 
     /// Queries the latest version of the range at `task.survey`.
-    private func askVersion(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
+    private func queryRangeVersion(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
         guard let key = task.survey else { return }
         var query = ByteWriter(capacity: 64)
         RetainQuery.writeList(
@@ -244,7 +245,7 @@ extension Worker {
     /// Resumes waiting replays after the client has consumed some messages.
     func resumeReplays(_ session: UnsafeMutablePointer<Session>) {
         guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
-        for task in replays.takeWaitingForClient(session) { askRetained(task, session) }
+        for task in replays.takeWaitingForClient(session) { requestNextPage(task, session) }
     }
 
     func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
@@ -254,23 +255,24 @@ extension Worker {
         replays.endPage(of: task)
         guard completion.status == .done, let response = RetainResponse(result) else {
             replayFailed(task, session)
-            advanceLine(session)
+            resumeQueuedReplays(session)
             return
         }
         guard mayStore(session) else {
             replayFailed(task, session)
-            advanceLine(session)
+            resumeQueuedReplays(session)
             return
         }
         task.isFailing = false
         if task.survey != nil {
-            task.surveyed(response.lastVersion, next: task.isWildcard ? response.rangeEnd : nil)
-            task.survey == nil ? askRetained(task, session) : askVersion(task, session)
+            task.recordRangeVersion(
+                response.lastVersion, next: task.isWildcard ? response.rangeEnd : nil)
+            task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
             return
         }
         if response.isBusy {
-            advanceLine(session)
-            askRetained(task, session)
+            resumeQueuedReplays(session)
+            requestNextPage(task, session)
             return
         }
         let snapshot = task.snapshot(response.lastVersion)
@@ -286,20 +288,20 @@ extension Worker {
         meterMatches(ReplayPage(messages: response.items.count, bytes: bytes), session)
         task.left -= response.items.count
         // Let the other replays go first, so that each learns the version of its range early.
-        advanceLine(session)
-        goOn(
+        resumeQueuedReplays(session)
+        continueReplay(
             task, at: response.hasMore ? response.cursor : nil, rangeEnd: response.rangeEnd, session
         )
     }
 
     /// Continues after a page with the next page of the same range, or else with the next range if
     /// there is one.
-    private func goOn(
+    private func continueReplay(
         _ task: ReplayTask, at cursor: [UInt8]?, rangeEnd: [UInt8]?,
         _ session: UnsafeMutablePointer<Session>
     ) {
         guard task.advance(to: cursor, rangeEnd: rangeEnd) else { return endReplay(task, session) }
-        askRetained(task, session)
+        requestNextPage(task, session)
     }
 
     private func endReplay(_ task: ReplayTask, _ session: UnsafeMutablePointer<Session>) {
@@ -362,8 +364,8 @@ extension Worker {
         guard !task.isCancelled, let session = find(task.session),
             session.pointee.phase == .live
         else { return }
-        guard client.mayAskAgain else { return replayFailed(task, session) }
-        task.survey == nil ? askRetained(task, session) : askVersion(task, session)
+        guard client.canRetryQuery else { return replayFailed(task, session) }
+        task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
     }
 
     private func replay(
@@ -374,7 +376,7 @@ extension Worker {
         let delivery = Delivery(
             qos: min(message.qos, task.maximumQoS), retain: true,
             subscriptionIDs: SubscriptionIDs(one: task.subscriptionID))
-        if cameLive(message, version, delivery.qos, session) { return }
+        if wasDeliveredLive(message, version, delivery.qos, session) { return }
         if delivery.qos != .atMostOnce, let stored = session.pointee.cold?.stored,
             session.pointee.windows.isStored
         {
@@ -404,7 +406,7 @@ extension Worker {
         if isKnown { return true }
         // Do not record the message for a slow client, which may not be sent it.
         if isSubscribing, !flags.contains(.outputFull) {
-            let note = LiveNote(version: message.retainVersion, qos: qos.rawValue)
+            let note = LiveRetainedVersion(version: message.retainVersion, qos: qos.rawValue)
             replays.recordLive(note, topicHash: hash.hash(message.topicName), session)
         }
         return false
@@ -412,7 +414,7 @@ extension Worker {
 
     /// Whether this retained message, or a newer one on its topic, was delivered live while the
     /// client was subscribing. Otherwise records the message if its live copy may still arrive.
-    private func cameLive(
+    private func wasDeliveredLive(
         _ message: borrowing Message, _ version: UInt64, _ qos: QoS,
         _ session: UnsafeMutablePointer<Session>
     ) -> Bool {

@@ -91,7 +91,7 @@ extension Worker {
         let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
         let accepted = propose(.retain, key, .retain(task)) { $0.append(command.writer.bytes) }
         if !accepted {
-            giveBackRetained(task)
+            releaseRetainedQuota(task)
             retainRefused(task, .storeError)
         }
     }
@@ -127,7 +127,7 @@ extension Worker {
         }
     }
 
-    private func giveBackRetained(_ task: RetainTask) {
+    private func releaseRetainedQuota(_ task: RetainTask) {
         tenants.giveBack(.totalRetainTopics, task.reservedTopics, task.tenant)
         tenants.giveBack(.totalRetainMessageSpaceBytes, task.reservedBytes, task.tenant)
         task.reservedTopics = 0
@@ -145,7 +145,7 @@ extension Worker {
     }
 
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
-        giveBackRetained(task)
+        releaseRetainedQuota(task)
         switch status {
         case .unknown:
             reportRetainFailure(task)

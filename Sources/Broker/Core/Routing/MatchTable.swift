@@ -8,7 +8,7 @@ struct MatchState {
     var parts: QueryParts
     var parked: [ParkedPublish] = []
     /// The number of publishes that were in `parked` when the query was sent.
-    var askedCount = 0
+    var parkedCountAtSend = 0
 }
 
 /// A worker's pending route queries, indexed by the slots that its route cache assigned to them.

@@ -33,7 +33,7 @@ struct RouteLease {
         for range in client.map[.dist] { until = min(until, rangeLeases[range.id] ?? .zero) }
         let queriesLeaders =
             client.map[.dist].contains { !$0.hasReplica(on: node) }
-            || client.asksLeadersForRoutes && until <= readTime
+            || client.queriesLeadersForRoutes && until <= readTime
         expiresAt = queriesLeaders && isWhole ? .distantFuture : until
         return queriesLeaders
     }

@@ -48,16 +48,16 @@ struct RouteResolver: ~Copyable {
 
     /// Tells the ranges which of their patches have been applied.
     @inline(__always)
-    mutating func confirmPatches(_ sendBuffer: SendBuffer) { cache.tellProgress(sendBuffer) }
+    mutating func confirmPatches(_ sendBuffer: SendBuffer) { cache.acknowledgePatches(sendBuffer) }
 
-    mutating func clearCache() { cache.forgetEverything() }
+    mutating func clearCache() { cache.invalidateAll() }
 
     /// Switches between cached plans, which patches keep current, and a query for every publish.
     mutating func setQueriesLeaders(_ queriesLeaders: Bool, _ client: RangeClient) {
-        guard queriesLeaders != client.asksLeadersForRoutes else { return }
-        client.asksLeadersForRoutes = queriesLeaders
-        cache.heedsPatches = !queriesLeaders
-        cache.forgetEverything()
+        guard queriesLeaders != client.queriesLeadersForRoutes else { return }
+        client.queriesLeadersForRoutes = queriesLeaders
+        cache.appliesPatches = !queriesLeaders
+        cache.invalidateAll()
     }
 
     /// Computes a plan from this worker's replicas. The caller must release it. Returns nil if some
@@ -70,7 +70,7 @@ struct RouteResolver: ~Copyable {
             homeChanges = host.homeChanges
             localRanges = host.homes(of: .dist).flatMap { LocalRouteRanges($0) }
         }
-        guard let localRanges, !client.asksLeadersForRoutes else { return nil }
+        guard let localRanges, !client.queriesLeadersForRoutes else { return nil }
         return cache.respond(
             tenant: UInt32(bitPattern: message.tenant.index),
             tenantName: tenants.name(of: message.tenant), topic: message.topicName,
@@ -81,7 +81,7 @@ struct RouteResolver: ~Copyable {
 
     var openQueryCount: Int { matches.count }
     /// Whether so many queries are open that publishers should be paused.
-    var hasManyQueries: Bool { cache.isAskingMuch }
+    var hasManyQueries: Bool { cache.hasManyOpenQueries }
     var hasNewTopics: Bool { !newTopics.isEmpty }
 
     func isOpen(_ topic: TopicBatch.Topic) -> Bool { matches.isOpen(topic) }
@@ -127,7 +127,7 @@ struct RouteResolver: ~Copyable {
             // No publish waits if the one that opened the query found no room to be parked.
             guard !matches[id].parked.isEmpty, let range = client.map.descriptor(.dist, at: key)
             else { return id }
-            matches[id].askedCount = matches[id].parked.count
+            matches[id].parkedCountAtSend = matches[id].parked.count
             let stamp = DistRangeStamp(range: range.id, boundaryVersion: range.boundaryVersion)
             let asked = TopicBatch.Topic(id: id, attempt: matches[id].attempt)
             exact.add(asked, topic.count, stamp) { TopicBatch(part: 0, stamp: stamp, key: key) }
@@ -227,16 +227,16 @@ struct RouteResolver: ~Copyable {
             invariantFailed("a resolved route query has no plan")
         }
         plan.retain()
-        guard client.asksLeadersForRoutes else { return (plan, state.parked) }
+        guard client.queriesLeadersForRoutes else { return (plan, state.parked) }
         // No patch keeps another node's response current, so it is valid only for the publishes
         // that preceded the query. A later one may follow a SUBACK that the response does not show.
         cache.forget(tenant: UInt32(bitPattern: first.tenant.index), topic: sample.topicName)
-        if state.askedCount < state.parked.count {
+        if state.parkedCountAtSend < state.parked.count {
             guard let next = openQuery(sample, tenants, client) else {
                 invariantFailed("no room for a route query although one has just closed")
             }
-            matches[next].parked = Array(state.parked[state.askedCount...])
-            state.parked.removeSubrange(state.askedCount...)
+            matches[next].parked = Array(state.parked[state.parkedCountAtSend...])
+            state.parked.removeSubrange(state.parkedCountAtSend...)
         }
         return (plan, state.parked)
     }

@@ -57,12 +57,12 @@ extension Worker {
         var parked = ParkedPublish(record: record, origin: origin, tenant: message.tenant)
         parked.publisherHash = message.publisherHash
         packetOrder.park(message.publisherHash)
-        if client.asksLeadersForRoutes {
+        if client.queriesLeadersForRoutes {
             parked.publisher = message.publisherHash
             parking.addWaiting(message.publisherHash)
         }
         routing.park(parked, behind: id)
-        if let reading = input.reading, isAheadOfRoutes {
+        if let reading = input.reading, isRouteBacklogHigh {
             yieldToRoutes(sessions[pointer: reading], reading)
         }
     }
@@ -70,7 +70,7 @@ extension Worker {
     /// Whether half of the capacity for publishes that wait for routes is in use. A publisher that
     /// adds more is paused until the backlog falls. The other half is for publishes that cannot be
     /// paused.
-    var isAheadOfRoutes: Bool {
+    var isRouteBacklogHigh: Bool {
         routing.hasManyQueries || parking.isHalfFull
     }
 

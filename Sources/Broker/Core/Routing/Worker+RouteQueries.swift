@@ -14,7 +14,7 @@ import Policy
 extension Worker {
 
     /// Called at the end of the turn. Sends one query to each range that may hold matching routes.
-    func askNewTopics() {
+    func queryNewTopics() {
         guard routing.hasNewTopics else { return }
         var exact = TopicBatchList<DistRangeStamp>()
         var wildcards = TopicBatchList<[UInt8]>()
@@ -22,14 +22,14 @@ extension Worker {
             giveUp(abandoned)
         }
         for batch in exact.batches where !askRange(batch) { giveUp(batch) }
-        for batch in wildcards.batches where !askWildcards(batch) { giveUp(batch) }
+        for batch in wildcards.batches where !queryWildcards(batch) { giveUp(batch) }
     }
 
     private func askRange(_ batch: TopicBatch) -> Bool {
         ask(.dist, batch.key, .match(batch), routing.encodeQuery(batch, part: batch.part))
     }
 
-    private func askWildcards(_ batch: TopicBatch) -> Bool {
+    private func queryWildcards(_ batch: TopicBatch) -> Bool {
         submit(.match(batch)) { token in
             let query = routing.encodeQuery(batch, part: 1)
             return client.queryOverlapping(

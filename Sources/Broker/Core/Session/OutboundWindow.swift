@@ -102,7 +102,7 @@ package struct OutboundWindow: ~Copyable {
         }
         if next == .finished {
             openCount -= UInt32(count)
-            cutFinished()
+            trimFinished()
         }
         return count
     }
@@ -136,10 +136,10 @@ package struct OutboundWindow: ~Copyable {
         guard phase(of: sequence) != .finished else { return }
         phases[Int(sequence - base)] = .finished
         openCount -= 1
-        cutFinished()
+        trimFinished()
     }
 
-    private mutating func cutFinished() {
+    private mutating func trimFinished() {
         while !phases.isEmpty, phases[0] == .finished {
             phases.removeFirst()
             base += 1

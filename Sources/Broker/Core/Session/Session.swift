@@ -83,9 +83,9 @@ struct Session: ~Copyable {
         /// authorized.
         static let checksDelivery = Flags(rawValue: 1 << 12)
         // Features that CONNACK announced as unavailable. Requesting one of them is an error.
-        static let toldNoWildcards = Flags(rawValue: 1 << 13)
-        static let toldNoShares = Flags(rawValue: 1 << 14)
-        static let toldNoSubscriptionIDs = Flags(rawValue: 1 << 15)
+        static let announcedNoWildcards = Flags(rawValue: 1 << 13)
+        static let announcedNoShares = Flags(rawValue: 1 << 14)
+        static let announcedNoSubscriptionIDs = Flags(rawValue: 1 << 15)
         /// The client's address has exceeded its connection rate limit.
         static let tooFast = Flags(rawValue: 1 << 17)
         /// The client was reported as a slow consumer and has not caught up since.
@@ -116,7 +116,7 @@ struct Session: ~Copyable {
 
     /// Whether QoS 0 packets can be copied to the connection unchanged, with no authorization,
     /// metering or queueing.
-    var takesCopies: Bool {
+    var acceptsPlainCopies: Bool {
         phase == .live
             && flags.isDisjoint(with: [
                 .outputFull, .outputHeld, .hasAliases, .checksDelivery, .metersOutput,

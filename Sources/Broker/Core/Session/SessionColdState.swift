@@ -21,7 +21,7 @@ final class SessionColdState {
     /// The client sent no client id, so it is assigned a different one on each connection.
     var hasAssignedID = false
     /// The node is closing the connection because the node is shutting down or being drained.
-    var isSentAway = false
+    var isClosedByDrain = false
     /// Bytes by which a large message raises the output limits until the output has drained.
     var outputAllowance: UInt32 = 0
     /// An eviction that arrived before this connection's claim or attach completed. `finishConnect`

@@ -31,7 +31,7 @@ final class GroupDiversion {
     let key: UInt64
     let name: SessionName
     var timer = TimerID.none
-    private(set) var isQueryOpen = false
+    private(set) var isQueryInFlight = false
     /// The time between a response and the next query. It doubles after each query that ends no
     /// round.
     var interval = WorkerLimits.progressInterval
@@ -66,12 +66,12 @@ final class GroupDiversion {
     func beginQuery() {
         if closed == nil { (closed, current) = (current, nil) }
         isSettled = closed?.openInserts == 0
-        isQueryOpen = true
+        isQueryInFlight = true
     }
 
     /// Handles the query's response (nil if it failed). Returns whether a round has ended.
     func endQuery(_ progress: QueueProgress?) -> Bool {
-        isQueryOpen = false
+        isQueryInFlight = false
         guard let progress, let round = closed, isSettled else { return false }
         let target = round.target ?? progress.newestSequence
         round.target = target

@@ -17,7 +17,8 @@ struct GroupMemberTable {
         guard !hasTimer else { return }
         hasTimer = true
         _ = timers.schedule(
-            at: now + WorkerLimits.groupCreditAgain, token: 0, kind: TimerKind.groupCredit.rawValue)
+            at: now + WorkerLimits.groupCreditInterval, token: 0,
+            kind: TimerKind.groupCredit.rawValue)
     }
 
     mutating func timerFired() { hasTimer = false }

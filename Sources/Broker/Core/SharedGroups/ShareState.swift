@@ -40,7 +40,7 @@ final class GroupMembership {
     var openAcknowledgements = 0
     /// Set when the connection has closed: the final credit message for the group's inbox. It is
     /// sent once all acknowledge and take commands have completed.
-    var farewell: GroupCreditMessage?
+    var finalCredit: GroupCreditMessage?
     /// Whether this membership is in the worker's list of those with acknowledgements to send.
     var isMarked = false
     /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
@@ -64,7 +64,7 @@ final class GroupMembership {
 
     /// Sets the credit to the number of messages that the member completed since the last credit
     /// timer. With more credit, messages would wait at a slow client while other members are free.
-    func followPace() {
+    func adjustCreditToRate() {
         creditMax = min(
             max(finishedCount, WorkerLimits.groupCreditMessages),
             WorkerLimits.groupCreditMessagesMax)
@@ -89,7 +89,7 @@ final class GroupMembership {
 }
 
 /// A message that a transient session received as a shared-group member and has not acknowledged.
-struct SharedFlight {
+struct SharedInFlightMessage {
     let membership: GroupMembership
     /// The message's sequence in the group's inbox, or 0 if it was delivered directly. A directly
     /// delivered message goes to the group's inbox if the connection closes before it is
@@ -100,15 +100,15 @@ struct SharedFlight {
     let record: SharedBlock
 
     /// A copy of this value for use after the message has left the group's inbox.
-    var withoutLease: SharedFlight {
-        SharedFlight(membership: membership, sequence: 0, qos: qos, record: record)
+    var withoutLease: SharedInFlightMessage {
+        SharedInFlightMessage(membership: membership, sequence: 0, qos: qos, record: record)
     }
 }
 
 /// QoS 1 messages that were delivered directly to a transient session and are consecutive in its
 /// outbound window. They are kept until all of them are acknowledged. If the connection closes
 /// first, the unacknowledged ones go to the group's inbox [MQTT-4.8.2-4].
-struct SharedRun {
+struct SharedInFlightBatch {
     let membership: GroupMembership
     /// The outbound window sequence of the first of the `count` messages.
     let first: UInt64
@@ -223,7 +223,7 @@ final class GroupLease {
     let retain: Bool
     let record: SharedBlock
     /// The queue of leases that this one must not overtake, or nil if there can be none.
-    var line: LeaseLine?
+    var line: OrderedLeaseQueue?
     /// Whether the message may be delivered to the member; nil until that is known.
     var isGranted: Bool?
 
@@ -250,7 +250,7 @@ final class ShareState {
     /// In join order. Also indexed by filter, by slot, and by the ID of the group's inbox.
     private(set) var memberships: [GroupMembership] = []
     /// Created when a client in several groups gets its first QoS 2 lease.
-    lazy var leaseLine = LeaseLine()
+    lazy var orderedLeases = OrderedLeaseQueue()
     private var byFilter: [[UInt8]: GroupMembership] = [:]
     private var bySlot: [UInt32: GroupMembership] = [:]
     /// Caches the last lookup by slot, because members of a busy group are looked up repeatedly.
@@ -258,10 +258,10 @@ final class ShareState {
     private var byGroup: [[UInt8]: GroupMembership] = [:]
     /// A transient session's leased messages that are sent but not complete, keyed by outbound
     /// window sequence.
-    var flights: [UInt64: SharedFlight] = [:]
+    var flights: [UInt64: SharedInFlightMessage] = [:]
     /// A transient session's directly delivered messages that are sent but not complete, starting
     /// at index `runHead`.
-    private var runs: [SharedRun] = []
+    private var runs: [SharedInFlightBatch] = []
     private var runHead = 0
     /// The total size of `runs` in bytes.
     private(set) var runBytes = 0
@@ -271,15 +271,15 @@ final class ShareState {
     private var acknowledgedCount = 0
     /// A persistent session's group messages that are sent but not complete, keyed by packet ID.
     /// They are not part of the session's own queue and do not outlive the connection.
-    var leased: [UInt16: SharedFlight] = [:]
+    var leased: [UInt16: SharedInFlightMessage] = [:]
     private var lastLeased = InboxLimits.leasedPacketIDs.lowerBound
     /// Group messages that are waiting in the session's queue, keyed by the number from
     /// `addWaiting`.
-    var waiting: [UInt32: SharedFlight] = [:]
+    var waiting: [UInt32: SharedInFlightMessage] = [:]
     private var lastWaiting: UInt32 = 0
     /// The workers that were told to skip this member, each with the route token by which it knows
     /// the member.
-    var toldBusy: [RemoteMember] = []
+    var workersNotifiedBusy: [RemoteMember] = []
 
     deinit {
         for run in takeRuns() { run.block.release() }
@@ -323,7 +323,7 @@ final class ShareState {
         return memberships
     }
 
-    func append(_ run: SharedRun) {
+    func append(_ run: SharedInFlightBatch) {
         runs.append(run)
         runBytes += run.block.count
     }
@@ -361,7 +361,7 @@ final class ShareState {
     }
 
     /// Removes and returns all runs in sending order. The caller takes over their references.
-    func takeRuns() -> ArraySlice<SharedRun> {
+    func takeRuns() -> ArraySlice<SharedInFlightBatch> {
         defer {
             runs = []
             runHead = 0
@@ -385,11 +385,13 @@ final class ShareState {
 
     /// Stores a queued group message and returns the number by which the session's queue refers to
     /// it.
-    func addWaiting(_ flight: SharedFlight) -> UInt32 {
+    func addWaiting(_ flight: SharedInFlightMessage) -> UInt32 {
         lastWaiting = lastWaiting == .max ? 1 : lastWaiting + 1
         waiting[lastWaiting] = flight
         return lastWaiting
     }
 
-    func takeWaiting(_ number: UInt32) -> SharedFlight? { waiting.removeValue(forKey: number) }
+    func takeWaiting(_ number: UInt32) -> SharedInFlightMessage? {
+        waiting.removeValue(forKey: number)
+    }
 }

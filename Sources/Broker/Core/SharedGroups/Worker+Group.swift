@@ -124,7 +124,7 @@ extension Worker {
         leaveWhenSettled(membership)
     }
 
-    private func keep(_ flight: inout SharedFlight?, of membership: GroupMembership) {
+    private func keep(_ flight: inout SharedInFlightMessage?, of membership: GroupMembership) {
         guard let known = flight, known.membership === membership, known.sequence != 0 else {
             return
         }
@@ -172,7 +172,7 @@ extension Worker {
         for packetID in share.leased.keys.sorted() {
             share.leased.removeValue(forKey: packetID).map { endFlight($0) }
         }
-        for number in share.waiting.keys.sorted() { giveBackWaiting(number, session) }
+        for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
         session.pointee.cold?.stored.map { acknowledgeTransferred($0) }
         for membership in share.removeAll() {
             if session.pointee.windows.isStored {
@@ -184,7 +184,7 @@ extension Worker {
     }
 
     /// Returns to its group a message that was still queued, and so unsent, when the session ended.
-    func giveBackWaiting(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
+    func returnQueuedToGroup(_ number: UInt32, _ session: UnsafeMutablePointer<Session>) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         if flight.sequence == 0 {
             returnToGroup(flight)
@@ -194,13 +194,13 @@ extension Worker {
         flight.record.release()
     }
 
-    private func endFlight(_ flight: SharedFlight) {
+    private func endFlight(_ flight: SharedInFlightMessage) {
         if flight.sequence == 0, flight.qos == .atLeastOnce { returnToGroup(flight) }
         flight.record.release()
     }
 
     /// Returns the batch's unacknowledged messages to the group.
-    private func endRun(_ run: SharedRun, _ session: UnsafeMutablePointer<Session>) {
+    private func endRun(_ run: SharedInFlightBatch, _ session: UnsafeMutablePointer<Session>) {
         var sequence = run.first
         func giveBack(_ message: inout Message) {
             if session.pointee.windows.outbound.phase(of: sequence) == .awaitsPuback {
@@ -218,7 +218,7 @@ extension Worker {
         run.block.release()
     }
 
-    private func returnToGroup(_ flight: SharedFlight) {
+    private func returnToGroup(_ flight: SharedInFlightMessage) {
         returnToGroup(GroupReturn(group: flight.membership.group, record: flight.record))
     }
 
@@ -243,7 +243,7 @@ extension Worker {
         guard let tenant = tenantSlot(of: message) else { return false }
         message.tenant = tenant
         let origin = PublishOrigin.group(task)
-        var groups = GroupCount(origin: origin, waits: true)
+        var groups = FanOutProgress(origin: origin, waits: true)
         storeForGroup(&message, task.group.clientID, origin, &groups)
         return groups.tracker != nil
     }
@@ -274,7 +274,7 @@ extension Worker {
                 }
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
-                    if isTimer { membership.followPace() }
+                    if isTimer { membership.adjustCreditToRate() }
                     grantGroupCredit(membership, session)
                 }
             }
@@ -307,19 +307,19 @@ extension Worker {
             connectionToken: connectionToken(session, index), credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         guard credit == 0 else { return sendGroupCredit(message) }
-        membership.farewell = message
-        sayFarewell(of: membership)
+        membership.finalCredit = message
+        sendFinalCredit(of: membership)
     }
 
     /// Sends the final, zero credit, which ends all of the member's leases. It must not overtake
     /// the member's pending acknowledgements and takes, or those messages would also go to another
     /// member.
-    func sayFarewell(of membership: GroupMembership) {
-        guard let farewell = membership.farewell else { return }
+    func sendFinalCredit(of membership: GroupMembership) {
+        guard let finalCredit = membership.finalCredit else { return }
         flushAcknowledgements(of: membership)
         guard membership.openAcknowledgements == 0, membership.openTakes == 0 else { return }
-        membership.farewell = nil
-        sendGroupCredit(farewell)
+        membership.finalCredit = nil
+        sendGroupCredit(finalCredit)
     }
 
     func sendGroupCredit(_ message: GroupCreditMessage) {
@@ -370,7 +370,7 @@ extension Worker {
         guard session.pointee.phase == .live,
             let share = session.pointee.cold?.share,
             let membership = share.membership(slot: token.slot),
-            !awaitsWithdrawal(session, index)
+            !isAccessRevoked(session, index)
         else { return false }
         let delivery = membership.delivery(message.qos, retain: message.retain)
         frames.removeAll()
@@ -381,14 +381,14 @@ extension Worker {
         }
         let record = message.record()
         let hasRoom =
-            mayGo(session) || mayQueue && acceptsQueued(session, adding: record.count)
+            canSendNow(session) || mayQueue && acceptsQueued(session, adding: record.count)
         guard hasRoom else { return false }
         guard permitsDelivery(message, delivery.qos, session, index) else { return true }
         if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
             return true
         }
         record.retain()
-        let flight = SharedFlight(
+        let flight = SharedInFlightMessage(
             membership: membership, sequence: 0, qos: delivery.qos, record: record)
         send(&message, delivery, flight, share, session)
         if !session.pointee.windows.queue.isEmpty {
@@ -397,17 +397,17 @@ extension Worker {
         return true
     }
 
-    func mayGo(_ session: UnsafeMutablePointer<Session>) -> Bool {
+    func canSendNow(_ session: UnsafeMutablePointer<Session>) -> Bool {
         session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
             && !session.pointee.flags.contains(.sharesFull) && !isOutputBlocked(session)
             && session.pointee.cold?.stored?.waiting.isEmpty != false
     }
 
     func send(
-        _ message: inout Message, _ delivery: Delivery, _ flight: SharedFlight,
+        _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
         _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
-        guard mayGo(session) else {
+        guard canSendNow(session) else {
             flight.record.retain()
             tenants.countMemory(flight.record.count, session.pointee.tenant)
             session.pointee.windows.enqueue(
@@ -422,7 +422,7 @@ extension Worker {
 
     /// Sends a shared message to a member. The send window and the socket must have room.
     func sendShared(
-        _ message: inout Message, _ delivery: Delivery, _ flight: SharedFlight,
+        _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
         _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
         var delivery = delivery
@@ -445,7 +445,7 @@ extension Worker {
             share.flights[sequence] = flight
         } else if flight.qos == .atLeastOnce {
             keep(
-                SharedRun(
+                SharedInFlightBatch(
                     membership: flight.membership, first: sequence, count: 1,
                     block: flight.record, isRecord: true), share, session)
         } else {
@@ -458,7 +458,7 @@ extension Worker {
     /// Keeps sent messages for the group until the member has acknowledged them. Once their size
     /// reaches the queue's byte limit, further messages go to other members.
     func keep(
-        _ run: SharedRun, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
+        _ run: SharedInFlightBatch, _ share: ShareState, _ session: UnsafeMutablePointer<Session>
     ) {
         share.append(run)
         if share.runBytes >= runBytesMax(session) { refreshSharesFull(share, session) }
@@ -524,7 +524,7 @@ extension Worker {
         finish(flight)
     }
 
-    private func finish(_ flight: SharedFlight) {
+    private func finish(_ flight: SharedInFlightMessage) {
         if flight.sequence != 0 { acknowledge(flight.membership, flight.sequence, .acknowledged) }
         flight.record.release()
     }

@@ -47,7 +47,7 @@ extension Worker {
         if let known = groupOrder.diversions[key] {
             if known.interval > interval {
                 known.interval = interval
-                if !known.isQueryOpen { scheduleQuery(known) }
+                if !known.isQueryInFlight { scheduleQuery(known) }
             }
             return known.add(message.publisherHash)
         }
@@ -72,7 +72,7 @@ extension Worker {
     func diversionTimerFired(_ key: UInt64) {
         guard let diversion = groupOrder.diversions[key], !isDraining else { return }
         diversion.timer = .none
-        if askProgress(diversion.name, .groupProgress(diversion)) {
+        if queryProgress(diversion.name, .groupProgress(diversion)) {
             diversion.beginQuery()
         } else {
             scheduleQuery(diversion)
@@ -107,18 +107,18 @@ extension Worker {
         guard let subscriber = filters.subscribers(token).first else { return }
         let session = sessions[pointer: subscriber.session]
         let told = RemoteMember(address: sender, token: token.rawValue)
-        guard !mayGo(session), let share = session.pointee.cold?.share,
-            !share.toldBusy.contains(told)
+        guard !canSendNow(session), let share = session.pointee.cold?.share,
+            !share.workersNotifiedBusy.contains(told)
         else { return }
-        share.toldBusy.append(told)
+        share.workersNotifiedBusy.append(told)
         sendRoom(false, told)
     }
 
     /// Tells the workers that skip this member to stop doing so, because it has room again or is
     /// leaving.
     func announceRoom(_ share: ShareState) {
-        for told in share.toldBusy { sendRoom(true, told) }
-        share.toldBusy = []
+        for told in share.workersNotifiedBusy { sendRoom(true, told) }
+        share.workersNotifiedBusy = []
     }
 
     private func sendRoom(_ hasRoom: Bool, _ told: RemoteMember) {

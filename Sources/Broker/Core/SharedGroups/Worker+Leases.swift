@@ -27,14 +27,16 @@ extension Worker {
         }
         metrics.groupPushes &+= UInt64(push.entries.count)
         let member = sessionRef(ofToken: push.connectionToken)
-        if find(member) == nil { disown(push) }
+        if find(member) == nil { resendFinalCredit(push) }
         withSession(member) { session, index in
             guard let share = session.pointee.cold?.share,
                 let membership = share.membership(group: push.group)
             else { return }
             // The client is no longer authorized. Disconnecting it passes its leases to other
             // members.
-            guard !awaitsWithdrawal(session, index) else { return withdraw(session, index) }
+            guard !isAccessRevoked(session, index) else {
+                return disconnectUnauthorized(session, index)
+            }
             for entry in push.entries {
                 receiveLease(entry, push.incarnation, membership, share, session, index)
                 guard session.pointee.phase == .live else { return }
@@ -45,11 +47,11 @@ extension Worker {
     /// Handles a push for a closed connection, whose final credit may have been lost. The final
     /// credit is resent after a delay so that it follows the connection's acknowledgements.
     /// Otherwise QoS 1 messages could be delivered twice.
-    private func disown(_ push: GroupPushMessage) {
-        let farewell = GroupCreditMessage(
+    private func resendFinalCredit(_ push: GroupPushMessage) {
+        let finalCredit = GroupCreditMessage(
             group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
-        if case .farewell(farewell)? = operations.lastRetry { return }
-        retryLater(.farewell(farewell))
+        if case .finalCredit(finalCredit)? = operations.lastRetry { return }
+        retryLater(.finalCredit(finalCredit))
     }
 
     private func receiveLease(
@@ -74,7 +76,9 @@ extension Worker {
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
             record: entry.record.withUnsafeBytes { SharedBlock.copy(of: $0) })
-        if published == .exactlyOnce, share.memberships.count > 1 { share.leaseLine.append(lease) }
+        if published == .exactlyOnce, share.memberships.count > 1 {
+            share.orderedLeases.append(lease)
+        }
         if mustTake {
             membership.openTakes += 1
             take(lease)
@@ -116,7 +120,7 @@ extension Worker {
         membership.openTakes -= 1
         defer {
             if membership.isLeaving { leaveWhenSettled(membership) }
-            sayFarewell(of: membership)
+            sendFinalCredit(of: membership)
         }
         guard lease.isGranted == true else {
             membership.held.remove(lease.sequence)
@@ -128,7 +132,7 @@ extension Worker {
             return transfer(lease, incarnation)
         }
         guard let session = find(membership.session), session.pointee.phase == .live,
-            !awaitsWithdrawal(session, membership.session.index)
+            !isAccessRevoked(session, membership.session.index)
         else {
             // Nothing was sent, so the message can go to another member.
             acknowledge(membership, lease.sequence, .released)
@@ -155,7 +159,7 @@ extension Worker {
             return
         }
         lease.record.retain()
-        let flight = SharedFlight(
+        let flight = SharedInFlightMessage(
             membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
             record: lease.record)
         frames.removeAll()
@@ -318,7 +322,7 @@ extension Worker {
         membership.openAcknowledgements -= 1
         guard !isDone else {
             for entry in entries { membership.held.remove(entry.sequence) }
-            return sayFarewell(of: membership)
+            return sendFinalCredit(of: membership)
         }
         membership.acknowledgements = entries + membership.acknowledgements
         retryLater(.acknowledge(membership))

@@ -21,7 +21,7 @@ import Policy
 extension Worker {
     func share(
         _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,
-        _ groups: inout GroupCount
+        _ groups: inout FanOutProgress
     ) {
         let group = plan.groups[index]
         guard group.memberCount > 0 else { return }
@@ -46,15 +46,16 @@ extension Worker {
     /// Returns the member of a `$share` group that gets the message directly, or nil if the message
     /// goes to the group's inbox.
     private func directMember(
-        _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ groups: GroupCount
+        _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ groups: FanOutProgress
     ) -> PlanMember? {
         let group = plan.groups[index]
         guard isLogged(message, groups) else {
             // QoS 0 that is not stored always takes the same path, which keeps it in order.
             guard group.transientCount == group.memberCount else { return nil }
-            return nextMember(.atMostOnce, message.tenant, plan, index) ?? spareMember(plan, group)
+            return nextMember(.atMostOnce, message.tenant, plan, index)
+                ?? fallbackMember(plan, group)
         }
-        if mayComeAgain(message, groups.origin)
+        if mayBeRepeated(message, groups.origin)
             || isDiverted(message.publisherHash, message.tenant, plan, group)
         {
             return nil
@@ -64,19 +65,20 @@ extension Worker {
 
     /// Picks a random member for a QoS 0 message when no member in the rotation has room. Prefers a
     /// member on another node.
-    private func spareMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
+    private func fallbackMember(_ plan: RoutePlan, _ group: PlanGroup) -> PlanMember {
         let first = group.nodeCount < group.transientCount ? Int(group.nodeCount) : 0
         let position = first + random.below(Int(group.transientCount) - first)
         return plan.members[Int(group.firstMember) + position]
     }
 
     private func storeForGroup(
-        _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup, _ groups: inout GroupCount
+        _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup,
+        _ groups: inout FanOutProgress
     ) {
         let id = groupID(plan, group)
         // Order is kept per QoS level, and QoS 2 from an outbox never goes directly to a member.
         let diverts =
-            !group.isOrdered && isLogged(message, groups) && !mayComeAgain(message, groups.origin)
+            !group.isOrdered && isLogged(message, groups) && !mayBeRepeated(message, groups.origin)
         let round = diverts ? divert(message, plan, group, groupID: id) : nil
         storeForGroup(&message, id, groups.origin, &groups, round: round)
     }
@@ -85,7 +87,7 @@ extension Worker {
     /// rejects it for other receivers, or if the outbox's range gets a leader on another node
     /// before the completion is recorded. The group's inbox deduplicates the repeat, whereas direct
     /// delivery would pick a different member.
-    private func mayComeAgain(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
+    private func mayBeRepeated(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
         guard message.qos == .exactlyOnce, case .outbox = origin else { return false }
         return true
     }
@@ -103,7 +105,7 @@ extension Worker {
                         plan.orderedMember(of: group, publisherHash: message.publisherHash)]
                 case .unordered:
                     isDiverted(message.publisherHash, message.tenant, plan, group)
-                        ? nil : memberInTurn(message.qos, message.tenant, plan, index).member
+                        ? nil : peekNextMember(message.qos, message.tenant, plan, index).member
                 }
             guard let member, !member.isStored, !cluster.isLost(member.address.node) else {
                 // Advance the rotation anyway, or every later message would be rejected because of
@@ -131,7 +133,7 @@ extension Worker {
     func nextMember(
         _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
     ) -> PlanMember? {
-        let next = memberInTurn(qos, tenant, plan, index)
+        let next = peekNextMember(qos, tenant, plan, index)
         // Only a local member gets several messages in a row. A member on another worker might not
         // have room for them.
         plan.groups[index].turn.give(
@@ -142,7 +144,7 @@ extension Worker {
     /// Like `nextMember`, but does not advance the rotation. Also returns the member's position and
     /// the number of candidates.
     @inline(__always)
-    private func memberInTurn(
+    private func peekNextMember(
         _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
     ) -> (position: Int, count: Int, member: PlanMember?) {
         let group = plan.groups[index]
@@ -190,7 +192,7 @@ extension Worker {
     /// Stores a message in the group's inbox, whose leader finds a member that has room.
     func storeForGroup(
         _ message: inout Message, _ groupID: [UInt8], _ origin: PublishOrigin,
-        _ groups: inout GroupCount, round: GroupDiversion.Round? = nil
+        _ groups: inout FanOutProgress, round: GroupDiversion.Round? = nil
     ) {
         groupID.withUnsafeBytes { id in
             // Each member applies its own maximum QoS, subscription identifier and retain option.
@@ -206,7 +208,7 @@ extension Worker {
     /// group; otherwise this copy would be dropped as a duplicate.
     private func storeForMember(
         _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
-        _ origin: PublishOrigin, _ groups: inout GroupCount
+        _ origin: PublishOrigin, _ groups: inout FanOutProgress
     ) {
         let name = groupID(plan, group)
         var source = source(of: origin)
@@ -227,10 +229,10 @@ extension Worker {
 
     private func storeShared(
         _ message: inout Message, _ receiver: StoredReceiver, _ source: OutboxSource?,
-        _ groups: inout GroupCount, returning returned: GroupReturn? = nil,
+        _ groups: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
-        if nodeLoad.isDiskFull, isSpared(message, groups) {
+        if nodeLoad.isDiskFull, isDroppedOnFullDisk(message, groups) {
             return dropBeforeReceivers(.diskFull, message, 1)
         }
         store(&message, [receiver], source, &groups, returning: returned, round: round)
@@ -245,7 +247,7 @@ extension Worker {
     /// ```
     private func sendToMember(
         _ message: inout Message, _ member: PlanMember, _ groupID: [UInt8],
-        _ groups: inout GroupCount
+        _ groups: inout FanOutProgress
     ) {
         if !groups.waits, isCrowded(member.address) {
             return dropBeforeReceivers(.mailboxFull, message, 1)
@@ -316,7 +318,7 @@ extension Worker {
         var message = Message(record: record, tenant: TenantSlot(0))
         guard let tenant = tenantSlot(of: message) else { return }
         message.tenant = tenant
-        var groups = GroupCount(origin: .none, waits: false)
+        var groups = FanOutProgress(origin: .none, waits: false)
         storeForGroup(&message, [UInt8](group), .none, &groups)
     }
 
@@ -362,7 +364,7 @@ extension Worker {
             publish.pointee.outcome = .refused(.quotaExceeded)
             return
         }
-        var groups = GroupCount(origin: publish.pointee.origin, waits: true)
+        var groups = FanOutProgress(origin: publish.pointee.origin, waits: true)
         groups.tracker = tracker
         storeForGroup(&message, groupID, groups.origin, &groups)
     }

@@ -18,7 +18,7 @@ extension Worker {
 
     /// Schedules a retry for intents that this worker created but could not complete as part of the
     /// connection's request.
-    func carryOutLater(_ message: IntentReadyMessage) {
+    func retryIntentsLater(_ message: IntentReadyMessage) {
         if !message.intents.isEmpty { retryLater(.intents(message)) }
     }
 
@@ -73,7 +73,7 @@ extension Worker {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
         if task.hasFailed {
-            if task.isOwn { carryOutLater(task.message) }
+            if task.isOwn { retryIntentsLater(task.message) }
             return
         }
         complete(task)
@@ -94,6 +94,6 @@ extension Worker {
     }
 
     func intentsCompleted(_ task: IntentTask, isDone: Bool) {
-        if !isDone, task.isOwn { carryOutLater(task.message) }
+        if !isDone, task.isOwn { retryIntentsLater(task.message) }
     }
 }

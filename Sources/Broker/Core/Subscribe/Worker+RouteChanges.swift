@@ -68,7 +68,7 @@ extension Worker {
                 code == .groupFull ? .quotaExceeded : .implementationSpecificError
         }
         // A rejection by a full group is final. Any other failure is retried.
-        if code?.isDone != true, code != .groupFull { leaveIntents(task, [position]) }
+        if code?.isDone != true, code != .groupFull { deferIntents(task, [position]) }
         withSession(task.session) { session, _ in
             if task.isSubscribe || code?.isDone == true {
                 reportRoute(task, position, session)

@@ -8,7 +8,7 @@ extension Worker {
     func arrived(_ task: SubscribeTask) {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
-        leaveRefused(task)
+        removeRejectedFilters(task)
         if let ticket = task.admin {
             if task.isSubscribe {
                 withSession(task.session) { session, _ in grantJoined(task, session) }
@@ -18,20 +18,20 @@ extension Worker {
         let refused = task.refusedByGroup
         // The connection is gone and cannot be told of the rejection, so the session joins the
         // group anyway.
-        if find(task.session) == nil { leaveIntents(task, refused) }
+        if find(task.session) == nil { deferIntents(task, refused) }
         completeIntents(task)
         withSession(task.session) { session, index in
             if refused.isEmpty {
                 respond(task.origin ?? task, session, index)
             } else {
-                takeBack(refused, of: task, session)
+                rollBackRejected(refused, of: task, session)
             }
         }
     }
 
     /// Removes the filters that a full group rejected from a persistent session's inbox, before
     /// SUBACK reports the rejection.
-    private func takeBack(
+    private func rollBackRejected(
         _ refused: [Int], of task: SubscribeTask, _ session: UnsafeMutablePointer<Session>
     ) {
         let removal = SubscribeTask(

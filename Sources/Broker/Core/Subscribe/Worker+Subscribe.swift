@@ -36,7 +36,7 @@ extension Worker {
         var position = 0
         while let entry = packet.next(bytes, &position) {
             let code = authorize(entry, packet, bytes, settings, session, index)
-            if code.isFailure, endsForMalformed(entry.filter, bytes, session, index) { return }
+            if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session, index) { return }
             if contradictsConnack(code, session) {
                 refuseContradiction(code, bytes.array(entry.filter), session, index)
                 return
@@ -46,7 +46,7 @@ extension Worker {
                     filter: bytes.array(entry.filter), options: options(of: entry, bytes, session),
                     code: code))
         }
-        guard askFilters(task, session, index) else { return }
+        guard queryFilterPermissions(task, session, index) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         pauseInput(session, for: .controlPacket)
@@ -70,7 +70,7 @@ extension Worker {
 
     /// Closes the connection and returns true if a topic filter violates the protocol's syntax
     /// [MQTT-4.8.0-1].
-    func endsForMalformed(
+    func disconnectIfMalformed(
         _ filter: ByteRange, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) -> Bool {
@@ -139,10 +139,10 @@ extension Worker {
         _ code: ReasonCode, _ session: UnsafeMutablePointer<Session>
     ) -> Bool {
         let flags = session.pointee.flags
-        return code == .wildcardSubscriptionsNotSupported && flags.contains(.toldNoWildcards)
-            || code == .sharedSubscriptionsNotSupported && flags.contains(.toldNoShares)
+        return code == .wildcardSubscriptionsNotSupported && flags.contains(.announcedNoWildcards)
+            || code == .sharedSubscriptionsNotSupported && flags.contains(.announcedNoShares)
             || code == .subscriptionIdentifiersNotSupported
-                && flags.contains(.toldNoSubscriptionIDs)
+                && flags.contains(.announcedNoSubscriptionIDs)
     }
 
     private func refuseContradiction(

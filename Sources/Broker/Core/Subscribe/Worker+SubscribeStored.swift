@@ -19,7 +19,7 @@ extension Worker {
     }
 
     /// Retries the filters for which the inbox responded `busy`.
-    func changeAgain(_ task: SubscribeTask, _ positions: [Int]) {
+    func retryBusyFilters(_ task: SubscribeTask, _ positions: [Int]) {
         if let session = find(task.session) {
             if task.isSubscribe {
                 putSubscriptions(task, positions, session)
@@ -99,7 +99,7 @@ extension Worker {
             task.entries[position].intent = item.intent
         }
         guard let session = find(task.session) else {
-            leaveIntents(task, positions)
+            deferIntents(task, positions)
             arrived(task)
             return
         }
@@ -133,8 +133,8 @@ extension Worker {
 
     /// Defers the route changes of these filters to a later retry, so that the packet is
     /// acknowledged without waiting for them.
-    func leaveIntents(_ task: SubscribeTask, _ positions: [Int]) {
-        if let intents = task.intents(positions) { carryOutLater(intents) }
+    func deferIntents(_ task: SubscribeTask, _ positions: [Int]) {
+        if let intents = task.intents(positions) { retryIntentsLater(intents) }
         for position in positions { task.entries[position].intent = 0 }
     }
 
@@ -162,7 +162,7 @@ extension Worker {
         }
         if !accepted {
             task.waiting -= 1
-            leaveIntents(task, [position])
+            deferIntents(task, [position])
             task.entries[position].code = .implementationSpecificError
             reportRoute(task, position, session)
         }

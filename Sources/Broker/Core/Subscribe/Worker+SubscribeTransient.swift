@@ -89,7 +89,7 @@ extension Worker {
 
     /// Removes the filters that were rejected by dist or by their group from the filter table.
     /// Otherwise the route of another session's subscription would deliver messages for them.
-    func leaveRefused(_ task: SubscribeTask) {
+    func removeRejectedFilters(_ task: SubscribeTask) {
         for entry in task.entries where entry.isEntered && entry.code.isFailure {
             guard !task.isGranted(entry.filter) else { continue }
             withSession(task.session) { session, index in

@@ -21,7 +21,7 @@ extension Worker {
         let isInUse = isInUse(packet.packetID, session)
         var position = 0
         while let filter = packet.next(bytes, &position) {
-            if endsForMalformed(filter, bytes, session, index) { return }
+            if disconnectIfMalformed(filter, bytes, session, index) { return }
             let code: ReasonCode =
                 isInUse
                 ? .packetIdentifierInUse : isFilter(bytes, filter) ? .success : .topicFilterInvalid
@@ -30,7 +30,9 @@ extension Worker {
                     filter: bytes.array(filter), options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }
-        guard askFilters(task, session, index), !endsForRefusal(task, session, index) else {
+        guard queryFilterPermissions(task, session, index),
+            !disconnectIfDenied(task, session, index)
+        else {
             return
         }
         guard limitUnsubscribing(task, session, index) else { return }
@@ -48,7 +50,7 @@ extension Worker {
 
     /// Closes an MQTT 3.x connection whose UNSUBSCRIBE is denied, because its UNSUBACK has no
     /// reason codes. Returns whether it did.
-    private func endsForRefusal(
+    private func disconnectIfDenied(
         _ task: SubscribeTask, _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
         reportDisallowed(task, session)

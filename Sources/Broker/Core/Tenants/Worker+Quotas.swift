@@ -51,7 +51,7 @@ extension Worker {
 
     /// Releases the reservation once the attach has a response. By then the session is either
     /// counted by its range or does not exist.
-    func giveBackReservedSession(_ session: UnsafeMutablePointer<Session>) {
+    func releaseReservedSession(_ session: UnsafeMutablePointer<Session>) {
         guard let cold = session.pointee.cold, cold.hasReservedSession else { return }
         cold.hasReservedSession = false
         tenants.giveBack(.totalPersistentSessions, 1, session.pointee.tenant)

@@ -54,7 +54,7 @@ extension Worker {
     private func applySettings(
         _ session: UnsafeMutablePointer<Session>, _ index: Int32
     ) -> Bool {
-        guard bringUpToDate(session, index) else { return false }
+        guard refreshSessionSettings(session, index) else { return false }
         if session.pointee.phase == .live { resumeOutput(session, index) }
         return true
     }
@@ -62,7 +62,7 @@ extension Worker {
     /// Updates the tenant settings that a connected session caches. Returns false if its range
     /// accepts no proposals at the moment.
     @discardableResult
-    func bringUpToDate(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
+    func refreshSessionSettings(_ session: UnsafeMutablePointer<Session>, _ index: Int32) -> Bool {
         let settings = tenants[session.pointee.tenant].pointee.settings
         guard isEnabled(session.pointee.windows.version, settings) else {
             disconnect(

@@ -31,12 +31,12 @@ extension Worker {
     func fireTimers() {
         // The worker was stalled, so packets that clients sent meanwhile are still unread in their
         // sockets.
-        if now - timers.nextDeadline >= WorkerLimits.heldUpMin {
-            silenceCountsFrom = now + WorkerLimits.heldUpGrace
+        if now - timers.nextDeadline >= WorkerLimits.stallThreshold {
+            timeoutsDeferredUntil = now + WorkerLimits.stallGracePeriod
         }
         timers.advance(to: now)
         while let due = timers.popDue() {
-            if carryOutTimer(due) { continue }
+            if handleTimer(due) { continue }
             withSession(sessionRef(ofToken: due.token)) { session, index in
                 session.pointee.timer = .none
                 if due.kind == TimerKind.connect.rawValue {
@@ -53,7 +53,7 @@ extension Worker {
 
     /// Handles a timer other than a session's connect or keep alive timer. Returns false for those
     /// two kinds.
-    private func carryOutTimer(_ due: DueTimer) -> Bool {
+    private func handleTimer(_ due: DueTimer) -> Bool {
         switch TimerKind(rawValue: due.kind) {
         case .outbox: retryOutboxes()
         case .access: authorizationTimedOut(due.token)
@@ -114,9 +114,9 @@ extension Worker {
         }
         if now - session.pointee.lastReceived < keepAliveSpan(session) {
             armKeepAlive(session, index)
-        } else if now < silenceCountsFrom {
+        } else if now < timeoutsDeferredUntil {
             session.pointee.timer = timers.schedule(
-                at: silenceCountsFrom, token: connectionToken(session, index),
+                at: timeoutsDeferredUntil, token: connectionToken(session, index),
                 kind: TimerKind.keepAlive.rawValue)
         } else {
             let seconds = Int(session.pointee.keepAlive)

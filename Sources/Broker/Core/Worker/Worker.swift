@@ -66,10 +66,10 @@ package final class Worker<Port: WorkerPort> {
     var largePackets: LargePacketGate
     var packetOrder = PacketOrder()
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
-    /// client packets may still be unread. See `WorkerLimits.heldUpGrace`.
-    var silenceCountsFrom = Instant.zero
+    /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.
+    var timeoutsDeferredUntil = Instant.zero
     /// Takeovers that wait until the old connection has been read, oldest first. Each waits for at
-    /// most `WorkerLimits.evictionWithin`.
+    /// most `WorkerLimits.evictionTimeout`.
     var evictions: [Eviction] = []
     /// Closed connections that still own their client IDs, by connection token. Either the inbox
     /// has not confirmed the detach, or an earlier publish is unfinished. An owner resync announces
@@ -197,7 +197,7 @@ package final class Worker<Port: WorkerPort> {
     /// more work is ready. `hasRead` says whether connections were read since the last call.
     package func endTurn(hasRead: Bool = true) -> Bool {
         clock.endTurn()
-        if hasRead { carryOutEvictions() }
+        if hasRead { applyEvictions() }
         refreshTenants()
         if overload.refresh(now: now, &timers) { report(overload.lagEndedEvent) }
         let isAuthorizing = refreshPermissions()
@@ -226,14 +226,14 @@ package final class Worker<Port: WorkerPort> {
         advanceFreedOutboxes()
         sendDueAcknowledgements()
         routing.confirmPatches(sendBuffer)
-        askNewTopics()
+        queryNewTopics()
         client.flush(sendBuffer, now: now)
         acknowledging.endTurn()
         if tenants.hasUnpublishedUsage { tenants.publishUsage(to: nodeLoad) }
         output.settleAll()
-        return hasMore || isReplaying || !refusedInserts.isEmpty || hasRoutesAgain
-            || !backpressure.crowdedRanges.isEmpty && hasUncrowdedRange
-            || evictions.contains { !isHeldBack($0) } || !groupOrder.freedOutboxes.isEmpty
+        return hasMore || isReplaying || !refusedInserts.isEmpty || canResumeRouteWaiters
+            || !backpressure.congestedRanges.isEmpty && hasRangeWithRoomAgain
+            || evictions.contains { !isEvictionDeferred($0) } || !groupOrder.freedOutboxes.isEmpty
     }
 
     /// The time at which `endTurn` must be called even if no event occurs.

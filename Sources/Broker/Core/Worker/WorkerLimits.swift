@@ -13,9 +13,9 @@ package enum WorkerLimits {
     /// can reconnect. The delay is 1.5 times the keep alive, clamped to this range.
     package static let postponedWillSeconds: ClosedRange<UInt16> = 5...90
     /// If timers fire at least this late, the worker assumes that its process or host was stalled.
-    package static let heldUpMin = Duration.milliseconds(500)
+    package static let stallThreshold = Duration.milliseconds(500)
     /// Keep alive timeouts are deferred for this long after a stall.
-    package static let heldUpGrace = Duration.seconds(1)
+    package static let stallGracePeriod = Duration.seconds(1)
     /// How long a loop counts as lagging after a turn that took too long.
     package static let lateTime = Duration.seconds(1)
     /// The interval between memory checks under memory pressure. Publishers are paused for this
@@ -23,7 +23,7 @@ package enum WorkerLimits {
     package static let overloadInterval = Duration.milliseconds(100)
     /// The maximum number of slow readers that each memory check disconnects while memory is
     /// exhausted.
-    package static let shedPerLook = 64
+    package static let shedPerCheck = 64
     /// Unsent output bytes above which QoS 1 and 2 messages wait in the session's queue.
     package static let outputHighWatermark = 1 << 20
     /// Unsent output bytes above which QoS 0 is dropped. This is well above the high watermark, so
@@ -55,7 +55,7 @@ package enum WorkerLimits {
     package static let replayedVersionsMax = 16_384
     /// The maximum number of live retained messages that are tracked for a session while it
     /// subscribes.
-    package static let liveNotesMax = 256
+    package static let liveRetainedVersionsMax = 256
     /// Limits on the buffers that are kept for reuse after fanning out a message to persistent
     /// sessions.
     static let keptReceiversMax = 4_096
@@ -74,7 +74,7 @@ package enum WorkerLimits {
     /// resent.
     package static let groupCreditMessages = 64
     package static let groupCreditMessagesMax = 640
-    package static let groupCreditAgain = Duration.seconds(5)
+    package static let groupCreditInterval = Duration.seconds(5)
     /// The maximum number of retry intervals that are skipped while an inbox is full: 6.4 s.
     package static let refusedPauseMax = 63
     /// The maximum number of messages of departed members that are in flight to one group's inbox.
@@ -111,7 +111,7 @@ package enum WorkerLimits {
     /// event.
     package static let namedFiltersMax = 64
     /// The timeout for a query to the authorizer. A query without a response by then has failed.
-    package static let accessResponseWithin = Duration.seconds(5)
+    package static let authorizerTimeout = Duration.seconds(5)
     /// The minimum number of deliveries that a connection's input may cause in one turn, however
     /// busy the loop is.
     package static let inputDeliveriesMin = 256
@@ -142,7 +142,7 @@ package enum WorkerLimits {
     /// broken socket, drop its output and resume receiving.
     package static let evictionTurns = 8
     /// The maximum time that an eviction waits for a connection whose input the broker has paused.
-    package static let evictionWithin = Duration.milliseconds(250)
+    package static let evictionTimeout = Duration.milliseconds(250)
     /// The minimum pause for a connection that is over its bandwidth limit, so that it is not
     /// resumed for each packet.
     package static let inputHeldMin = Duration.milliseconds(10)

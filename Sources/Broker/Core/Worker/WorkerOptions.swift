@@ -23,7 +23,7 @@ package struct WorkerOptions: Sendable {
     /// The number of voters in each range of a new cluster.
     package var votersMax = 3
     /// The number of nodes that hold a new cluster's routes and retained messages.
-    package var copiesMax = NodeRegistry.usualCopies
+    package var copiesMax = NodeRegistry.defaultCopies
     package var peerDirectory = PeerDirectory()
 
     package init(

@@ -59,7 +59,7 @@ package protocol WorkerPort: AnyObject {
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict?
     /// Returns the details of a connection that are known only outside Core.
-    func describe(_ connection: ConnectionKey, listener: UInt16) -> OutsideView
+    func describe(_ connection: ConnectionKey, listener: UInt16) -> ConnectionDetails
     func listenerName(_ listener: UInt16) -> String
     /// Sends the response to an admin request.
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
@@ -75,7 +75,7 @@ package protocol WorkerPort: AnyObject {
 }
 
 /// The details of a connection that are known only outside Core.
-package struct OutsideView: Equatable, Sendable {
+package struct ConnectionDetails: Equatable, Sendable {
     /// The peer's address and port; empty if unknown.
     package var peer: String
     package var listener: String

@@ -12,7 +12,7 @@ package enum LinkFrameKind: UInt8, Sendable, CaseIterable {
     case block = 2
     /// A best-effort block, which has no sequence number and may be dropped. Body: worker u16,
     /// bytes.
-    case passing = 3
+    case bestEffort = 3
     /// A cumulative acknowledgement from the acceptor. Body: worker u16, sequence number u64. That
     /// worker has received all blocks up to the number.
     case confirm = 4
@@ -94,7 +94,7 @@ extension LinkFrame {
         let hasNumber: Bool
         switch kind {
         case .block, .confirm: (hasWorker, hasNumber) = (true, true)
-        case .passing: (hasWorker, hasNumber) = (true, false)
+        case .bestEffort: (hasWorker, hasNumber) = (true, false)
         case .begin: (hasWorker, hasNumber) = (false, true)
         case .forgotten, .beat: (hasWorker, hasNumber) = (false, false)
         }

@@ -48,7 +48,7 @@ package struct LinkOptions: Sendable {
     /// The timeout for the link handshake that follows.
     package var handshakeTime = Duration.seconds(5)
     /// The heartbeat interval: each side sends something at least this often.
-    package var beatTime = Duration.seconds(1)
+    package var heartbeatInterval = Duration.seconds(1)
     /// A link that receives nothing for this long is closed and reopened.
     package var silenceMax = Duration.seconds(5)
     /// The reconnect backoff. It doubles with every failure from `retryMin` up to `retryMax`, and
@@ -59,7 +59,7 @@ package struct LinkOptions: Sendable {
     package var unknownRetryMax = Duration.milliseconds(200)
     /// If a node sends blocks before `setPeer` has been called for it on this loop, that call must
     /// follow within this time.
-    package var unsetTime = Duration.seconds(10)
+    package var provisionalPeerTime = Duration.seconds(10)
     /// The maximum number of peers of a loop.
     package var peersMax = 4096
     /// The maximum number of a loop's connections that are still in the handshake
@@ -77,8 +77,8 @@ package struct LinkOptions: Sendable {
         invariant(blockBytesMax < 1 << 30, "blockBytesMax \(blockBytesMax) must be below 1 GiB")
         // Otherwise a healthy link could time out between two heartbeats.
         invariant(
-            beatTime * 2 <= silenceMax,
-            "heartbeat \(beatTime) exceeds half the timeout \(silenceMax)")
+            heartbeatInterval * 2 <= silenceMax,
+            "heartbeat \(heartbeatInterval) exceeds half the timeout \(silenceMax)")
     }
 }
 
@@ -86,11 +86,11 @@ package struct LinkOptions: Sendable {
 package enum LinkDelivery: Sendable {
     /// Reliable: the block arrives exactly once and in order, unless the peer is reported as
     /// `ended`.
-    case lasting
+    case reliable
     /// Best effort: the block is sent once if the link is up and has room, and is dropped
     /// otherwise. Used for heartbeats and for messages that their sender retries. It may overtake
     /// reliable blocks.
-    case passing
+    case bestEffort
 }
 
 /// The result of sending a block. If a reliable block was not `taken`, the caller remains

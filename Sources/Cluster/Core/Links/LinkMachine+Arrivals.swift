@@ -14,7 +14,7 @@ extension LinkMachine {
     /// Handles bytes received on a connection. Returns the number of bytes consumed.
     package func received(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Int {
         let connection = connections[pointer: slot]
-        connection.pointee.heardAt = now
+        connection.pointee.lastReceivedAt = now
         var offset = 0
         while offset < bytes.count {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
@@ -53,14 +53,14 @@ extension LinkMachine {
             case (.block, false) where connections[pointer: slot].pointee.stream > 0:
                 if frame.number == 0 { break }
                 return take(slot, frame, body) ? size : 0
-            case (.passing, false): return take(slot, frame, body) ? size : 0
+            case (.bestEffort, false): return take(slot, frame, body) ? size : 0
             case (.confirm, true):
                 guard confirm(slot, frame) else { break }
                 return size
             case (.forgotten, true):
-                beginAnew(slot)
+                restartStream(slot)
                 return size
-            case (.begin, true), (.block, _), (.passing, true), (.confirm, false),
+            case (.begin, true), (.block, _), (.bestEffort, true), (.confirm, false),
                 (.forgotten, false):
                 break
             }
@@ -81,7 +81,7 @@ extension LinkMachine {
 
     /// Handles a peer that is alive but has lost its state for this stream. It is treated like a
     /// restarted peer.
-    private func beginAnew(_ slot: Int32) {
+    private func restartStream(_ slot: Int32) {
         let index = connections[pointer: slot].pointee.peer
         let peer = peers[pointer: index]
         dropUnconfirmed(index)
@@ -112,7 +112,7 @@ extension LinkMachine {
             return true
         }
         if port.mailBacklog(to: frame.worker) > options.mailBacklogMax {
-            if frame.kind == .passing { return true }
+            if frame.kind == .bestEffort { return true }
             wait(slot, for: frame.worker)
             return false
         }
@@ -128,8 +128,8 @@ extension LinkMachine {
     private func misaddressed(_ slot: Int32, _ frame: LinkFrame) {
         let connection = connections[pointer: slot]
         if frame.kind == .block { confirm(connection.pointee.key, frame.worker, frame.number) }
-        if connection.pointee.isMisaddressingTold { return }
-        connection.pointee.isMisaddressingTold = true
+        if connection.pointee.hasReportedMisaddressing { return }
+        connection.pointee.hasReportedMisaddressing = true
         events.append(.misaddressed(from: connection.pointee.sender, to: frame.worker))
     }
 
@@ -147,7 +147,7 @@ extension LinkMachine {
                 port.mailBacklog(to: worker) <= options.mailBacklogMax / 2
             else { return false }
             connection.pointee.waitsFor = nil
-            connection.pointee.heardAt = now
+            connection.pointee.lastReceivedAt = now
             port.resumeReading(connection.pointee.key)
             return true
         }
@@ -156,7 +156,7 @@ extension LinkMachine {
     /// Handles a block addressed to this loop, whether it arrived directly or by mail.
     private func take(_ arrival: Arrival, _ body: UnsafeRawBufferPointer) {
         let node = arrival.sender.node
-        guard let index = find(node) ?? addUnset(arrival) else {
+        guard let index = find(node) ?? addProvisionalPeer(arrival) else {
             if arrival.number > 0 { forgotten(arrival.ingress) }
             return
         }
@@ -194,11 +194,11 @@ extension LinkMachine {
 
     /// Adds a provisional peer. The loop that accepted the connection already knows the node, so
     /// `setPeer` will soon be called on this loop too.
-    private func addUnset(_ arrival: Arrival) -> Int32? {
+    private func addProvisionalPeer(_ arrival: Arrival) -> Int32? {
         guard arrival.number == 1, let index = addPeer(arrival.sender.node) else { return nil }
-        peers[pointer: index].pointee.unsetDeadline = now + options.unsetTime
-        hasUnset = true
-        due(now + options.unsetTime)
+        peers[pointer: index].pointee.provisionalDeadline = now + options.provisionalPeerTime
+        hasProvisionalPeers = true
+        due(now + options.provisionalPeerTime)
         return index
     }
 
@@ -263,14 +263,14 @@ extension LinkMachine {
     }
 
     private func forgotten(_ ingress: LinkArrivals.Ingress) {
-        guard ingress.worker != identity.address.worker else { return sayForgotten(ingress.key) }
+        guard ingress.worker != identity.address.worker else { return sendForgotten(ingress.key) }
         control.removeAll()
         control.append(LinkMail.forgotten.rawValue)
         control.append(bigEndian: ingress.key.rawValue)
         port.mail(control.bytes, UnsafeRawBufferPointer(start: nil, count: 0), to: ingress.worker)
     }
 
-    private func sayForgotten(_ key: LinkKey) {
+    private func sendForgotten(_ key: LinkKey) {
         guard let slot = openSlot(key) else { return }
         control.removeAll()
         LinkFrame.append(.forgotten, to: &control)
@@ -293,7 +293,7 @@ extension LinkMachine {
                 let key = LinkKey(try reader.readUInt64(span))
                 let worker = WorkerIndex(try reader.readUInt16(span))
                 confirm(key, worker, try reader.readUInt64(span))
-            case .forgotten: sayForgotten(LinkKey(try reader.readUInt64(span)))
+            case .forgotten: sendForgotten(LinkKey(try reader.readUInt64(span)))
             case nil: throw ByteShortage()
             }
             tell()

@@ -21,8 +21,8 @@ extension LinkMachine {
         let isLate = now - deadline > latenessMax
         deadline = .distantFuture
         for slot in connectionList { check(slot, isLate: isLate) }
-        for index in peerList { attend(index) }
-        if hasUnset { forgetUnset() }
+        for index in peerList { dialIfDue(index) }
+        if hasProvisionalPeers { removeExpiredProvisionalPeers() }
     }
 
     private func check(_ slot: Int32, isLate: Bool) {
@@ -34,16 +34,18 @@ extension LinkMachine {
             if now >= connection.pointee.deadline { return hangUp(slot, .silent) }
             due(connection.pointee.deadline)
         case .open:
-            if isLate || connection.pointee.waitsFor != nil { connection.pointee.heardAt = now }
-            let silenceEnd = connection.pointee.heardAt + options.silenceMax
+            if isLate || connection.pointee.waitsFor != nil {
+                connection.pointee.lastReceivedAt = now
+            }
+            let silenceEnd = connection.pointee.lastReceivedAt + options.silenceMax
             if now >= silenceEnd { return hangUp(slot, .silent) }
-            if now >= connection.pointee.saidAt + options.beatTime { beat(slot) }
-            due(min(silenceEnd, connection.pointee.saidAt + options.beatTime))
+            if now >= connection.pointee.lastSentAt + options.heartbeatInterval { beat(slot) }
+            due(min(silenceEnd, connection.pointee.lastSentAt + options.heartbeatInterval))
         }
     }
 
     private func beat(_ slot: Int32) {
-        connections[pointer: slot].pointee.saidAt = now
+        connections[pointer: slot].pointee.lastSentAt = now
         // If output is still queued, it serves as the heartbeat.
         guard port.takesOutput(connections[pointer: slot].pointee.key) else { return }
         control.removeAll()
@@ -52,7 +54,7 @@ extension LinkMachine {
     }
 
     /// Dials a peer that has no connection, once its backoff has elapsed.
-    private func attend(_ index: Int32) {
+    private func dialIfDue(_ index: Int32) {
         let peer = peers[pointer: index]
         guard peer.pointee.isSet, peer.pointee.connection < 0 else { return }
         guard now >= peer.pointee.retryAt else { return due(peer.pointee.retryAt) }
@@ -63,15 +65,15 @@ extension LinkMachine {
     }
 
     /// Removes provisional peers for which the owner did not call `setPeer` in time.
-    private func forgetUnset() {
-        hasUnset = false
+    private func removeExpiredProvisionalPeers() {
+        hasProvisionalPeers = false
         for node in peerList.map({ peers[pointer: $0].pointee.node }) {
             guard let index = find(node), !peers[pointer: index].pointee.isSet else { continue }
-            let limit = peers[pointer: index].pointee.unsetDeadline
+            let limit = peers[pointer: index].pointee.provisionalDeadline
             if now >= limit {
                 removePeer(node)
             } else {
-                hasUnset = true
+                hasProvisionalPeers = true
                 due(limit)
             }
         }
@@ -229,8 +231,8 @@ extension LinkMachine {
     private func turnAway(_ slot: Int32, _ hello: LinkHello?, _ verdict: LinkVerdict) {
         hangUp(slot, .refused(verdict), afterFlush: hello != nil)
         counters.turnedAway += 1
-        if let told = turnedAwayTold, now - told < .seconds(1) { return }
-        turnedAwayTold = now
+        if let told = lastRejectionReportedAt, now - told < .seconds(1) { return }
+        lastRejectionReportedAt = now
         events.append(.turnedAway(hello, verdict))
     }
 
@@ -263,8 +265,8 @@ extension LinkMachine {
         connection.pointee.sender = sender.address
         connection.pointee.incarnation = sender.incarnation
         connection.pointee.openedAt = now
-        connection.pointee.heardAt = now
-        due(now + options.beatTime)
+        connection.pointee.lastReceivedAt = now
+        due(now + options.heartbeatInterval)
         port.setInputLimit(
             connection.pointee.key, options.blockBytesMax + LinkFrame.blockHeadSize)
     }

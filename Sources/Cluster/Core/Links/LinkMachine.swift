@@ -46,15 +46,15 @@ package final class LinkMachine<Port: LinkPort> {
     /// The earliest timer deadline of any peer or connection.
     var deadline = Instant.distantFuture
     /// True if there may be a provisional peer, one for which the owner has not called `setPeer`.
-    var hasUnset = false
-    var turnedAwayTold: Instant?
+    var hasProvisionalPeers = false
+    var lastRejectionReportedAt: Instant?
     /// Nodes that are permanently rejected. Bounded by the number of removed nodes that the owner
     /// knows.
     var removed: Set<NodeID> = []
 
     /// Events that are reported to the owner once the machine's state is consistent.
     var events: [LinkEvent] = []
-    private var isTelling = false
+    private var isReportingEvents = false
     private var lastStream: UInt64
     /// The total number of unacknowledged bytes for all peers.
     package internal(set) var unconfirmed = 0
@@ -95,7 +95,7 @@ package final class LinkMachine<Port: LinkPort> {
         if peer.pointee.connection >= 0 {
             hangUp(peer.pointee.connection, .replaced)
         }
-        openAnew(index)
+        resetBackoff(index)
     }
 
     func isReachable(_ node: NodeID) -> Bool {
@@ -109,13 +109,13 @@ package final class LinkMachine<Port: LinkPort> {
         guard let index = find(node) else { return }
         if let known = peers[pointer: index].pointee.incarnation, known >= incarnation { return }
         _ = meet(index, incarnation)
-        openAnew(index)
+        resetBackoff(index)
         tell()
     }
 
     /// Resets the peer's backoff, so that it is dialed at the end of this turn if it has no
     /// connection.
-    private func openAnew(_ index: Int32) {
+    private func resetBackoff(_ index: Int32) {
         let peer = peers[pointer: index]
         peer.pointee.failures = 0
         peer.pointee.retryAt = now
@@ -180,15 +180,15 @@ package final class LinkMachine<Port: LinkPort> {
     /// Reports the queued events to the owner. The owner may re-enter the machine with any call, so
     /// call this last or look up all state again afterwards.
     func tell() {
-        if events.isEmpty || isTelling { return }
-        isTelling = true
+        if events.isEmpty || isReportingEvents { return }
+        isReportingEvents = true
         var next = 0
         while next < events.count {
             port.report(events[next])
             next += 1
         }
         events.removeAll(keepingCapacity: true)
-        isTelling = false
+        isReportingEvents = false
     }
 
     // MARK: Sending
@@ -208,8 +208,8 @@ package final class LinkMachine<Port: LinkPort> {
         guard parts.isWithin(options.blockBytesMax) else { return .tooLarge }
         let result =
             switch delivery {
-            case .lasting: enqueue(parts, to: address.worker, index)
-            case .passing: pass(parts, to: address.worker, index)
+            case .reliable: enqueue(parts, to: address.worker, index)
+            case .bestEffort: pass(parts, to: address.worker, index)
             }
         if result == .taken {
             counters.blocksOut += 1
@@ -248,7 +248,7 @@ package final class LinkMachine<Port: LinkPort> {
         }
         parts.forEach { part in
             control.removeAll()
-            LinkFrame.append(.passing, worker: worker, before: part, to: &control)
+            LinkFrame.append(.bestEffort, worker: worker, before: part, to: &control)
             say(slot)
             port.append(connections[pointer: slot].pointee.key, part)
         }
@@ -258,7 +258,7 @@ package final class LinkMachine<Port: LinkPort> {
     /// Sends the contents of `control` on a connection.
     func say(_ slot: Int32) {
         let connection = connections[pointer: slot]
-        connection.pointee.saidAt = now
+        connection.pointee.lastSentAt = now
         port.append(connection.pointee.key, control.bytes)
     }
 
@@ -290,7 +290,7 @@ package final class LinkMachine<Port: LinkPort> {
         let connection = connections[pointer: slot]
         while port.takesOutput(connection.pointee.key), let part = peer.pointee.queue.nextPart() {
             port.appendShared(connection.pointee.key, part.block, part.range)
-            connection.pointee.saidAt = now
+            connection.pointee.lastSentAt = now
         }
     }
 

@@ -5,9 +5,9 @@ import Base
 struct LinkPeer: ~Copyable {
     let node: NodeID
     /// True once the owner has called `setPeer`. Otherwise the peer is provisional: it sent a block
-    /// first, and it is removed at `unsetDeadline`.
+    /// first, and it is removed at `provisionalDeadline`.
     var isSet = false
-    var unsetDeadline = Instant.distantFuture
+    var provisionalDeadline = Instant.distantFuture
     /// The latest known epoch of the node.
     var incarnation: LivenessEpoch?
     /// The slot of the outgoing connection, or -1 if there is none.
@@ -61,11 +61,11 @@ struct LinkConnection {
     /// The handshake deadline.
     var deadline = Instant.distantFuture
     var openedAt = Instant.zero
-    var heardAt = Instant.zero
-    var saidAt = Instant.zero
+    var lastReceivedAt = Instant.zero
+    var lastSentAt = Instant.zero
     /// The backlogged local loop for which reading is paused, if any.
     var waitsFor: WorkerIndex?
-    var isMisaddressingTold = false
+    var hasReportedMisaddressing = false
 
     var isOutgoing: Bool { peer >= 0 }
 }

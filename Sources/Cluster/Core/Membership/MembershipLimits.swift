@@ -33,5 +33,5 @@ package enum MembershipLimits {
     package static let metadataValueBytesMax = 512
     package static let metadataBytesMax = 2_048
     /// The maximum number of tombstones kept per node.
-    package static let withdrawnEntriesMax = 8
+    package static let tombstonesMax = 8
 }

@@ -32,10 +32,10 @@ extension MembershipMachine {
         guard now >= nextSeed, !seeds.isEmpty else { return }
         var pause = options.seedIntervalMax
         if table.presentCount <= 1 {
-            pause = min(pause, options.seedInterval * (1 << min(lonelyTries / seeds.count, 6)))
-            lonelyTries = min(lonelyTries + 1, 1 << 20)
+            pause = min(pause, options.seedInterval * (1 << min(seedAttempts / seeds.count, 6)))
+            seedAttempts = min(seedAttempts + 1, 1 << 20)
         } else {
-            lonelyTries = 0
+            seedAttempts = 0
         }
         nextSeed = now + pause * (75 + random.below(50)) / 100
         let known = table.records.filter(\.state.isPresent).map(\.memberUpdate.address)
@@ -46,7 +46,7 @@ extension MembershipMachine {
 
     /// Periodically pings one dead member, so that the two sides of a healed partition find each
     /// other. Also removes members that died or left long ago.
-    mutating func tryFailed(_ now: Instant) {
+    mutating func probeDeadMembers(_ now: Instant) {
         guard now >= nextHeal else { return }
         nextHeal = now + options.healInterval
         let (healTime, leftTime) = (options.healTime, options.leftTime)
@@ -77,28 +77,30 @@ extension MembershipMachine {
         return message(.exchangeOpen, content, for: nil)
     }
 
-    /// Handles a state exchange message. `isOpener` is true if this node initiated the exchange.
+    /// Handles a state exchange message. `isInitiator` is true if this node initiated the exchange.
     package mutating func receiveExchange(
-        _ bytes: RawSpan, from address: MemberAddress, isOpener: Bool, _ now: Instant,
+        _ bytes: RawSpan, from address: MemberAddress, isInitiator: Bool, _ now: Instant,
         _ wallTime: WallTime
     ) -> ExchangeStep {
         guard phase != .superseded, phase != .ended else { return .end }
         var reader = ByteReader(bytes)
-        let head = admit(bytes, reader: &reader, from: address, isSought: isOpener, now)
+        let head = admit(bytes, reader: &reader, from: address, wasContactedByUs: isInitiator, now)
         guard let head else {
-            return refusalStep(bytes, isOpener: isOpener)
+            return refusalStep(bytes, isInitiator: isInitiator)
         }
         if head.kind == .refusal {
             let reason = (try? reader.readUInt8(bytes)).flatMap(RefusalReason.init)
             if let reason { warn(.refused(reason, by: address), now) }
             return .end
         }
-        if head.node == own.node { return meetOwn(head, address, isOpener: isOpener, now) }
+        if head.node == own.node {
+            return handlePeerWithOwnID(head, address, isInitiator: isInitiator, now)
+        }
         guard let content = try? ExchangeContent(bytes, reader: &reader) else {
             counters.malformed += 1
             return .end
         }
-        switch (head.kind, isOpener) {
+        switch (head.kind, isInitiator) {
         case (.exchangeOpen, false):
             guard greet(content.members, of: head, now, wallTime) else {
                 return .response(refusal(head, .duplicateNode), isLast: true)
@@ -119,8 +121,8 @@ extension MembershipMachine {
 
     /// Handles a rejected message. Responds with the reason if the other side initiated the
     /// exchange and the reason is known.
-    private func refusalStep(_ bytes: RawSpan, isOpener: Bool) -> ExchangeStep {
-        guard !isOpener, let versions = GossipHead.versions(of: bytes) else { return .end }
+    private func refusalStep(_ bytes: RawSpan, isInitiator: Bool) -> ExchangeStep {
+        guard !isInitiator, let versions = GossipHead.versions(of: bytes) else { return .end }
         guard options.versions.common(with: versions) != nil else {
             return .response(refusal(head(.refusal, 0, for: nil), .incompatible), isLast: true)
         }
@@ -133,14 +135,14 @@ extension MembershipMachine {
 
     /// Handles a peer with this node's ID. It is either this very process (its own address is among
     /// the seeds), or another process with a copy of its data directory.
-    private mutating func meetOwn(
-        _ head: GossipHead, _ address: MemberAddress, isOpener: Bool, _ now: Instant
+    private mutating func handlePeerWithOwnID(
+        _ head: GossipHead, _ address: MemberAddress, isInitiator: Bool, _ now: Instant
     ) -> ExchangeStep {
         if head.number == token { return .end }
         let isSuperseded = head.epoch > own.epoch
         if isSuperseded { phase = .superseded }
         warn(.ownNodeTaken(by: address, isSuperseded: isSuperseded), now)
-        return isOpener || isSuperseded
+        return isInitiator || isSuperseded
             ? .end : .response(refusal(head, .duplicateNode), isLast: true)
     }
 
@@ -237,7 +239,7 @@ extension MembershipMachine {
         }
         guard wasAlone, table.presentCount > 1 else { return }
         update = before
-        sayOwn()
+        broadcastOwnState()
         // Exchange again soon: a node that joined at the same time may be missing from the received
         // table, and does not know this node either.
         nextExchange = min(nextExchange, now + options.seedInterval * 2)

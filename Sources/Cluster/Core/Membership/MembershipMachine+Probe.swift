@@ -19,7 +19,7 @@ extension MembershipMachine {
             if now >= current.endAt {
                 endProbe(current, now)
             } else if now >= current.askAt, !current.hasAsked {
-                askOthers(current)
+                startIndirectProbes(current)
             }
         }
         guard probe == nil, now >= nextProbe, let node = ring.next(&random),
@@ -41,7 +41,7 @@ extension MembershipMachine {
         }
     }
 
-    private mutating func askOthers(_ current: Probe) {
+    private mutating func startIndirectProbes(_ current: Probe) {
         guard let target = table.find(current.node)?.memberUpdate else { return }
         let own = own.node
         let helpers = table.pick(options.indirectProbes, &random) {

@@ -40,9 +40,9 @@ extension MembershipMachine {
         // An update may just have shown that a newer process has this node's ID.
         guard phase != .superseded else { return }
         // A member that was considered dead is back. Exchange state, so that both sides catch up.
-        if wasDead, now >= nextReunion {
+        if wasDead, now >= nextRejoinExchange {
             actions.append(.exchange(with: address))
-            nextReunion = now + options.seedInterval
+            nextRejoinExchange = now + options.seedInterval
         }
         switch head.kind {
         case .ping:
@@ -77,7 +77,7 @@ extension MembershipMachine {
         _ bytes: RawSpan, from address: MemberAddress, _ now: Instant
     ) -> (GossipHead, Body)? {
         var reader = ByteReader(bytes)
-        let head = admit(bytes, reader: &reader, from: address, isSought: false, now)
+        let head = admit(bytes, reader: &reader, from: address, wasContactedByUs: false, now)
         guard let head, !head.kind.isForStream else { return nil }
         do throws(ByteShortage) {
             let body = try Self.readBody(head.kind, bytes, reader: &reader)
@@ -118,7 +118,8 @@ extension MembershipMachine {
     /// node without a cluster ID adopts that of a peer that it contacted itself or already knows as
     /// a member.
     mutating func admit(
-        _ bytes: RawSpan, reader: inout ByteReader, from address: MemberAddress, isSought: Bool,
+        _ bytes: RawSpan, reader: inout ByteReader, from address: MemberAddress,
+        wasContactedByUs: Bool,
         _ now: Instant
     ) -> GossipHead? {
         guard let versions = GossipHead.versions(of: bytes) else {
@@ -138,7 +139,7 @@ extension MembershipMachine {
         }
         if head.kind == .refusal || head.cluster == cluster || head.cluster == .none { return head }
         if cluster == .none {
-            if isSought || table.find(head.node)?.state.isPresent == true {
+            if wasContactedByUs || table.find(head.node)?.state.isPresent == true {
                 cluster = head.cluster
                 actions.append(.tell(.joined(cluster)))
             }

@@ -6,7 +6,7 @@ extension MembershipMachine {
     /// update may be stale or come from the other side of a partition. It is downgraded to
     /// `suspect`, so that the member can refute it.
     mutating func hear(_ heard: MemberUpdate, exchangedBy teller: NodeID? = nil, _ now: Instant) {
-        if heard.node == own.node { return hearOfOwn(heard, now) }
+        if heard.node == own.node { return applyUpdateAboutSelf(heard, now) }
         guard options.versions.common(with: heard.versions) != nil else {
             return warn(.incompatible(heard.versions, at: heard.address), now)
         }
@@ -104,7 +104,7 @@ extension MembershipMachine {
 
     /// Handles an update about this node. Refutes it, unless it refers to another process with the
     /// same ID.
-    private mutating func hearOfOwn(_ heard: MemberUpdate, _ now: Instant) {
+    private mutating func applyUpdateAboutSelf(_ heard: MemberUpdate, _ now: Instant) {
         if heard.epoch > own.epoch {
             phase = .superseded
             return warn(.ownNodeTaken(by: heard.address, isSuperseded: true), now)
@@ -117,11 +117,11 @@ extension MembershipMachine {
         own.incarnation = heard.incarnation + 1
         counters.refutations += 1
         if phase == .member { health.worsen() }
-        sayOwn()
+        broadcastOwnState()
     }
 
     /// Stores and broadcasts this node's own state after it has changed.
-    mutating func sayOwn() {
+    mutating func broadcastOwnState() {
         guard let index = table.index(of: own.node) else { return }
         let own = own
         table.change(index) { $0.memberUpdate = own }

@@ -70,9 +70,9 @@ package struct MembershipMachine: Sendable {
     var nextSeed: Instant
     var nextHeal: Instant
     /// The earliest time of the next state exchange with a member that came back from `dead`.
-    var nextReunion: Instant
+    var nextRejoinExchange: Instant
     /// The number of seed attempts made without finding another member.
-    var lonelyTries = 0
+    var seedAttempts = 0
 
     package init(options: MembershipOptions, now: Instant, seed: UInt64) {
         options.check()
@@ -89,7 +89,7 @@ package struct MembershipMachine: Sendable {
         nextExchange = now + options.exchangeInterval
         nextSeed = now
         nextHeal = now + options.healInterval
-        nextReunion = now
+        nextRejoinExchange = now
         _ = table.insert(
             MemberRecord(memberUpdate: own, since: now, metadata: NodeMetadata(epoch: own.epoch)))
     }
@@ -100,7 +100,7 @@ package struct MembershipMachine: Sendable {
     package var address: MemberAddress { own.address }
 
     /// False once this node has left, or was superseded by another process with its ID.
-    package var isTalking: Bool { phase != .superseded && phase != .ended }
+    package var isGossiping: Bool { phase != .superseded && phase != .ended }
 
     /// All known members, including this node, sorted by ID.
     package var members: [Member] { table.records.map(\.member) }
@@ -152,22 +152,22 @@ package struct MembershipMachine: Sendable {
         guard phase == .member else { return }
         phase = .leaving(until: now + (table.presentCount > 1 ? options.leaveTime : .zero))
         own.state = .left
-        sayOwn()
+        broadcastOwnState()
         probe = nil
         nextGossip = now
-        spreadUpdate(now)
+        broadcastUpdates(now)
     }
 
     // MARK: Timers
 
     /// Call every `options.tick`.
     package mutating func tick(_ now: Instant) {
-        forgiveLateness(now)
+        extendTimersAfterLateTick(now)
         lastTick = now
         switch phase {
         case .superseded, .ended: return
         case .leaving(let end):
-            spreadUpdate(now)
+            broadcastUpdates(now)
             guard now >= end else { return }
             phase = .ended
             actions.append(.tell(.hasLeft))
@@ -175,9 +175,9 @@ package struct MembershipMachine: Sendable {
             advanceProbe(now)
             advanceRelays(now)
             advanceSuspicions(now)
-            spreadUpdate(now)
+            broadcastUpdates(now)
             exchangeNow(now)
-            tryFailed(now)
+            probeDeadMembers(now)
             trySeeds(now)
         }
     }
@@ -185,7 +185,7 @@ package struct MembershipMachine: Sendable {
     /// Extends timers after a late tick. While this node was not running (stopped, starved or
     /// suspended), it could not receive acks or refutations, so that time must not count against
     /// any member.
-    private mutating func forgiveLateness(_ now: Instant) {
+    private mutating func extendTimersAfterLateTick(_ now: Instant) {
         let late = now - (lastTick + options.tick)
         guard late >= options.tick else { return }
         counters.lateTicks += 1
@@ -258,7 +258,7 @@ package struct MembershipMachine: Sendable {
 
     /// Sends queued updates to a few random members. Recently dead members are included, because
     /// they may in fact be alive.
-    mutating func spreadUpdate(_ now: Instant) {
+    mutating func broadcastUpdates(_ now: Instant) {
         guard now >= nextGossip, !update.isEmpty else { return }
         nextGossip = now + options.gossipInterval
         let (own, deadTime) = (own.node, options.deadGossipTime)

@@ -160,7 +160,7 @@ package struct NodeMetadata: Equatable, Sendable {
         let position = metadata.firstIndex { $0.stamp > metadataEntry.stamp } ?? metadata.count
         metadata.insert(metadataEntry, at: position)
         let withdrawn = metadata.filter { $0.value == nil }
-        guard withdrawn.count > MembershipLimits.withdrawnEntriesMax, let oldest = withdrawn.first
+        guard withdrawn.count > MembershipLimits.tombstonesMax, let oldest = withdrawn.first
         else { return }
         metadata.removeAll { $0.name == oldest.name }
         cut = max(cut, oldest.stamp)

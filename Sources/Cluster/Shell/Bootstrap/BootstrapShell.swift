@@ -101,23 +101,23 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
             return
         }
         ticks += 1
-        if ticks % Self.noticeTicks == 0 { tellMissing() }
+        if ticks % Self.noticeTicks == 0 { reportMissing() }
         advance()
-        tellAll()
+        broadcastStatus()
         schedule()
     }
 
-    private func tellMissing() {
+    private func reportMissing() {
         let missing = machine.missing.map { ($0, problems[$0] ?? "no response") }
         if !missing.isEmpty { notice(Dictionary(uniqueKeysWithValues: missing)) }
     }
 
-    private func tellAll() {
+    private func broadcastStatus() {
         let frame = BootstrapStatus.frame(machine.stage, kind: kinds.bootstrap)
         for node in plan.peers.keys {
             frame.withUnsafeBytes { bytes in
                 _ = links?.send(
-                    bytes, to: WorkerAddress(node: node, worker: WorkerIndex(0)), .passing)
+                    bytes, to: WorkerAddress(node: node, worker: WorkerIndex(0)), .bestEffort)
             }
         }
     }

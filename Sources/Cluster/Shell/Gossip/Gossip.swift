@@ -27,7 +27,7 @@ package final class Gossip {
     private var nextLookup: Instant
     private var nextMetadata = Instant.zero
     /// Gossip addresses that other nodes announced outside gossip.
-    private var heardOf: [MemberAddress] = []
+    private var announcedAddresses: [MemberAddress] = []
     private var isClosed = false
     private var output = ByteWriter(capacity: MembershipLimits.datagramBytesMax)
 
@@ -109,7 +109,7 @@ package final class Gossip {
     package func member(_ node: NodeID) -> Member? { machine.member(node) }
 
     /// False once this node has left, or was superseded by another process with its ID.
-    package var isTalking: Bool { machine.isTalking }
+    package var isGossiping: Bool { machine.isGossiping }
 
     package var counters: MembershipCounters { machine.counters }
 
@@ -126,10 +126,10 @@ package final class Gossip {
     /// Adds a gossip address that another node announced over a link, so that no gossip seeds need
     /// to be configured.
     package func hear(of address: MemberAddress) {
-        heardOf.removeAll { $0 == address }
-        heardOf.insert(address, at: 0)
-        if heardOf.count > MembershipLimits.seedsMax { heardOf.removeLast() }
-        machine.setSeeds(lookup.addresses + heardOf)
+        announcedAddresses.removeAll { $0 == address }
+        announcedAddresses.insert(address, at: 0)
+        if announcedAddresses.count > MembershipLimits.seedsMax { announcedAddresses.removeLast() }
+        machine.setSeeds(lookup.addresses + announcedAddresses)
     }
 
     /// Sets the ID of the cluster that this node bootstrapped or joined outside gossip.
@@ -174,7 +174,7 @@ package final class Gossip {
 
     /// Call at the end of every turn, to pick up completed DNS lookups.
     package func turnEnding() {
-        if lookup.take() { machine.setSeeds(lookup.addresses + heardOf) }
+        if lookup.take() { machine.setSeeds(lookup.addresses + announcedAddresses) }
     }
 
     package func datagram(
@@ -202,7 +202,7 @@ package final class Gossip {
         }
         makeRoom()
         begin(
-            connection, isOpener: false, MemberAddress(peer.address, port: peer.port),
+            connection, isInitiator: false, MemberAddress(peer.address, port: peer.port),
             limit: GossipStream.handshakeBytesMax)
         return true
     }
@@ -245,18 +245,18 @@ package final class Gossip {
     // MARK: Streams
 
     private func begin(
-        _ connection: ConnectionID, isOpener: Bool, _ address: MemberAddress, limit: Int
+        _ connection: ConnectionID, isInitiator: Bool, _ address: MemberAddress, limit: Int
     ) {
         streams[connection] = GossipStream(
-            isOpener: isOpener, address: address, endAt: loop.now + options.streamTime,
+            isInitiator: isInitiator, address: address, endAt: loop.now + options.streamTime,
             limit: limit)
-        if !isOpener { loop.setInputLimit(connection, limit + GossipStream.lengthByteCount) }
+        if !isInitiator { loop.setInputLimit(connection, limit + GossipStream.lengthByteCount) }
     }
 
     /// Closes the oldest inbound stream if the limit is reached. A legitimate exchange takes
     /// milliseconds, so a peer that holds streams open cannot lock others out.
     private func makeRoom() {
-        let inbound = streams.filter { !$0.value.isOpener && !$0.value.isEnding }
+        let inbound = streams.filter { !$0.value.isInitiator && !$0.value.isEnding }
         guard inbound.count >= options.streamsMax,
             let oldest = inbound.min(by: { $0.value.endAt < $1.value.endAt })
         else { return }
@@ -269,13 +269,13 @@ package final class Gossip {
     }
 
     private func openStream(to address: MemberAddress) {
-        let opened = streams.values.lazy.filter(\.isOpener).count
+        let opened = streams.values.lazy.filter(\.isInitiator).count
         guard opened < options.streamsMax else { return }
         var connecting = ConnectOptions()
         connecting.timeout = options.streamTime
         let endpoint = ListenerAddress.ip(PeerAddress(address.ip, port: address.port))
         guard case .started(let connection) = loop.connect(to: endpoint, connecting) else { return }
-        begin(connection, isOpener: true, address, limit: GossipStream.messageBytesMax)
+        begin(connection, isInitiator: true, address, limit: GossipStream.messageBytesMax)
     }
 
     private func receive(_ bytes: RawSpan, on connection: ConnectionID, _ stream: GossipStream) {
@@ -283,11 +283,11 @@ package final class Gossip {
         let step: MembershipMachine.ExchangeStep
         if seal == nil {
             step = machine.receiveExchange(
-                bytes, from: stream.address, isOpener: stream.isOpener, now, wallTime)
+                bytes, from: stream.address, isInitiator: stream.isInitiator, now, wallTime)
         } else if let message = open(bytes, .stream, from: stream.address) {
             step = message.withRawSpan {
                 machine.receiveExchange(
-                    $0, from: stream.address, isOpener: stream.isOpener, now, wallTime)
+                    $0, from: stream.address, isInitiator: stream.isInitiator, now, wallTime)
             }
         } else {
             return end(connection, afterFlush: false)

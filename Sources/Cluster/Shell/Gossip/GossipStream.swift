@@ -3,7 +3,7 @@ import EventLoops
 
 /// The stream of one state exchange in progress.
 struct GossipStream {
-    let isOpener: Bool
+    let isInitiator: Bool
     /// The peer's address.
     let address: MemberAddress
     /// The deadline after which the stream is closed.

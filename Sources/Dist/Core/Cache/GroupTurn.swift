@@ -5,8 +5,8 @@ import Base
 /// If the group is so busy that each member gets many messages within `runTime`, or within one turn
 /// of the loop if that is longer, a member gets that many messages in a row. The messages of such a
 /// run travel together, and no member waits long for its share. To keep the shares even, a run is
-/// limited to the larger of `runFree` and a sixteenth of what each member has received since the
-/// last pause.
+/// limited to the larger of `runWithoutHistoryMax` and a sixteenth of what each member has received
+/// since the last pause.
 ///
 /// ```
 ///  few messages:   A B C A B C ...
@@ -23,7 +23,7 @@ package struct GroupTurn: Equatable {
     static let runMax = 512
     /// Runs up to this length need no history. Otherwise a group of a thousand members would need
     /// seconds before each member has received sixteen messages.
-    static let runFree = 8
+    static let runWithoutHistoryMax = 8
 
     /// The index within the group of the member that got the last message.
     private var position = UInt32.max
@@ -63,7 +63,9 @@ package struct GroupTurn: Equatable {
             (self.position, left) = (UInt32(position), 1)
         } else if left == 0 || Int(self.position) != position {
             self.position = UInt32(position)
-            let part = min(Int(countBefore), max(Self.runFree * members, Int(total / 16))) / members
+            let part =
+                min(Int(countBefore), max(Self.runWithoutHistoryMax * members, Int(total / 16)))
+                / members
             left = part < Self.runMin ? 1 : UInt32(min(part, Self.runMax))
         }
         left &-= 1

@@ -13,7 +13,7 @@ package final class LocalRouteRanges {
     private let numbers: [UInt32]
     private let machines: [DistMachine]
     /// The first of the ranges that may hold filters with wildcards.
-    private let firstWild: Int
+    private let firstWildcardRange: Int
 
     /// `homes` must contain every range of the store, in key order and without gaps.
     package init?(_ homes: [HomeRange]) {
@@ -23,7 +23,7 @@ package final class LocalRouteRanges {
         numbers = homes.map(\.number)
         marks = starts.map { Self.mark($0) }
         let area = Self.mark([KeySchema.distWildcardArea])
-        firstWild = marks.lastIndex { $0 <= area } ?? 0
+        firstWildcardRange = marks.lastIndex { $0 <= area } ?? 0
     }
 
     /// Returns the first three bytes of a key as a number with the same sort order.
@@ -38,8 +38,8 @@ package final class LocalRouteRanges {
         into found: inout [MatchedFilter]
     ) -> Bool {
         let exact = exactRange(tenant, topic)
-        if exact < firstWild, !find(tenant, topic, .exact, exact, &found) { return false }
-        for index in firstWild..<machines.count {
+        if exact < firstWildcardRange, !find(tenant, topic, .exact, exact, &found) { return false }
+        for index in firstWildcardRange..<machines.count {
             let areas: MatchAreas = index == exact ? .both : .wildcard
             if !find(tenant, topic, areas, index, &found) { return false }
         }
@@ -148,7 +148,7 @@ extension RouteCache {
         for all in [false, true] where isFull(2) || !all {
             var doomed: [RoutePlan] = []
             shared.removeUnused(all: all) { doomed.append($0) }
-            for plan in doomed { letGo(plan) }
+            for plan in doomed { releaseCached(plan) }
         }
     }
 }

@@ -219,7 +219,7 @@ extension PlanDraft {
         let ownTokens = transients.filter { $0.address == own }.map(\.token)
         let others = transients.filter { $0.address != own }.sorted { Self.precedes($0, $1) }
         let addresses = Self.addresses(others)
-        let stored = storedTogether.map { $0.planStored(&strings) }
+        let stored = storedGroupedBySession.map { $0.planStored(&strings) }
         var members: [PlanMember] = []
         let groups = groups.map { $0.planGroup(own, &members, &strings) }
 
@@ -262,7 +262,7 @@ extension PlanDraft {
     /// The persistent receivers, with each session's filters adjacent so that the session gets one
     /// copy however many filters match. Sorting is skipped if there is only one filter: it lists
     /// each session once, and may have a million sessions, which is too many to sort in one turn.
-    private var storedTogether: [Stored] {
+    private var storedGroupedBySession: [Stored] {
         guard let first = stored.first,
             stored.contains(where: { $0.filterID != first.filterID })
         else { return stored }

@@ -17,7 +17,7 @@ struct PatchProgress {
     var stamp: DistRangeStamp
     var home: WorkerAddress
     var number: UInt64
-    var isTold: Bool
+    var isAcknowledged: Bool
 }
 
 /// Maps the name of every tenant that this worker has ever queried to the worker's number for that
@@ -45,7 +45,7 @@ struct CachedTenants {
 }
 
 extension RouteCache {
-    /// Applies a `routePatch` message from a state machine on this node. `tellProgress`
+    /// Applies a `routePatch` message from a state machine on this node. `acknowledgePatches`
     /// acknowledges it to the sender at the end of the turn.
     package mutating func applyPatch(_ body: RawSpan, from home: WorkerAddress) {
         var reader = ByteReader(body)
@@ -58,7 +58,7 @@ extension RouteCache {
             let first = try reader.readUInt64(body)
             let count = UInt64(try reader.readUInt32(body))
             note(stamp, home, first: first, count: count)
-            guard heedsPatches else { return }
+            guard appliesPatches else { return }
             for number in first..<first + count {
                 try applyItem(body, &reader, stamp.range, number)
             }
@@ -66,15 +66,15 @@ extension RouteCache {
         } catch {
             // An unreadable patch could have changed any route.
             metrics.unreadableMessages += 1
-            forgetEverything()
+            invalidateAll()
         }
     }
 
     /// Acknowledges the applied patches, with one `routePatchApplied` message per range.
-    package mutating func tellProgress(_ sendBuffer: SendBuffer) {
+    package mutating func acknowledgePatches(_ sendBuffer: SendBuffer) {
         let noKey: [UInt8] = []
-        for index in progress.indices where !progress[index].isTold {
-            progress[index].isTold = true
+        for index in progress.indices where !progress[index].isAcknowledged {
+            progress[index].isAcknowledged = true
             let known = progress[index]
             sendBuffer.send(.routePatchApplied, to: known.home) { writer in
                 // No routing key is needed: if the range no longer exists, nothing waits for its
@@ -94,18 +94,18 @@ extension RouteCache {
         _ stamp: DistRangeStamp, _ home: WorkerAddress, first: UInt64, count: UInt64
     ) {
         let next = PatchProgress(
-            stamp: stamp, home: home, number: first + count - 1, isTold: false)
+            stamp: stamp, home: home, number: first + count - 1, isAcknowledged: false)
         guard let index = progress.firstIndex(where: { $0.stamp.range == stamp.range }) else {
             // The right half of a split continues the original range's numbering and starts with an
             // empty patch. The earlier patches arrived over the same channel under the original
             // range's ID. An open query may hold patches of one filter under both IDs and could not
             // tell which of them a response includes, so all queries restart.
-            if first != 1 { queries.beginAllAgain() }
-            if first != 1, count > 0 { forgetEverything() }
+            if first != 1 { queries.restartAll() }
+            if first != 1, count > 0 { invalidateAll() }
             progress.append(next)
             return
         }
-        if progress[index].number + 1 != first { forgetEverything() }
+        if progress[index].number + 1 != first { invalidateAll() }
         progress[index] = next
     }
 
@@ -117,7 +117,7 @@ extension RouteCache {
             try RouteItem(base, body, reader: &reader)
         }
         if item.action == .fence {
-            forgetEverything()
+            invalidateAll()
             return
         }
         guard let tenant = tenants.number(item.tenant) else { return }
@@ -196,9 +196,9 @@ extension RouteCache {
 
     /// Drops all plans and restarts all open queries. Call this when routes may have changed
     /// without a patch.
-    package mutating func forgetEverything() {
+    package mutating func invalidateAll() {
         dropPlans()
-        queries.beginAllAgain()
+        queries.restartAll()
     }
 }
 

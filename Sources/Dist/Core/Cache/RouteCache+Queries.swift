@@ -25,7 +25,7 @@ struct OpenQuery {
     /// The patches of the exact filter equal to the topic, and the wildcard patches that the query
     /// has collected.
     var patches: [CachedPatch] = []
-    var mustBeginAgain = false
+    var mustRestart = false
     var pages = 0
     /// The number of times that the query has restarted.
     var restarts = 0
@@ -37,7 +37,7 @@ struct OpenQuery {
         if patches.count < max || patches.count < draft.stored.count {
             patches.append(patch)
         } else {
-            mustBeginAgain = true
+            mustRestart = true
         }
     }
 }
@@ -49,7 +49,7 @@ struct QueryTable {
     private var generation: UInt32 = 0
     private(set) var count = 0
     /// The slots of the queries that collect their own wildcard patches.
-    private var noting: [Int] = []
+    private var collecting: [Int] = []
 
     mutating func insert(_ make: (_ generation: UInt32) -> OpenQuery) -> QueryID {
         generation &+= 1
@@ -85,7 +85,7 @@ struct QueryTable {
     mutating func remove(_ id: QueryID) -> OpenQuery? {
         guard let slot = slot(id) else { return nil }
         defer { slots[slot] = nil }
-        noting.removeAll { $0 == slot }
+        collecting.removeAll { $0 == slot }
         free.append(slot)
         count -= 1
         return slots[slot]
@@ -97,17 +97,17 @@ struct QueryTable {
 
     /// Makes a query collect its own wildcard patches. Returns false if `max` other queries already
     /// do.
-    mutating func beginNoting(_ id: QueryID, max: Int) -> Bool {
+    mutating func beginCollectingPatches(_ id: QueryID, max: Int) -> Bool {
         guard let slot = slot(id) else { return false }
-        if noting.contains(slot) { return true }
-        guard noting.count < max else { return false }
-        noting.append(slot)
+        if collecting.contains(slot) { return true }
+        guard collecting.count < max else { return false }
+        collecting.append(slot)
         return true
     }
 
     /// Adds a wildcard patch to each collecting query whose topic matches the patch's filter.
     mutating func note(_ patch: CachedPatch, _ filter: UnsafeRawBufferPointer, max: Int) {
-        for slot in noting where slots[slot]?.tenant == patch.tenant {
+        for slot in collecting where slots[slot]?.tenant == patch.tenant {
             let isMatch = slots[slot]?.topic.withUnsafeBytes {
                 TopicMatch.matches(filter: filter, topic: $0)
             }
@@ -115,9 +115,9 @@ struct QueryTable {
         }
     }
 
-    mutating func beginAllAgain() {
+    mutating func restartAll() {
         for index in slots.indices where slots[index] != nil {
-            slots[index]!.mustBeginAgain = true
+            slots[index]!.mustRestart = true
         }
     }
 }
@@ -148,7 +148,7 @@ package enum QueryProgress: Equatable, Sendable {
 /// ```
 extension RouteCache {
     /// Whether more than half of the allowed number of queries are open.
-    package var isAskingMuch: Bool { queries.count > limits.openQueriesMax / 2 }
+    package var hasManyOpenQueries: Bool { queries.count > limits.openQueriesMax / 2 }
 
     /// Opens a query for a topic that missed the cache. `parts` is the number of ranges (or key
     /// bounds) to query. Returns nil if too many queries are open.
@@ -179,8 +179,8 @@ extension RouteCache {
         // Only one query at a time may request a single page, because such a response can be large.
         let isWhole =
             query.restarts >= limits.queryRestartsMax
-            && (wholeQuery == id || wholeQuery.flatMap { queries[$0] } == nil)
-        if isWhole { wholeQuery = id }
+            && (singlePageQuery == id || singlePageQuery.flatMap { queries[$0] } == nil)
+        if isWhole { singlePageQuery = id }
         query.topic.withUnsafeBytes {
             DistQuery.appendTopic(
                 tenant: query.tenantName, topic: $0, areas: areas,
@@ -205,7 +205,7 @@ extension RouteCache {
                 return .waiting
             }
             query.pages += 1
-            if query.mustBeginAgain || topic.mustBeginAgain || query.hasMissed(newest) {
+            if query.mustRestart || topic.mustRestart || query.hasMissed(newest) {
                 return .beginAgain
             }
             if let before = query.parts[part].answered {
@@ -233,17 +233,17 @@ extension RouteCache {
     /// From now on the query collects the wildcard patches that match its topic, so it completes
     /// however many other patches arrive between its pages.
     package mutating func restartQuery(_ id: QueryID, parts: Int) {
-        let isNoting = queries.beginNoting(id, max: limits.notingQueriesMax)
-        let start: UInt64? = isNoting ? nil : wildcardSequence
+        let isCollecting = queries.beginCollectingPatches(id, max: limits.collectingQueriesMax)
+        let start: UInt64? = isCollecting ? nil : wildcardSequence
         _ = queries.change(id) { query in
             query.parts = Array(repeating: OpenQuery.Part(), count: parts)
             query.draft = PlanDraft()
             query.wildcardStart = start
             query.patches = []
-            query.mustBeginAgain = false
+            query.mustRestart = false
             query.restarts += 1
         }
-        metrics.queriesAgain += 1
+        metrics.queryRestarts += 1
     }
 
     /// Abandons a query. The next lookup of its topic is a miss.

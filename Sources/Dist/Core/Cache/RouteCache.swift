@@ -22,7 +22,7 @@ package struct RouteCacheLimits: Sendable {
     package var queryPatchesMax = 4096
     /// The maximum number of queries that collect their own wildcard patches. Each of these queries
     /// is compared with every wildcard patch of its tenant.
-    package var notingQueriesMax = 128
+    package var collectingQueriesMax = 128
     /// The maximum number of pages of one query. A query that exceeds it fails.
     package var queryPagesMax = 65_536
     /// After this many restarts, a query requests each part as a single page, so that no route
@@ -112,11 +112,11 @@ package struct RouteCache: ~Copyable {
     var responseWriter = ByteWriter(capacity: 256)
     var queries = QueryTable()
     /// The query that currently requests single-page responses, if any.
-    var wholeQuery: QueryID?
+    var singlePageQuery: QueryID?
     var tenants = CachedTenants()
     /// False while queries are served by other nodes, because patches from local replicas say
     /// nothing about those responses.
-    package var heedsPatches = true
+    package var appliesPatches = true
     /// How far each range's patches have been applied, for acknowledging them to the range.
     var progress: [PatchProgress] = []
     package internal(set) var metrics = RouteCacheMetrics()
@@ -281,18 +281,18 @@ package struct RouteCache: ~Copyable {
         keep(plan)
     }
 
-    private mutating func releasePlan(_ entry: UInt32) { letGo(plan(entry)) }
+    private mutating func releasePlan(_ entry: UInt32) { releaseCached(plan(entry)) }
 
     /// Records that the cache holds one more reference to a plan. The plan's bytes are counted only
     /// once.
     mutating func keep(_ plan: RoutePlan) {
-        if plan.header.pointee.keepers == 0 { planBytes += plan.byteCount }
-        plan.header.pointee.keepers += 1
+        if plan.header.pointee.cacheReferences == 0 { planBytes += plan.byteCount }
+        plan.header.pointee.cacheReferences += 1
     }
 
-    mutating func letGo(_ plan: RoutePlan) {
-        plan.header.pointee.keepers -= 1
-        if plan.header.pointee.keepers == 0 { planBytes -= plan.byteCount }
+    mutating func releaseCached(_ plan: RoutePlan) {
+        plan.header.pointee.cacheReferences -= 1
+        if plan.header.pointee.cacheReferences == 0 { planBytes -= plan.byteCount }
         plan.release()
     }
 
@@ -348,7 +348,7 @@ package struct RouteCacheMetrics: Equatable, Sendable {
     /// The number of topics resolved by direct calls to state machines on the same worker.
     package var responses: UInt64 = 0
     /// The number of query restarts.
-    package var queriesAgain: UInt64 = 0
+    package var queryRestarts: UInt64 = 0
     package var evictions: UInt64 = 0
     /// The number of plans that patches have updated, and that they have dropped.
     package var patchedPlans: UInt64 = 0

@@ -17,7 +17,7 @@ package struct RoutePlan {
         @usableFromInline var references: Int32 = 1
         /// How many of the references belong to the route cache, which counts the plan's bytes only
         /// once.
-        var keepers: UInt32 = 0
+        var cacheReferences: UInt32 = 0
         var byteCount: UInt32 = 0
         @usableFromInline var ownCount: UInt32 = 0
         @usableFromInline var addressCount: UInt32 = 0
@@ -115,7 +115,7 @@ package struct RoutePlan {
 
     /// Whether all receivers are members of a single round-robin group and are transient sessions
     /// on this worker.
-    package var isOneGroupHere: Bool {
+    package var isSingleLocalGroup: Bool {
         guard header.pointee.groupCount == 1, header.pointee.ownCount == 0,
             header.pointee.otherCount == 0, header.pointee.storedCount == 0
         else { return false }

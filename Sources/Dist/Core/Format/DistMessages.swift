@@ -214,5 +214,5 @@ package struct TopicResponse: Equatable {
     package var cursor: ByteRange
 
     package var hasMore: Bool { flags & DistQuery.more != 0 }
-    package var mustBeginAgain: Bool { flags & DistQuery.beginAgain != 0 }
+    package var mustRestart: Bool { flags & DistQuery.beginAgain != 0 }
 }

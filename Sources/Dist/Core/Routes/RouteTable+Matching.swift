@@ -155,8 +155,8 @@ extension RouteTable {
             pending.append(MatchFrame(link: root, depth: 0, isHash: false))
         }
         while let frame = pending.popLast() {
-            let isSpent = page.visitsLeft <= 0 || writer.count >= page.bytesEnd
-            if isSpent, resume == nil {
+            let isBudgetExhausted = page.visitsLeft <= 0 || writer.count >= page.bytesEnd
+            if isBudgetExhausted, resume == nil {
                 var next = MatchCursor()
                 next.choices = choices(frame)
                 return next

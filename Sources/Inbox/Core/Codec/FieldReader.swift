@@ -6,26 +6,26 @@ import KV
 ///
 /// A reader is valid only inside a `withUnsafeBytes` call on its input. After the first error,
 /// every read returns zero or an empty value, so a decoder can read all its fields and check
-/// `isFine` once. A loop whose count comes from the input must check `isFine` in its condition.
+/// `isValid` once. A loop whose count comes from the input must check `isValid` in its condition.
 package struct FieldReader {
     let bytes: UnsafeRawBufferPointer
     /// Position of the next byte to read.
     var offset = 0
     /// False once a read has gone past the end of the input or a value was invalid.
-    package private(set) var isFine = true
+    package private(set) var isValid = true
 
     package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
     /// Whether all reads succeeded and consumed the whole input.
-    package var isComplete: Bool { isFine && offset == bytes.count }
+    package var isComplete: Bool { isValid && offset == bytes.count }
     /// Bytes not yet read.
     var remaining: Int { bytes.count - offset }
 
     @inline(__always)
     mutating func integer<I: FixedWidthInteger & BitwiseCopyable>(_ type: I.Type) -> I {
         let size = MemoryLayout<I>.size
-        guard isFine, bytes.count &- offset >= size else {
-            isFine = false
+        guard isValid, bytes.count &- offset >= size else {
+            isValid = false
             return 0
         }
         defer { offset &+= size }
@@ -40,12 +40,12 @@ package struct FieldReader {
     mutating func time() -> WallTime { WallTime(milliseconds: u64()) }
 
     /// Records that an invalid value was read.
-    mutating func fail() { isFine = false }
+    mutating func fail() { isValid = false }
 
     @inline(__always)
     mutating func slice(_ count: Int) -> UnsafeRawBufferPointer {
-        guard isFine, bytes.count &- offset >= count else {
-            isFine = false
+        guard isValid, bytes.count &- offset >= count else {
+            isValid = false
             return UnsafeRawBufferPointer(start: nil, count: 0)
         }
         defer { offset &+= count }
@@ -66,8 +66,8 @@ package struct FieldReader {
     /// Reads a string component of a key (see `KeySchema`).
     mutating func keyString() -> [UInt8] {
         var reader = ByteReader(offset: offset, end: bytes.count)
-        guard isFine, let string = try? reader.readKeyString(RawSpan(_unsafeBytes: bytes)) else {
-            isFine = false
+        guard isValid, let string = try? reader.readKeyString(RawSpan(_unsafeBytes: bytes)) else {
+            isValid = false
             return []
         }
         offset = reader.offset
@@ -79,11 +79,11 @@ package struct FieldReader {
         countMax: Int = 0xFFFF, _ element: (inout FieldReader) -> Element
     ) -> [Element] {
         let count = Int(u16())
-        if count > countMax { isFine = false }
+        if count > countMax { isValid = false }
         var list: [Element] = []
         // Every element takes at least one byte, so the input size bounds the reserved capacity.
         list.reserveCapacity(min(count, remaining))
-        while isFine, list.count < count { list.append(element(&self)) }
+        while isValid, list.count < count { list.append(element(&self)) }
         return list
     }
 

@@ -125,7 +125,7 @@ package enum InboxCommand: Equatable, Sendable {
             case .pageIn: .pageIn(PageInCommand(&fields))
             case .groupPresence: .groupPresence(GroupPresenceCommand(&fields))
             }
-        return fields.isFine ? command : nil
+        return fields.isValid ? command : nil
     }
 }
 

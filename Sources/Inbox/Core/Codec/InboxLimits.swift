@@ -36,7 +36,7 @@ package enum InboxLimits {
     /// limit.
     package static let outboxEntriesMax = 4096
     /// Above this many outbox entries, `outboxPut` stores the message but returns `crowded`.
-    package static let outboxEntriesCrowded = outboxEntriesMax / 2
+    package static let outboxEntriesHighWater = outboxEntriesMax / 2
     /// The maximum number of packet IDs that a publisher may have between PUBLISH and PUBREL. A
     /// persistent session gains nothing from a higher Receive Maximum. This many IDs fit in the
     /// result of an attach.
@@ -47,7 +47,7 @@ package enum InboxLimits {
     /// The interval after which the leader resends unfinished outbox entries and intents.
     package static let retryMilliseconds: UInt64 = 10_000
     /// The shorter retry interval for an intent that blocks another change of the same filter.
-    package static let hurriedMilliseconds: UInt64 = 1_000
+    package static let blockingIntentRetryMilliseconds: UInt64 = 1_000
     /// The timeout after which the home worker takes over an intent whose carrier is alive but has
     /// not completed it.
     package static let abandonedMilliseconds: UInt64 = 60_000

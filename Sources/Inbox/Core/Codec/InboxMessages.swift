@@ -64,13 +64,13 @@ package struct PushMessage: Equatable, Sendable {
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
         let record = fields.bytes32()
         var messages: [PushMessage] = []
-        while fields.isFine, fields.remaining > 0 {
+        while fields.isValid, fields.remaining > 0 {
             messages.append(
                 PushMessage(
                     connectionToken: fields.u64(), ownerEpoch: OwnerEpoch(fields.u64()),
                     entries: [Entry(&fields, record: record)]))
         }
-        return fields.isFine ? messages : nil
+        return fields.isValid ? messages : nil
     }
 }
 

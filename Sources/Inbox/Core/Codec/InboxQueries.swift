@@ -162,7 +162,7 @@ package struct ClaimResponse: Equatable, Sendable {
             response.incarnation = fields.u64()
             response.expirySeconds = fields.u32()
             response.sentThrough = fields.u64()
-            return fields.isFine ? response : nil
+            return fields.isValid ? response : nil
         }
     }
 

@@ -20,7 +20,7 @@ package enum InboxResult {
             var fields = FieldReader(raw)
             _ = fields.u16()
             let value = body(&fields)
-            return fields.isFine ? value : nil
+            return fields.isValid ? value : nil
         }
     }
 }
@@ -234,11 +234,11 @@ package struct InsertResult {
         raw = fields.slice32()
         for byte in raw where InsertOutcome(rawValue: byte) == nil { return nil }
         var left = fields.u32()
-        while fields.isFine, left > 0 {
+        while fields.isValid, left > 0 {
             droppedOldest.append(Dropped(receiver: fields.u32(), count: fields.u32()))
             left -= 1
         }
-        guard fields.isFine else { return nil }
+        guard fields.isValid else { return nil }
     }
 
     /// The number of receivers.

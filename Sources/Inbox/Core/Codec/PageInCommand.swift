@@ -56,7 +56,7 @@ extension PageInCommand.Entry {
                 _ = fields.slice(12)
                 entry.byteCount = fields.u32()
             }
-            return fields.isFine ? entry : nil
+            return fields.isValid ? entry : nil
         }
         guard let entry else { return nil }
         self = entry

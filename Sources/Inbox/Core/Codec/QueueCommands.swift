@@ -84,7 +84,7 @@ package struct InsertCommand: Equatable, Sendable {
             message.source = head.source
             message.terms = head.terms
             var left = head.receiverCount
-            while fields.isFine, left > 0 {
+            while fields.isValid, left > 0 {
                 let receiver = InsertReceiver(&fields)
                 message.receivers.append(
                     Receiver(

@@ -38,7 +38,7 @@ extension InboxMachine {
                 } else if queue.entries[at].qos == 2, !queue.entries[at].isReleased {
                     releaseEntry(index, at, output)
                 }
-            case .released: if isGroup { giveBack(index, at, output) }
+            case .released: if isGroup { returnEntry(index, at, output) }
             }
         }
         resumeDelivery(index, output)
@@ -54,7 +54,7 @@ extension InboxMachine {
             entry.sequence)
         delete(output)
         if entry.isReleased, sessions[index].pointee.kind == .group {
-            forgetTaker(index, entry.sequence, output)
+            clearTaker(index, entry.sequence, output)
         }
         releaseBody(entry.body, output)
         queue.remove(at: at)
@@ -97,7 +97,7 @@ extension InboxMachine {
         while at < queue.entries.count {
             let entry = queue.entries[at]
             at += 1
-            if entry.isGone { continue }
+            if entry.isRemoved { continue }
             if !entry.isReleased || session.pointee.kind == .group {
                 beginKey(index, .entry, entry.sequence)
                 delete(output)
@@ -109,7 +109,7 @@ extension InboxMachine {
             releaseBody(entry.body, output)
         }
         if let paged = queue.paged { discard(paged, of: index, output) }
-        queue.forgetBytes()
+        queue.releaseUsage()
         session.pointee.queue = nil
         return messages
     }

@@ -18,12 +18,12 @@ extension InboxMachine {
         var budgetBytes: UInt64
 
         func isNearlyFull(_ queue: SessionQueue) -> Bool {
-            queue.promisedMessages > InboxLimits.nearlyFull(messages)
+            queue.reliableMessages > InboxLimits.nearlyFull(messages)
                 || queue.bytes > InboxLimits.nearlyFull(min(bytes, budgetBytes))
         }
 
         func isExceeded(_ queue: SessionQueue) -> Bool {
-            queue.promisedMessages > messages || queue.bytes > min(bytes, budgetBytes)
+            queue.reliableMessages > messages || queue.bytes > min(bytes, budgetBytes)
         }
 
         mutating func addHeadroom() {
@@ -81,7 +81,7 @@ extension InboxMachine {
             ? .dropNewest
             : isQoS0 ? (limits.dropsOldestQoS0 ? .dropOldest : .dropNewest) : limits.policy
         while true {
-            let count = isQoS0 ? UInt64(queue.qos0Messages) : queue.promisedMessages
+            let count = isQoS0 ? UInt64(queue.qos0Messages) : queue.reliableMessages
             let isLong = count >= capacity.messages
             let isLarge = queue.bytes + UInt64(size) > capacity.bytes
             if !isLong, !isLarge { return nil }
@@ -111,7 +111,7 @@ extension InboxMachine {
         }
         let capacity = capacity(index, backlogBytesMax: nil)
         let average = max(queue.bytes / UInt64(queue.messages), 1)
-        let byCount = queue.promisedMessages - min(queue.promisedMessages, capacity.messages)
+        let byCount = queue.reliableMessages - min(queue.reliableMessages, capacity.messages)
         return Int(max(byCount, (queue.bytes - min(queue.bytes, capacity.bytes)) / average))
     }
 
@@ -249,5 +249,5 @@ extension InboxMachine {
 
 extension SessionQueue {
     /// The number of QoS 1 and 2 messages.
-    fileprivate var promisedMessages: UInt64 { UInt64(messages - qos0Messages) }
+    fileprivate var reliableMessages: UInt64 { UInt64(messages - qos0Messages) }
 }

@@ -30,7 +30,7 @@ extension InboxMachine {
             if index < 0 { index = create(command.session, .residue) }
             take(index, command, result, position, output)
         } else if index >= 0 {
-            leaveNothing(index, command, output)
+            demoteToResidue(index, command, output)
             index = -1
         }
         if index >= 0 { describe(index, &result) }
@@ -47,7 +47,7 @@ extension InboxMachine {
 
     /// Handles the attach of a transient connection without a will. The existing record becomes a
     /// residue.
-    private func leaveNothing(
+    private func demoteToResidue(
         _ index: Int32, _ command: AttachCommand, _ output: MachineOutput
     ) {
         setKind(index, .residue)
@@ -164,7 +164,7 @@ extension InboxMachine {
         if isStored, hasEnded {
             endSession(index, position, output)
         } else if isStored {
-            expireLater(index)
+            startExpiryInterval(index)
             pageOut(index)
             putCounters(index, output)
         } else {
@@ -177,7 +177,7 @@ extension InboxMachine {
     }
 
     /// Starts the session expiry interval at the current range time.
-    private func expireLater(_ index: Int32) {
+    private func startExpiryInterval(_ index: Int32) {
         let session = sessions[index]
         let seconds = session.pointee.expirySeconds
         session.pointee.expiresAt =

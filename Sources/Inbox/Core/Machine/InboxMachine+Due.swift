@@ -24,12 +24,12 @@ extension InboxMachine {
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
             if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
         }
-        return min(due, endOfSources(index))
+        return min(due, sourcesExpireAt(index))
     }
 
     /// Returns when the deduplication state of an ended group expires, or `UInt64.max` for other
     /// records.
-    private func endOfSources(_ index: Int32) -> UInt64 {
+    private func sourcesExpireAt(_ index: Int32) -> UInt64 {
         let session = sessions[index]
         guard session.pointee.kind == .residue,
             let last = session.pointee.extras?.sources.map(\.usedAt).max()
@@ -46,7 +46,7 @@ extension InboxMachine {
     /// Processes one batch of due records. All replicas select the same batch: a record counts only
     /// if its timer matches its exact deadline, and records are ordered by deadline and
     /// incarnation.
-    func carryOutDue(_ position: ApplyPosition, _ output: MachineOutput) {
+    func processDue(_ position: ApplyPosition, _ output: MachineOutput) {
         var done = 0
         while done < InboxLimits.dueSessionsPerApply, let first = sessions.firstScheduled,
             first.due <= time.milliseconds
@@ -58,7 +58,7 @@ extension InboxMachine {
             if due(first.session) == first.due {
                 // A full step of row deletions counts as a quarter of the batch.
                 let rows = deleteDiscardedRows(first.session, output)
-                carryOutDue(first.session, position, output)
+                processDue(first.session, position, output)
                 done +=
                     1 + rows * InboxLimits.dueSessionsPerApply / 4
                     / Int(InboxLimits.discardedRowsPerStep)
@@ -68,7 +68,7 @@ extension InboxMachine {
         }
     }
 
-    private func carryOutDue(
+    private func processDue(
         _ index: Int32, _ position: ApplyPosition, _ output: MachineOutput
     ) {
         let now = time.milliseconds
@@ -84,7 +84,7 @@ extension InboxMachine {
             endSession(index, position, output, .sessionExpired)
             changesMeta = true
         }
-        if endOfSources(index) <= now { removeSources(index, output) }
+        if sourcesExpireAt(index) <= now { removeSources(index, output) }
         schedule(index)
         trim(index)
         if changesMeta || session.pointee.kind == .residue { putMetaOrRemove(index, output) }
@@ -96,7 +96,7 @@ extension InboxMachine {
         else { return }
         var expired: [UInt64] = []
         for entry in queue.entries[queue.head...]
-        where !entry.isGone && !entry.isReleased && isExpired(entry) {
+        where !entry.isRemoved && !entry.isReleased && isExpired(entry) {
             expired.append(entry.sequence)
         }
         for sequence in expired {

@@ -64,7 +64,9 @@ extension InboxMachine {
                 // Collect the indices first, because releasing a record may remove it.
                 var indices: [Int32] = []
                 sessions.forEach(inBucket: bucket) { indices.append($0) }
-                for index in indices where letGo(index, fence, position, output) { done += 1 }
+                for index in indices where releaseFenced(index, fence, position, output) {
+                    done += 1
+                }
                 seen += indices.count
                 bucket += 1
             }
@@ -76,7 +78,7 @@ extension InboxMachine {
 
     /// Releases what the fenced epochs held in one record. Returns true if there was anything to
     /// release.
-    private func letGo(
+    private func releaseFenced(
         _ index: Int32, _ fence: InboxFence, _ position: ApplyPosition, _ output: MachineOutput
     ) -> Bool {
         let session = sessions[index]
@@ -89,10 +91,10 @@ extension InboxMachine {
             let lost = (session.pointee.extras?.members ?? []).filter {
                 InboxMember($0).map { $0.node == fence.node && $0.epoch <= fence.epoch } ?? false
             }
-            var isThere = true
-            for member in lost { isThere = removeMember(index, member, output) > 0 }
+            var exists = true
+            for member in lost { exists = removeMember(index, member, output) > 0 }
             // Removing the last member may have removed the record.
-            if isThere { dispatchGroup(index, output) }
+            if exists { dispatchGroup(index, output) }
             return !lost.isEmpty
         }
         guard session.pointee.connection >= 0 else {
@@ -157,7 +159,7 @@ struct InboxMember {
             _ = fields.u8()
             let address = fields.address()
             let epoch = fields.u64()
-            return fields.isFine ? (address.node, epoch) : nil
+            return fields.isValid ? (address.node, epoch) : nil
         }
         guard let fields else { return nil }
         node = fields.0

@@ -89,7 +89,7 @@ final class GroupLeases {
 
     /// Cancels the lease of an entry that did not reach its member, so that the entry is leased
     /// again.
-    func takeBack(_ sequence: UInt64) {
+    func cancelLease(_ sequence: UInt64) {
         end(sequence)
         nextUnleased = min(nextUnleased, sequence)
     }
@@ -269,7 +269,7 @@ extension InboxMachine {
     }
 
     /// Removes the record of which member has taken an entry.
-    func forgetTaker(_ index: Int32, _ sequence: UInt64, _ output: MachineOutput) {
+    func clearTaker(_ index: Int32, _ sequence: UInt64, _ output: MachineOutput) {
         extras(index).removeTaken(sequence)
         beginKey(index, .inFlight, sequence)
         delete(output)
@@ -311,15 +311,15 @@ extension InboxMachine {
     }
 
     /// Makes an entry available again after a member has returned it unsent.
-    func giveBack(_ index: Int32, _ at: Int, _ output: MachineOutput) {
+    func returnEntry(_ index: Int32, _ at: Int, _ output: MachineOutput) {
         guard let queue = sessions[index].pointee.queue else { return }
         let sequence = queue.entries[at].sequence
         if let leases = sessions[index].pointee.leases {
             leases.nextUnleased = min(leases.nextUnleased, sequence)
         }
         guard queue.entries[at].isReleased else { return }
-        forgetTaker(index, sequence, output)
-        queue.giveBack(at: at)
+        clearTaker(index, sequence, output)
+        queue.returnEntry(at: at)
         schedule(index)
     }
 
@@ -357,7 +357,7 @@ extension InboxMachine {
         guard let member = sessions[index].pointee.leases?.nextOnline() else {
             return reportDropped(index, .qos0Offline, 1, output)
         }
-        guard hasMailRoom(for: member.address, output) else {
+        guard hasMailCapacity(for: member.address, output) else {
             return reportDropped(index, .mailboxFull, 1, output)
         }
         let incarnation = sessions[index].pointee.incarnation
@@ -421,7 +421,7 @@ extension InboxMachine {
         var at = queue.firstIndex(atOrAfter: leases.nextUnleased)
         while at < queue.entries.count, page.hasRoom {
             let entry = queue.entries[at]
-            if !entry.isGone, !leases.isLeased(entry.sequence) {
+            if !entry.isRemoved, !leases.isLeased(entry.sequence) {
                 // A taken entry goes only to the member that took it. That member may not have the
                 // message yet.
                 let member =
@@ -474,7 +474,7 @@ extension InboxMachine {
                 if bytes == nil {
                     // The row is not readable yet. The next credit triggers a retry.
                     writer.patch(bigEndian: UInt16(0), at: countAt)
-                    leases.takeBack(one.sequence)
+                    leases.cancelLease(one.sequence)
                     isWhole = false
                 }
             }

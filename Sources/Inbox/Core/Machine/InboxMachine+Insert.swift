@@ -62,14 +62,14 @@ extension InboxMachine {
         foundBuckets.removeAll(keepingCapacity: true)
         let tenant = tenants.find(fields.slice16())
         var messages = fields.u16()
-        while fields.isFine, messages > 0 {
+        while fields.isValid, messages > 0 {
             var left = InsertMessageHead(&fields).receiverCount
             if foundSessions.count + left > InboxLimits.receiversPerCommandMax { return false }
             var bucket = UInt16.max
-            while fields.isFine, left > 0 {
+            while fields.isValid, left > 0 {
                 let receiver = InsertReceiver(&fields)
                 var index: Int32 = -1
-                if let tenant, fields.isFine { index = sessions.find(tenant, receiver.clientID) }
+                if let tenant, fields.isValid { index = sessions.find(tenant, receiver.clientID) }
                 if index >= 0 {
                     let session = sessions[index]
                     // A group is matched by name alone, because publishers do not know its
@@ -218,24 +218,24 @@ extension InboxMachine {
 
     private func isRepeat(_ index: Int32, _ source: OutboxSource) -> Bool {
         guard let extras = sessions[index].pointee.extras else { return false }
-        let (at, isThere) = extras.source(source)
-        return isThere && extras.sources[at].entries.has(source.sequence)
+        let (at, exists) = extras.source(source)
+        return exists && extras.sources[at].entries.has(source.sequence)
     }
 
     /// Records for deduplication that the receiver has this entry of the publisher's outbox.
     private func mark(_ index: Int32, _ source: OutboxSource, _ output: MachineOutput) {
         let extras = extras(index)
-        let (at, isThere) = extras.source(source)
+        let (at, exists) = extras.source(source)
         var mark = SessionExtras.SourceMark(
             identity: source.identity, origin: source.origin,
             entries: SequenceWindow(highest: source.sequence), usedAt: time.milliseconds)
-        if isThere {
+        if exists {
             mark = extras.sources[at]
             mark.entries.add(source.sequence)
             mark.usedAt = time.milliseconds
             extras.sources[at] = mark
         } else {
-            if extras.sources.count >= InboxLimits.sourceMarksKept { forgetSources(index, output) }
+            if extras.sources.count >= InboxLimits.sourceMarksKept { evictSources(index, output) }
             extras.sources.insert(mark, at: extras.source(source).index)
         }
         beginSourceKey(index, mark.identity, mark.origin)
@@ -250,7 +250,7 @@ extension InboxMachine {
     /// publishers are evicted if their messages can no longer be resent, or if there are too many.
     /// Publishers last seen in the same second are evicted in a batch, so that a long list is not
     /// scanned for every message.
-    private func forgetSources(_ index: Int32, _ output: MachineOutput) {
+    private func evictSources(_ index: Int32, _ output: MachineOutput) {
         let extras = extras(index)
         let second = time.milliseconds / 1000
         func isOld(_ usedAt: UInt64) -> Bool {

@@ -9,7 +9,7 @@ extension InboxMachine {
                 var fields = FieldReader(rawKey)
                 let bucket = fields.u16()
                 let area = fields.u8()
-                if area == Self.markerArea { cuts.append(bucket) }
+                if area == Self.markerArea { splitBuckets.append(bucket) }
                 if area == Self.fenceArea {
                     var row = FieldReader(rawValue)
                     _ = row.u8()
@@ -21,7 +21,7 @@ extension InboxMachine {
                 let kind = InboxKeys.RowKind(rawValue: fields.u8())
                 var row = FieldReader(rawValue)
                 invariant(
-                    fields.isFine && kind != nil && row.u8() == InboxLimits.formatVersion,
+                    fields.isValid && kind != nil && row.u8() == InboxLimits.formatVersion,
                     "unrecognized inbox row: key \(rawKey.count), value \(rawValue.count) bytes")
                 guard let kind else { return }
                 let name = SessionName(tenant: tenant, clientID: clientID)
@@ -34,7 +34,7 @@ extension InboxMachine {
                 }
                 load(index, kind, &fields, &row)
                 schedule(index)
-                invariant(row.isFine, "inbox row of kind \(kind) is truncated or malformed")
+                invariant(row.isValid, "inbox row of kind \(kind) is truncated or malformed")
             }
         }
     }
@@ -172,10 +172,10 @@ extension InboxMachine {
         } else {
             queue(index).insertSorted(entry)
         }
-        recordSequence(index, sequence)
+        advanceNextSequence(index, sequence)
     }
 
-    private func recordSequence(_ index: Int32, _ sequence: UInt64) {
+    private func advanceNextSequence(_ index: Int32, _ sequence: UInt64) {
         sessions[index].pointee.nextSequence = max(
             sessions[index].pointee.nextSequence, sequence + 1)
     }
@@ -193,7 +193,7 @@ extension InboxMachine {
             queue.insertSorted(
                 .init(sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: flags))
         }
-        recordSequence(index, sequence)
+        advanceNextSequence(index, sequence)
     }
 
     private func loadOutbox(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {

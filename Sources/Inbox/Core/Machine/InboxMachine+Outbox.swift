@@ -44,7 +44,9 @@ extension InboxMachine {
             }
             removeInbound(index, at: extras.inboundIndex(item.packetID), output)
         }
-        if extras.inbound.count >= InboxLimits.inboundPacketIDsMax { forgetRefusals(index, output) }
+        if extras.inbound.count >= InboxLimits.inboundPacketIDsMax {
+            evictOldRefusals(index, output)
+        }
         guard extras.outbox.count < InboxLimits.outboxEntriesMax,
             extras.inbound.count < InboxLimits.inboundPacketIDsMax
         else {
@@ -59,7 +61,7 @@ extension InboxMachine {
             sequence: sequence)
         extras.inbound.insert(inbound, at: extras.inboundIndex(item.packetID))
         putInbound(index, inbound, output)
-        let isCrowded = extras.outbox.count > InboxLimits.outboxEntriesCrowded
+        let isCrowded = extras.outbox.count > InboxLimits.outboxEntriesHighWater
         return .init(status: isCrowded ? .crowded : .ok, sequence: sequence)
     }
 

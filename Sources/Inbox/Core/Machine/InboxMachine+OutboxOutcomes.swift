@@ -22,7 +22,7 @@ extension InboxMachine {
     }
 
     /// Makes room for packet ids by forgetting old refusals.
-    func forgetRefusals(_ index: Int32, _ output: MachineOutput) {
+    func evictOldRefusals(_ index: Int32, _ output: MachineOutput) {
         let extras = extras(index)
         for (position, inbound) in extras.inbound.enumerated().reversed()
         where inbound.refusal == .refused

@@ -79,7 +79,7 @@ extension InboxMachine {
     }
 
     /// Discards all owners when leadership changes, because only a leader tracks them.
-    func forgetOwners() {
+    func removeAllOwners() {
         for owner in owners.indices {
             let tenant = owners[owner].pointee.tenant
             owners.remove(owner)
@@ -167,7 +167,7 @@ extension InboxMachine {
 
     /// Evicts a connection that sends credit for a persistent session that was terminated while no
     /// leader could notify it.
-    func evictLeftover(_ credit: CreditMessage, _ output: MachineOutput) {
+    func evictOrphanedOwner(_ credit: CreditMessage, _ output: MachineOutput) {
         let owner = findOwner(credit.session)
         guard owner >= 0, owners[owner].pointee.epoch == credit.ownerEpoch.rawValue else { return }
         evict(owner, .terminated, output)

@@ -19,7 +19,7 @@ final class Pusher {
     var readToken: UInt64 = 0
     /// The next page is waiting for the range's read limits to allow another read; see
     /// `pumpWaiting`.
-    var waitsForRoom = false
+    var isWaitingToRead = false
 
     init(address: WorkerAddress, token: UInt64, epoch: UInt64, nextSequence: UInt64) {
         self.address = address
@@ -37,7 +37,7 @@ extension InboxMachine {
     func credit(_ credit: CreditMessage, _ address: WorkerAddress, _ output: MachineOutput) {
         let index = find(credit.session)
         guard index >= 0, sessions[index].pointee.kind == .stored else {
-            return evictLeftover(credit, output)
+            return evictOrphanedOwner(credit, output)
         }
         let session = sessions[index]
         guard session.pointee.connection >= 0,
@@ -131,7 +131,7 @@ extension InboxMachine {
         guard let pusher = session.pointee.pusher else {
             return reportDropped(index, .qos0Offline, 1, output)
         }
-        guard hasMailRoom(for: pusher.address, output) else {
+        guard hasMailCapacity(for: pusher.address, output) else {
             return reportDropped(index, .mailboxFull, 1, output)
         }
         push(
@@ -141,7 +141,7 @@ extension InboxMachine {
 
     /// Whether more QoS 0 messages may be sent to a worker in this turn. The limit is needed
     /// because every receiver gets its own copy.
-    func hasMailRoom(for address: WorkerAddress, _ output: MachineOutput) -> Bool {
+    func hasMailCapacity(for address: WorkerAddress, _ output: MachineOutput) -> Bool {
         output.sendBuffer.block(to: address).bytes.count < InboxLimits.unloggedMailMax
     }
 
@@ -193,7 +193,7 @@ extension InboxMachine {
     private func readNextPage(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
         guard leaderTerm != nil, let pusher = session.pointee.pusher, pusher.readToken == 0,
-            !pusher.waitsForRoom
+            !pusher.isWaitingToRead
         else { return }
         guard let queue = session.pointee.queue else {
             pusher.nextSequence = max(pusher.nextSequence, session.pointee.nextSequence)
@@ -204,7 +204,7 @@ extension InboxMachine {
         var isCaughtUp = true
         while at < queue.entries.count {
             let entry = queue.entries[at]
-            if !entry.isGone {
+            if !entry.isRemoved {
                 guard page.hasRoom,
                     pusher.messagesPushed + UInt64(page.entries.count) < pusher.messagesTotal,
                     pusher.bytesPushed + UInt64(page.bytes) < pusher.bytesTotal,
@@ -222,7 +222,7 @@ extension InboxMachine {
             let end = queue.paged?.first ?? session.pointee.nextSequence
             pusher.nextSequence = max(pusher.nextSequence, end)
         } else if !hasRoomForRead, !page.keys.isEmpty {
-            pusher.waitsForRoom = true
+            pusher.isWaitingToRead = true
             waitToRead(index)
         } else {
             let purpose = PendingRead.Purpose.push(epoch: pusher.epoch, page.entries)
@@ -248,7 +248,7 @@ extension InboxMachine {
             nextPump += 1
             // The record may have been removed in the meantime.
             guard parts.session >= 0 else { continue }
-            parts.pusher?.waitsForRoom = false
+            parts.pusher?.isWaitingToRead = false
             if let paged = parts.queue?.paged, paged.loading == .waitingToRead {
                 paged.loading = .idle
             }
@@ -418,14 +418,14 @@ struct StoredEntry {
             entry.expiresAt = fields.u64()
             entry.idBytes = [UInt8](fields.slice(Int(fields.u8()) * 4))
             if fields.u8() == 0 {
-                guard fields.isFine else { return nil }
+                guard fields.isValid else { return nil }
                 entry.record = value[fields.offset...]
             } else {
                 let bucket = fields.u16()
                 let id = BodyID(stamp: fields.u64(), ordinal: fields.u16())
                 entry.body = (bucket, id, fields.u32())
             }
-            return fields.isFine ? entry : nil
+            return fields.isValid ? entry : nil
         }
     }
 }

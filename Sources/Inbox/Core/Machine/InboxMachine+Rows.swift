@@ -193,7 +193,7 @@ extension InboxMachine {
         line.amounts.storedBytes += change * InboxLimits.sessionBytes
     }
 
-    package func takeBackUsage() { for counts in tenantCounts { counts.line.amounts = .zero } }
+    package func releaseUsage() { for counts in tenantCounts { counts.line.amounts = .zero } }
 
     package var holdings: [UsageLedger.Holding] {
         tenantCounts.filter { $0.line.amounts != .zero }.map {

@@ -45,7 +45,7 @@ extension InboxMachine {
     /// reference and the split markers.
     func effectiveBucket(_ bucket: UInt16, of session: Int32) -> UInt16 {
         let own = sessions[session].pointee.bucket
-        let cut = cuts.last { $0 <= own } ?? 0
+        let cut = splitBuckets.last { $0 <= own } ?? 0
         return max(bucket, cut)
     }
 
@@ -56,8 +56,9 @@ extension InboxMachine {
         right.time = time
         right.epochMax = epochMax
         right.leaderTerm = leaderTerm
-        right.cuts = Array(Set(cuts.filter { Int($0) >= cut } + [UInt16(cut)])).sorted()
-        cuts.removeAll { Int($0) >= cut }
+        right.splitBuckets = Array(Set(splitBuckets.filter { Int($0) >= cut } + [UInt16(cut)]))
+            .sorted()
+        splitBuckets.removeAll { Int($0) >= cut }
         putMarker(UInt16(cut), output)
         var moved: [Int32: Int32] = [:]
         var copies: [BodyCopy] = []
@@ -101,8 +102,8 @@ extension InboxMachine {
         // An in-flight read completes on the left half, which ignores the result.
         sessions[index].pointee.extras?.isReadingOutbox = false
         sessions[index].pointee.pusher?.readToken = 0
-        sessions[index].pointee.pusher?.waitsForRoom = false
-        forgetGroupRead(index)
+        sessions[index].pointee.pusher?.isWaitingToRead = false
+        cancelGroupRead(index)
         if let queue = sessions[index].pointee.queue {
             queue.paged?.loading = .idle
             right.mustRestartReads = leaderTerm != nil
@@ -126,14 +127,14 @@ extension InboxMachine {
     }
 
     /// Cancels the leases of the entries that were being read for a group's members.
-    private func forgetGroupRead(_ index: Int32) {
+    private func cancelGroupRead(_ index: Int32) {
         guard let parts = sessions[index].pointee.parts, let leases = parts.leases,
             leases.isReading
         else { return }
         leases.isReading = false
         for read in reads.values where read.parts === parts {
             guard case .group(let entries) = read.purpose else { continue }
-            for entry in entries { leases.takeBack(entry.sequence) }
+            for entry in entries { leases.cancelLease(entry.sequence) }
         }
     }
 

@@ -114,7 +114,7 @@ extension InboxMachine {
             })
         else { return false }
         if other.carrier == .home,
-            other.emittedAt + InboxLimits.hurriedMilliseconds <= time.milliseconds
+            other.emittedAt + InboxLimits.blockingIntentRetryMilliseconds <= time.milliseconds
         {
             emitIntents(index, output) { $0.subscription.filter == filter }
         }

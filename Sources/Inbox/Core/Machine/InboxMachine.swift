@@ -79,7 +79,7 @@ package final class InboxMachine: RangeMachine {
     var copies: [UInt64: [BodyCopy]] = [:]
     /// The buckets at which this range was split from another, in ascending order; see
     /// `InboxMachine+Split`.
-    var cuts: [UInt16] = []
+    var splitBuckets: [UInt16] = []
 
     /// Reusable scratch buffers for the keys and values of rows.
     var key = ByteWriter(capacity: 256)
@@ -150,7 +150,7 @@ package final class InboxMachine: RangeMachine {
 
     package func applyDue(at position: ApplyPosition, output: MachineOutput) {
         advance(to: position)
-        carryOutDue(position, output)
+        processDue(position, output)
         sweepFences(position, output)
         if position.isLeader { retryWork(output) }
         if position.isLeader, mustRestartReads { restartReads(output) }
@@ -246,7 +246,7 @@ package final class InboxMachine: RangeMachine {
         (reads, readBytes) = ([:], 0)
         (waitingPumps, nextPump) = ([], 0)
         mustRestartReads = false
-        forgetOwners()
+        removeAllOwners()
         dropVolatileSessionState()
         leaderTerm = position?.term
         nextRetry = .max

@@ -75,7 +75,7 @@ extension InboxMachine {
         lines.append(
             "next \(sessions[index].pointee.nextSequence) \(sessions[index].pointee.nextNumber)")
         if let queue = sessions[index].pointee.queue {
-            for entry in queue.entries[queue.head...] where !entry.isGone {
+            for entry in queue.entries[queue.head...] where !entry.isRemoved {
                 lines.append(
                     "\(entry.sequence) \(entry.flags) \(entry.expiresAt) \(entry.byteCount)")
             }

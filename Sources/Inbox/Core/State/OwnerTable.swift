@@ -189,9 +189,9 @@ struct OwnerTable: ~Copyable {
     }
 
     /// Removes the matching claimants from all wait queues and returns their tickets, sorted.
-    mutating func removeWaiters(where isGone: (Waiter) -> Bool) -> [QueryTicketNumber] {
-        let gone = lines.values.flatMap { $0.filter(isGone) }
-        lines = lines.mapValues { $0.filter { !isGone($0) } }.filter { !$0.value.isEmpty }
+    mutating func removeWaiters(where isRemoved: (Waiter) -> Bool) -> [QueryTicketNumber] {
+        let gone = lines.values.flatMap { $0.filter(isRemoved) }
+        lines = lines.mapValues { $0.filter { !isRemoved($0) } }.filter { !$0.value.isEmpty }
         return gone.map(\.ticket).sorted()
     }
 

@@ -183,7 +183,7 @@ final class SessionExtras {
         if at < taken.count, taken[at].sequence == sequence { taken.remove(at: at) }
     }
 
-    func source(_ source: OutboxSource) -> (index: Int, isThere: Bool) {
+    func source(_ source: OutboxSource) -> (index: Int, exists: Bool) {
         var low = 0
         var high = sources.count
         while low < high {
@@ -195,9 +195,9 @@ final class SessionExtras {
                 high = middle
             }
         }
-        let isThere =
+        let exists =
             low < sources.count && sources[low].identity == source.identity
             && sources[low].origin == source.origin
-        return (low, isThere)
+        return (low, exists)
     }
 }

@@ -36,7 +36,7 @@ final class SessionQueue {
         var qos: UInt8 { flags & 3 }
         var isReleased: Bool { flags & Self.released != 0 }
         var hasIDs: Bool { flags & Self.hasIDs != 0 }
-        var isGone: Bool { flags & Self.gone != 0 }
+        var isRemoved: Bool { flags & Self.gone != 0 }
     }
 
     private(set) var entries: [Entry] = []
@@ -75,11 +75,11 @@ final class SessionQueue {
     }
 
     /// Subtracts the queue's bytes from the tenant's usage, before the queue is removed or moved.
-    func forgetBytes() { line.amounts.storedBytes -= Int(bytes) }
+    func releaseUsage() { line.amounts.storedBytes -= Int(bytes) }
 
     /// Transfers the queue's accounting when its session moves to another state machine.
     func move(to other: QueueTotals, _ otherLine: UsageLedger.Line) {
-        forgetBytes()
+        releaseUsage()
         line = otherLine
         line.amounts.storedBytes += Int(bytes)
         totals.messages -= UInt64(messages)
@@ -139,7 +139,7 @@ final class SessionQueue {
         var first = paged?.first ?? end
         var at = entries.count
         while at > head, residentCount > kept, entries[at - 1].sequence + 1 == first,
-            first - 1 > sentThrough, !entries[at - 1].isGone, !entries[at - 1].isReleased
+            first - 1 > sentThrough, !entries[at - 1].isRemoved, !entries[at - 1].isReleased
         {
             at -= 1
             first -= 1
@@ -197,7 +197,7 @@ final class SessionQueue {
     /// Returns the index of an entry, or nil if it has been removed or is not in `entries`.
     func index(of sequence: UInt64) -> Int? {
         let index = firstIndex(atOrAfter: sequence)
-        guard index < entries.count, entries[index].sequence == sequence, !entries[index].isGone
+        guard index < entries.count, entries[index].sequence == sequence, !entries[index].isRemoved
         else { return nil }
         return index
     }
@@ -207,7 +207,7 @@ final class SessionQueue {
     func oldestDroppable(isQoS0: Bool?) -> Int? {
         var index = head
         while index < entries.count {
-            if !entries[index].isGone, !entries[index].isReleased,
+            if !entries[index].isRemoved, !entries[index].isReleased,
                 isQoS0 == nil || isQoS0 == (entries[index].qos == 0)
             {
                 return index
@@ -222,7 +222,7 @@ final class SessionQueue {
         count(entries[index], -1)
         entries[index].flags |= Entry.gone
         residentCount -= 1
-        while head < entries.count, entries[head].isGone { head += 1 }
+        while head < entries.count, entries[head].isRemoved { head += 1 }
         if head == entries.count {
             entries.removeAll(keepingCapacity: entries.capacity <= 64)
             head = 0
@@ -230,7 +230,7 @@ final class SessionQueue {
             entries.removeFirst(head)
             head = 0
         } else if entries.count - head > 64 + 2 * residentCount {
-            entries = entries[head...].filter { !$0.isGone }
+            entries = entries[head...].filter { !$0.isRemoved }
             head = 0
         }
     }
@@ -254,7 +254,7 @@ final class SessionQueue {
     }
 
     /// Clears the taken mark of an entry that a group member has returned.
-    func giveBack(at index: Int) {
+    func returnEntry(at index: Int) {
         count(entries[index], -1)
         entries[index].flags &= ~Entry.released
         count(entries[index], 1)
@@ -273,7 +273,8 @@ final class SessionQueue {
 
     /// Remaps the entries' shared body indices to another body table.
     func replaceBodies(_ replacement: (Int32) -> Int32) {
-        for index in head..<entries.count where !entries[index].isGone && entries[index].body >= 0 {
+        for index in head..<entries.count
+        where !entries[index].isRemoved && entries[index].body >= 0 {
             entries[index].body = replacement(entries[index].body)
         }
         paged?.replaceBodies(replacement)
@@ -283,7 +284,7 @@ final class SessionQueue {
     func findNextExpiry() {
         nextExpiry = .max
         for entry in entries[head...]
-        where !entry.isGone && !entry.isReleased && entry.expiresAt != 0 {
+        where !entry.isRemoved && !entry.isReleased && entry.expiresAt != 0 {
             nextExpiry = min(nextExpiry, entry.expiresAt)
         }
     }

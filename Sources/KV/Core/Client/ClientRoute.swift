@@ -74,7 +74,7 @@ final class ClientRoute {
     /// Called when the current target is silent or does not know the leader. Every voter is tried
     /// in turn regardless of hints, because members with wrong information could redirect to each
     /// other forever.
-    func askNextMember() {
+    func tryNextMember() {
         let members = descriptor.voters
         guard members.count > 1 || descriptor.leader == nil, !members.isEmpty else { return }
         let silent = descriptor.leader?.node
@@ -89,7 +89,7 @@ final class ClientRoute {
     /// stay forever, because unacknowledged messages are never rejected. Returns true if the leader
     /// had been a guess.
     @discardableResult
-    func heardLeader(_ address: WorkerAddress) -> Bool {
+    func confirmLeader(_ address: WorkerAddress) -> Bool {
         guard isLeaderGuessed else { return false }
         descriptor.leader = address
         isLeaderGuessed = false
@@ -114,17 +114,17 @@ final class ClientRoute {
 
     /// Called on a timeout. Tries another member unless the range has responded recently, since a
     /// leader that is slow with one response still sends others.
-    func doubtLeader(at now: Instant) {
+    func suspectLeader(at now: Instant) {
         guard heardAt + RangeLimits.retryAfter <= now else { return }
         heardAt = now
-        askNextMember()
+        tryNextMember()
     }
 
     /// Follows the leader hint in a `notLeader` response. The same sender may respond once per
     /// batch, so only a response from the current target counts.
     func follow(hint: WorkerAddress?, from sender: WorkerAddress) {
         guard sender == descriptor.leader else { return }
-        guard let hint, hint != sender else { return askNextMember() }
+        guard let hint, hint != sender else { return tryNextMember() }
         descriptor.leader = hint
         isLeaderGuessed = true
         // Retry the hinted leader without a long backoff.

@@ -5,7 +5,7 @@ import Base
 extension RangeClient {
     /// Whether a timed-out query may be submitted again. Half of the capacity is reserved for new
     /// queries.
-    package var mayAskAgain: Bool { queries.count < RangeLimits.openQueriesMax / 2 }
+    package var canRetryQuery: Bool { queries.count < RangeLimits.openQueriesMax / 2 }
 
     /// Queries the range that holds `key`. The response arrives as one completion with `token`.
     package func query(
@@ -94,7 +94,7 @@ extension RangeClient {
         guard let query = queries.query(request) else { return }
         guard let group = query.group else {
             let route = route(query.store, query.bounds.start)
-            route?.doubtLeader(at: now)
+            route?.suspectLeader(at: now)
             route?.queries.append(request)
             if let route { markDirty(route) }
             return
@@ -102,7 +102,7 @@ extension RangeClient {
         var isFirst = true
         for route in overlapping(query.store, query.bounds) {
             let part = query.bounds.intersection(route.descriptor.bounds)
-            route.doubtLeader(at: now)
+            route.suspectLeader(at: now)
             if isFirst {
                 queries.update(request) { $0.bounds = part }
                 route.queries.append(request)
@@ -126,7 +126,7 @@ extension RangeClient {
         }
     }
 
-    func askAgain(_ request: UInt64, _ now: Instant) {
+    func scheduleQueryRetry(_ request: UInt64, _ now: Instant) {
         queries.update(request) {
             $0.retryAt = min($0.retryAt, now + backoff($0.refusals, refused: true))
             $0.refusals += 1

@@ -39,15 +39,15 @@ extension RangeClient {
         route.heardAt = now
         switch response.status {
         case .applied:
-            route.heardLeader(sender)
+            route.confirmLeader(sender)
             try complete(route.inFlight[index], body, &reader, completions)
             progressed(route, index, now)
         case .staleBoundary:
             learn(try RangeDescriptor.decodeList(body, reader: &reader))
             let isCurrent = response.boundaryVersion == route.descriptor.boundaryVersion
             if isCurrent, response.nextNumber > 0, let tiles = newerTiles(of: route) {
-                let heirs = route.cut(into: tiles, next: response.nextNumber, by: splitter)
-                replace([route], with: heirs, in: response.range.store)
+                let successors = route.cut(into: tiles, next: response.nextNumber, by: splitter)
+                replace([route], with: successors, in: response.range.store)
             } else {
                 refused(route, now)
             }
@@ -133,7 +133,7 @@ extension RangeClient {
         if !isOwnReplica || sender == route?.descriptor.leader { route?.heardAt = now }
         switch response.status {
         case .answered:
-            if let route, !isOwnReplica, route.heardLeader(sender) {
+            if let route, !isOwnReplica, route.confirmLeader(sender) {
                 // The batches in flight may have been sent to a node that will never respond.
                 route.mustResend = !route.inFlight.isEmpty
                 markDirty(route)
@@ -147,12 +147,12 @@ extension RangeClient {
                 outstanding: closed.outstanding)
         case .staleBoundary:
             learn(try RangeDescriptor.decodeList(body, reader: &reader))
-            askAgain(request, now)
+            scheduleQueryRetry(request, now)
         case .notLeader:
             route?.follow(hint: try reader.readHint(body), from: sender)
-            askAgain(request, now)
+            scheduleQueryRetry(request, now)
         case .busy:
-            askAgain(request, now)
+            scheduleQueryRetry(request, now)
         }
     }
 }

@@ -87,8 +87,8 @@ extension RangeClient {
             route.learn(known)
         }
         guard route.inFlight.isEmpty, let tiles = newerTiles(of: route) else { return }
-        let heirs = route.cut(into: tiles, next: route.nextNumber, by: splitter)
-        replace([route], with: heirs, in: store)
+        let successors = route.cut(into: tiles, next: route.nextNumber, by: splitter)
+        replace([route], with: successors, in: store)
     }
 
     /// Requeues the queries sent to the old leader, which may never respond, ahead of the queries

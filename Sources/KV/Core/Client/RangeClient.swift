@@ -42,7 +42,7 @@ package final class RangeClient {
     var homes: [RangeID: WorkerAddress] = [:]
     /// Set if this node lacks a replica of some dist range. Route queries then go to the leaders
     /// like any other query.
-    package var asksLeadersForRoutes = false
+    package var queriesLeadersForRoutes = false
     private var dirty: [ClientRoute] = []
     /// No route has a deadline before this time. It is recomputed when reached.
     private var wakeAt = Instant.distantFuture
@@ -186,12 +186,12 @@ package final class RangeClient {
         dirty.removeAll(keepingCapacity: true)
         for route in work {
             route.isDirty = false
-            if !route.queries.isEmpty, !asksLeadersForRoutes,
+            if !route.queries.isEmpty, !queriesLeadersForRoutes,
                 let home = homes[route.descriptor.id]
             {
                 sendQueries(of: route, to: home, sendBuffer)
             }
-            if route.descriptor.leader == nil { route.askNextMember() }
+            if route.descriptor.leader == nil { route.tryNextMember() }
             guard let leader = route.descriptor.leader else {
                 retry(route, by: min(route.retryAt, now + backoff(route.refusals, refused: true)))
                 route.refusals += 1
@@ -253,7 +253,7 @@ package final class RangeClient {
     }
 
     /// The ranges that have commands waiting or in flight.
-    package var debtors: [RangeID] {
+    package var rangesWithPendingCommands: [RangeID] {
         routes.joined().filter { !$0.inFlight.isEmpty || !$0.waiting.isEmpty }.map(\.descriptor.id)
     }
 
@@ -278,7 +278,7 @@ package final class RangeClient {
         if route.retryAt <= now {
             route.retryAt = .distantFuture
             route.mustResend = true
-            route.doubtLeader(at: now)
+            route.suspectLeader(at: now)
             markDirty(route)
         }
         while let first = route.waiting.first,

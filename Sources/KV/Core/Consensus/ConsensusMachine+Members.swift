@@ -31,7 +31,7 @@ extension ConsensusMachine {
         case .change(let change):
             if case .appended = group.node.propose(change) { metrics.changesProposed += 1 }
         case .handOver(let transferee): group.node.transferLeader(to: transferee)
-        case .favour(let transferee):
+        case .preferLeader(let transferee):
             // Try only once. If the transfer fails, this replica stays leader and does not block on
             // it again.
             group.reconfiguration = nil
@@ -53,41 +53,46 @@ extension ConsensusMachine {
 
     /// A slow disk still completes writes regularly. A disk that completes none for this many ticks
     /// is considered hung.
-    private var diskSilenceMax: Int { 2 * options.electionTicks }
+    private var diskStallTicksMax: Int { 2 * options.electionTicks }
 
     /// Records that a new leader on this node timed out waiting for a live node to respond. This
     /// node then sheds leadership for `absenceMax`, because other nodes may be able to reach that
     /// node. If none can, each of them gets a turn before this one leads again.
-    func recordPeerUnreachable() { if !isApart(for: 0) { unreachableSince = peers.ticks } }
+    func recordPeerUnreachable() {
+        if !hasUnreachablePeer(for: 0) { peerUnreachableSince = peers.ticks }
+    }
 
     /// Whether a peer was found unreachable at least `ticks` ticks ago, but less than `absenceMax`
     /// ago.
-    private func isApart(for ticks: Int) -> Bool {
-        guard let unreachableSince else { return false }
+    private func hasUnreachablePeer(for ticks: Int) -> Bool {
+        guard let peerUnreachableSince else { return false }
         let end = Int(RangeLimits.absenceMax.nanoseconds / options.tick.nanoseconds)
-        return (ticks..<end).contains(peers.ticks - unreachableSince)
+        return (ticks..<end).contains(peers.ticks - peerUnreachableSince)
     }
 
     /// Whether other nodes should lead instead: this node is shutting down, cannot reach a peer, or
     /// has a hung disk. A leader applies an entry only once it is on its own disk, even if the
     /// followers stored it long ago.
-    var shouldShedLeadership: Bool { isEnding || diskSilence >= diskSilenceMax || isApart(for: 0) }
+    var shouldShedLeadership: Bool {
+        isShuttingDown || diskStallTicks >= diskStallTicksMax || hasUnreachablePeer(for: 0)
+    }
 
     /// Whether to transfer leadership now. Except on shutdown this waits two heartbeats, so that
     /// nodes that became ineligible at the same time learn of each other and do not transfer to one
     /// another.
-    var mustHandOver: Bool {
+    var mustTransferLeadership: Bool {
         let pause = 2 * options.heartbeatTicks
-        return isEnding || diskSilence >= diskSilenceMax + pause || isApart(for: pause)
+        return isShuttingDown || diskStallTicks >= diskStallTicksMax + pause
+            || hasUnreachablePeer(for: pause)
     }
 
     /// Starts a graceful shutdown by transferring all leadership to other nodes. Otherwise the
     /// ranges would stall for more than an election timeout until the others noticed that this node
     /// is gone.
     package func beginShutdown() {
-        isEnding = true
+        isShuttingDown = true
         // Announce the shutdown first, so that no node transfers leadership back.
-        sendNodeHeartbeat()
+        sendHeartbeat()
         handOver()
     }
 
@@ -104,11 +109,11 @@ extension ConsensusMachine {
             // the whole log.
             let committed = group.node.committedIndex
             let current = reached.filter { $0.match >= committed }
-            let heirs = current.isEmpty ? reached : current
+            let transferees = current.isEmpty ? reached : current
             // Spread the ranges over the nodes, and try the next node after each election timeout.
             let turn = group.range.number &+ UInt64(peers.ticks / options.electionTicks)
             group.reconfiguration = nil
-            group.node.transferLeader(to: heirs[Int(turn % UInt64(heirs.count))].id)
+            group.node.transferLeader(to: transferees[Int(turn % UInt64(transferees.count))].id)
             markDirty(group)
         }
     }
@@ -122,7 +127,7 @@ extension ConsensusMachine {
 
     /// Checks the membership of a replica that has not heard from a leader. It may have been
     /// removed while it was unreachable.
-    func askWhetherMember(_ group: RangeGroup) {
+    func checkMembership(_ group: RangeGroup) {
         let timeouts =
             group.node.isQuiescent ? Self.quietQueryTimeouts : Self.queryTimeouts
         let isSilent = peers.ticks - group.heardAt >= timeouts * options.electionTicks
@@ -153,10 +158,10 @@ extension ConsensusMachine {
             query.replica <= group.members.lastReplica,
             group.members.node(of: query.replica) == nil
         else { return }
-        sendReplicaRemoved(query.range, query.replica, to: sender)
+        sendReplicaGone(query.range, query.replica, to: sender)
     }
 
-    func sendReplicaRemoved(_ range: RangeID, _ replica: ReplicaID, to sender: WorkerAddress) {
+    func sendReplicaGone(_ range: RangeID, _ replica: ReplicaID, to sender: WorkerAddress) {
         let known = groups[range].map(FormerReplica.init) ?? former[range]
         var (last, history) = (known?.lastIndex ?? 0, known?.history ?? TermHistory())
         // An earlier epoch of this node may have applied more than the remaining state shows.
@@ -174,15 +179,15 @@ extension ConsensusMachine {
     /// Handles a vote request from a replica that does not know yet that the local replica has been
     /// removed. The candidate must not depend on this vote, because the local log may be longer,
     /// with entries that will never be committed. It is told instead that the removal is committed.
-    func sayFarewell(of group: RangeGroup, to sender: WorkerAddress) {
+    func announceOwnRemoval(of group: RangeGroup, to sender: WorkerAddress) {
         let own = group.node.id
         guard own <= group.members.lastReplica, group.members.node(of: own) == nil else { return }
-        sendReplicaRemoved(group.range, own, to: sender)
+        sendReplicaGone(group.range, own, to: sender)
     }
 
     /// Handles the notice that a replica is gone: either the local replica or another member of its
     /// group.
-    func receiveGone(_ gone: ReplicaName) {
+    func receiveReplicaGone(_ gone: ReplicaName) {
         guard let group = groups[gone.range] else { return }
         if group.node.id == gone.replica, gone.lastIndex < group.forcedIndex { return }
         applyKnown(gone.history, upTo: gone.lastIndex, group)

@@ -29,7 +29,7 @@ extension ConsensusMachine {
         do throws(RaftDecodeError) {
             let message = try RaftMessage(decoding: body.extracting(reader.offset..<reader.end))
             // Snapshots are transferred in parts, never as a Raft message.
-            if message.kind == .snapshot { return recordDamage() }
+            if message.kind == .snapshot { return countDamagedFrame() }
             guard let group = groups[range] else {
                 return receiveAsUninitialized(message, of: range, from: sender)
             }
@@ -41,21 +41,21 @@ extension ConsensusMachine {
                 group.heardAt = peers.ticks
             }
             if message.kind == .vote || message.kind == .preVote {
-                sayFarewell(of: group, to: sender)
+                announceOwnRemoval(of: group, to: sender)
             }
-            if staysUnanswered(message, group) { return }
+            if shouldIgnore(message, group) { return }
             if isOverruled(by: message, group) {
                 settle(group)
                 return retire(group)
             }
             wake(group)
             if group.node.receive(message) == .refused {
-                recordDamage()
-                recordLoss(group, message)
+                countDamagedFrame()
+                recordLostEntries(group, message)
             }
             markDirty(group)
         } catch {
-            recordDamage()
+            countDamagedFrame()
         }
     }
 
@@ -70,7 +70,7 @@ extension ConsensusMachine {
     /// The replica is not removed immediately: if a majority has lost entries, no leader could
     /// create new replicas. In that case the leader loses its quorum and steps down, and the next
     /// leader probes each log.
-    private func recordLoss(_ group: RangeGroup, _ refused: RaftMessage) {
+    private func recordLostEntries(_ group: RangeGroup, _ refused: RaftMessage) {
         guard refused.kind == .heartbeat, refused.commit > group.node.lastEntry.index else {
             return
         }
@@ -105,7 +105,7 @@ extension ConsensusMachine {
     /// those entries are ignored, because a rejection would count towards its quorum check.
     /// Candidates that also lack the entries are ignored for as long as a replica that has them
     /// might campaign.
-    private func staysUnanswered(_ message: RaftMessage, _ group: RangeGroup) -> Bool {
+    private func shouldIgnore(_ message: RaftMessage, _ group: RangeGroup) -> Bool {
         guard let loss = group.loss else { return false }
         if message.kind == .append { return message.term == loss.term }
         let isVote = message.kind == .vote || message.kind == .preVote

@@ -11,7 +11,7 @@ extension ConsensusMachine {
         awaited.remove(range)
         let replica = opened.members.replica(on: address.node)
         guard let own = replica, own.rawValue > removed[range] ?? 0,
-            opened.members.isAlone || !isForgetful(range)
+            opened.members.isAlone || !mayHaveLostState(range)
         else {
             return discard(opened, replica, home)
         }
@@ -22,7 +22,7 @@ extension ConsensusMachine {
                 cover(covered)
                 // The home worker has a new replica object that knows no leader, so report
                 // leadership again.
-                group.told = nil
+                group.reportedLeadership = nil
                 settle(group)
                 return endReceiving(covered)
             }
@@ -31,7 +31,7 @@ extension ConsensusMachine {
             recovered[range] = nil
         }
         uninitializedReplicas[range] = nil
-        if covered.index <= AppliedState.firstIndex { recordCommits(of: home) }
+        if covered.index <= AppliedState.firstIndex { persistCommitIndexes(of: home) }
         let log = openLog(covered, opened.members.configuration, of: own, promised)
         let group = RangeGroup(
             home: home, log: log, node: RaftNode(options(of: own, covered), reading: log),
@@ -54,7 +54,7 @@ extension ConsensusMachine {
     /// so, it must not participate under its ID again. If the log is corrupt, this also applies
     /// until the next restart to every range that the log does not mention, because it is unknown
     /// what was lost.
-    private func isForgetful(_ range: RangeID) -> Bool {
+    private func mayHaveLostState(_ range: RangeID) -> Bool {
         if groups[range] != nil || tombstoned.contains(range) { return false }
         return recovered[range]?.isDamaged ?? isLogDamaged
     }
@@ -78,7 +78,7 @@ extension ConsensusMachine {
     /// Persists the commit indexes of the groups on a home worker. A new range may have been split
     /// off one of them, and its log must not survive a crash without the record that the split was
     /// committed. Until its first checkpoint, only replaying the split can recreate the range.
-    private func recordCommits(of home: WorkerAddress) {
+    private func persistCommitIndexes(of home: WorkerAddress) {
         for group in groups.values.sorted(by: { $0.range < $1.range })
         where group.home == home && group.node.appliedIndex > group.stored.commit {
             group.stored.commit = group.node.appliedIndex
@@ -103,7 +103,7 @@ extension ConsensusMachine {
         node.inflightByteCountMax = options.inflightBytesMax
         node.checksQuorum = true
         node.hasPreVote = true
-        node.dropsForeignProposals = true
+        node.disablesProposalForwarding = true
         node.stepsDownOnRemoval = true
         node.isQuiescenceAllowed = true
         node.forcedTermLeap = RecoveryLimits.termLeap

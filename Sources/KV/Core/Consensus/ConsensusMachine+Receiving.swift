@@ -37,7 +37,7 @@ extension ConsensusMachine {
         }
         // An earlier local replica must first be opened or tombstoned.
         guard let group = groups[message.range] else {
-            return isUntouched(message.replica, of: message.range)
+            return hasNeverHeldEntries(message.replica, of: message.range)
         }
         guard group.node.appliedIndex >= message.part.position.index else { return true }
         say(.installed, message.range, message.replica, message.number, to: sender)
@@ -62,13 +62,13 @@ extension ConsensusMachine {
         switch verdict {
         case .more:
             traffic.receiving[slot].step = .asks
-            repeatUpdate(slot)
+            resendStatus(slot)
         case .complete(let history):
             traffic.receiving[slot].step = .installs
             if let group = groups[range] {
                 applyKnown(history, upTo: traffic.receiving[slot].position.index, group)
             }
-            repeatUpdate(slot)
+            resendStatus(slot)
             let position = traffic.receiving[slot].position
             sendBuffer.send(.snapshotReady, to: home(of: range)) { writer in
                 CoveredEntries(range: range, index: position.index, term: position.term)
@@ -111,7 +111,7 @@ extension ConsensusMachine {
         say(kind, range, receiving.replica, receiving.number, to: receiving.sender)
     }
 
-    private func repeatUpdate(_ position: Int) {
+    private func resendStatus(_ position: Int) {
         let receiving = traffic.receiving[position]
         say(
             receiving.step == .installs ? .complete : .wanted, receiving.range, receiving.replica,
@@ -137,7 +137,7 @@ extension ConsensusMachine {
                 traffic.receiving.remove(at: position)
                 snapshotPort?.drop(receiving.range)
             } else if receiving.silentTicks % retryTicks == 0 {
-                repeatUpdate(position)
+                resendStatus(position)
             }
         }
     }

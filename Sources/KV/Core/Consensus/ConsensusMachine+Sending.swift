@@ -25,7 +25,7 @@ extension ConsensusMachine {
     }
 
     /// Starts the snapshots that were waiting for the state store to cover an entry.
-    func goOnSending(_ covered: CoveredEntries, _ group: RangeGroup) {
+    func resumeSending(_ covered: CoveredEntries, _ group: RangeGroup) {
         for position in traffic.sending.indices
         where traffic.sending[position].range == group.range
             && traffic.sending[position].step == .waits
@@ -103,7 +103,9 @@ extension ConsensusMachine {
         let share = Int(Double(SnapshotLimits.bytesPerSecond) * (options.tick / .seconds(1)))
         traffic.budget = min(traffic.budget + share, share)
         for position in traffic.sending.indices.reversed() {
-            if traffic.sending[position].isWithOther { traffic.sending[position].silentTicks += 1 }
+            if traffic.sending[position].isWaitingForReceiver {
+                traffic.sending[position].silentTicks += 1
+            }
             let sending = traffic.sending[position]
             let isLeading = groups[sending.range]?.node.role == .leader
             if !isLeading || sending.silentTicks > silenceTicks {

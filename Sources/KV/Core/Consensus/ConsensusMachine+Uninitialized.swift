@@ -6,7 +6,7 @@ struct UninitializedReplica {
     /// The tick of the first message for the replica.
     let since: Int
     /// The tick of the last message from a leader.
-    var ledAt: Int?
+    var leaderHeardAt: Int?
 }
 
 /// Handles messages for uninitialized replicas. A replica has no state yet if its range was split
@@ -29,7 +29,7 @@ extension ConsensusMachine {
         }
         if !awaited.isEmpty || retiring.contains(range) { return false }
         if replica.rawValue > removed[range] ?? 0 { return true }
-        sendReplicaRemoved(range, replica, to: sender)
+        sendReplicaGone(range, replica, to: sender)
         return false
     }
 
@@ -54,19 +54,19 @@ extension ConsensusMachine {
         guard let known = uninitializedReplicas[range] else {
             if uninitializedReplicas.count < SnapshotLimits.uninitializedReplicasMax {
                 uninitializedReplicas[range] = UninitializedReplica(
-                    since: peers.ticks, ledAt: isLeaders ? peers.ticks : nil)
+                    since: peers.ticks, leaderHeardAt: isLeaders ? peers.ticks : nil)
             }
             return
         }
-        let isLed = known.ledAt.map { peers.ticks - $0 < options.electionTicks } ?? false
-        if isLeaders { uninitializedReplicas[range]?.ledAt = peers.ticks }
+        let isLed = known.leaderHeardAt.map { peers.ticks - $0 < options.electionTicks } ?? false
+        if isLeaders { uninitializedReplicas[range]?.leaderHeardAt = peers.ticks }
         guard peers.ticks - known.since >= options.electionTicks else { return }
         if !isLeaders {
             if !isLed || message.isTransfer { vote(message, range, sender) }
-        } else if !isUntouched(message.to, of: range) {
-            if mayReturn(message.to, of: range, unseenSince: known.since) { return }
+        } else if !hasNeverHeldEntries(message.to, of: range) {
+            if mayBeRestoredBySplit(message.to, of: range, unseenSince: known.since) { return }
             giveUp(message.to, of: range)
-            sendReplicaRemoved(range, message.to, to: sender)
+            sendReplicaGone(range, message.to, to: sender)
         } else {
             let isAppend = message.kind == .append
             var response = RaftMessage(
@@ -79,7 +79,7 @@ extension ConsensusMachine {
 
     /// Whether the log holds an intact record of the replica and its state may still appear: the
     /// home worker may still be replaying the entries before the split that recreates the range.
-    private func mayReturn(
+    private func mayBeRestoredBySplit(
         _ replica: ReplicaID, of range: RangeID, unseenSince since: Int
     ) -> Bool {
         guard let found = recovered[range], found.vote.replica == replica.rawValue,
@@ -100,9 +100,9 @@ extension ConsensusMachine {
     }
 
     /// Whether a replica without local state has never held an entry.
-    func isUntouched(_ replica: ReplicaID, of range: RangeID) -> Bool {
+    func hasNeverHeldEntries(_ replica: ReplicaID, of range: RangeID) -> Bool {
         guard let found = recovered[range], found.vote.replica == replica.rawValue else {
-            return !hasForgotten || tombstoned.contains(range)
+            return !wasLogEverDamaged || tombstoned.contains(range)
         }
         return found.hasVotedOnly
     }
@@ -115,7 +115,7 @@ extension ConsensusMachine {
 
     /// Votes like a replica with an empty log, for which every candidate is up to date.
     private func vote(_ query: RaftMessage, _ range: RangeID, _ sender: WorkerAddress) {
-        guard isUntouched(query.to, of: range) else { return }
+        guard hasNeverHeldEntries(query.to, of: range) else { return }
         var pendingVote = pendingVote(of: query.to, in: range)
         let isFree =
             query.term > pendingVote.term

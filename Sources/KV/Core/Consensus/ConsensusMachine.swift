@@ -68,9 +68,9 @@ package final class ConsensusMachine {
     let isLogDamaged: Bool
     /// True if the log was found corrupt at this or any earlier start. The node may have hosted
     /// replicas that it has no record of, so it cannot assume that an unknown replica is new.
-    let hasForgotten: Bool
-    /// Persists `hasForgotten` in the log, as a removed replica of a range that never exists.
-    private static let forgottenMark = RangeID(store: .system, number: .max)
+    let wasLogEverDamaged: Bool
+    /// Persists `wasLogEverDamaged` in the log, as a removed replica of a range that never exists.
+    private static let logDamageMarker = RangeID(store: .system, number: .max)
     var groups: [RangeID: RangeGroup] = [:]
     /// The bytes of in-memory entries over all groups.
     var logByteCount = 0
@@ -82,9 +82,9 @@ package final class ConsensusMachine {
     private var ready = Ready()
     var peers = NodeTable()
     /// See `beginShutdown`.
-    var isEnding = false
+    var isShuttingDown = false
     /// The tick at which a live peer was found unresponsive: see `recordPeerUnreachable`.
-    var unreachableSince: Int?
+    var peerUnreachableSince: Int?
     var traffic = SnapshotTraffic()
     var recovery = RecoveryState()
     /// For each range, the highest replica ID that has been removed from this node.
@@ -123,16 +123,16 @@ package final class ConsensusMachine {
         removed = recovery.removed
         ends = recovery.ends
         isLogDamaged = !recovery.damage.isEmpty
-        hasForgotten = isLogDamaged || recovery.removed[Self.forgottenMark] != nil
+        wasLogEverDamaged = isLogDamaged || recovery.removed[Self.logDamageMarker] != nil
         self.options = options
         recovered = Dictionary(uniqueKeysWithValues: recovery.ranges.map { ($0.id, $0) })
         // Mix in the node ID: nodes that drew the same election timeouts would split the vote
         // forever.
         var source = SeededRandom(seed: options.seed ^ address.node.rawValue << 32)
         random = SeededRandom(seed: source.next())
-        if hasForgotten, removed[Self.forgottenMark] == nil {
-            removed[Self.forgottenMark] = 1
-            batch(for: Self.forgottenMark).remove(Self.forgottenMark, replica: 1)
+        if wasLogEverDamaged, removed[Self.logDamageMarker] == nil {
+            removed[Self.logDamageMarker] = 1
+            batch(for: Self.logDamageMarker).remove(Self.logDamageMarker, replica: 1)
         }
     }
 
@@ -142,7 +142,9 @@ package final class ConsensusMachine {
     package func receive(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
-            if !recovery.shunned.isEmpty, recovery.shunned.contains(sender.node) { return }
+            if !recovery.ignoredNodes.isEmpty, recovery.ignoredNodes.contains(sender.node) {
+                return
+            }
             if kind == .recovery {
                 receive(try RecoveryMessage(body), from: sender)
             } else if sender.node == address.node {
@@ -196,7 +198,7 @@ package final class ConsensusMachine {
         } else if kind == .replicaQuery {
             respond(try ReplicaName(body, reader: &reader), to: sender)
         } else if kind == .replicaGone {
-            receiveGone(try ReplicaName(body, reader: &reader))
+            receiveReplicaGone(try ReplicaName(body, reader: &reader))
         } else if kind == .nodeAlive {
             try receiveAlive(body, &reader, from: sender.node)
         } else {
@@ -206,7 +208,7 @@ package final class ConsensusMachine {
 
     package var snapshotMoments: [SnapshotMoment] { traffic.moments }
 
-    func recordDamage() { metrics.damagedFrames += 1 }
+    func countDamagedFrame() { metrics.damagedFrames += 1 }
 
     /// Call once every `ConsensusOptions.tick`. `wallTime` is only compared with the clocks of
     /// other nodes.
@@ -216,8 +218,8 @@ package final class ConsensusMachine {
         tickReceiving()
         tickRecovery()
         for group in groups.values.sorted(by: { $0.range < $1.range }) {
-            askWhetherMember(group)
-            if group.node.isQuiescent { wakeOrphan(group) }
+            checkMembership(group)
+            if group.node.isQuiescent { wakeIfLeaderSilent(group) }
             if group.node.isQuiescent { continue }
             seekLeader(of: group)
             changeMembers(of: group)
@@ -226,13 +228,13 @@ package final class ConsensusMachine {
             trim(group)
             markDirty(group)
         }
-        if mustHandOver { handOver() }
+        if mustTransferLeadership { handOver() }
     }
 
     /// Called when a batch has reached its required durability.
     package func complete(_ batch: LogBatch) {
         for write in logBatcher.complete(batch, tick: peers.ticks) {
-            keepPromises(of: write.message, write.group)
+            completeWrite(of: write.message, write.group)
         }
         if !forgetting.isEmpty { completeRetiring(batch.token) }
         if !pendingVotes.isEmpty { completeVotes(batch.token) }
@@ -240,11 +242,11 @@ package final class ConsensusMachine {
     }
 
     /// Ticks since the disk last completed a write, or 0 if no write is in flight.
-    var diskSilence: Int { logBatcher.stallTicks(at: peers.ticks) }
+    var diskStallTicks: Int { logBatcher.stallTicks(at: peers.ticks) }
 
     /// Called when the writes of `message` are on disk. Updates the in-memory log and delivers the
     /// responses that were waiting for them.
-    private func keepPromises(of message: RaftMessage, _ group: RangeGroup) {
+    private func completeWrite(of message: RaftMessage, _ group: RangeGroup) {
         guard let work = message.work, !group.isClosed else { return }
         if let state = work.hardState { group.log.save(state) }
         let others = logByteCount - group.log.byteCount
@@ -314,7 +316,7 @@ package final class ConsensusMachine {
                 covered.range, through: LogPosition(index: covered.index, term: covered.term))
             trim(group)
         }
-        goOnSending(covered, group)
+        resumeSending(covered, group)
     }
 
     /// Trims a group's in-memory log. A group may use the memory that the others leave free, and
@@ -356,7 +358,7 @@ package final class ConsensusMachine {
     func applyKnown(_ history: TermHistory, upTo end: UInt64, _ group: RangeGroup) {
         let index = group.agreement(with: history, upTo: end)
         guard index > group.node.appliedIndex else { return }
-        group.node.learnCommit(upTo: index)
+        group.node.raiseCommit(upTo: index)
         settle(group)
     }
 
@@ -365,7 +367,7 @@ package final class ConsensusMachine {
         for message in ready.messages {
             if message.to == .appendThread {
                 if logBatcher.add(message, of: group) == .durable {
-                    keepPromises(of: message, group)
+                    completeWrite(of: message, group)
                 }
             } else if message.to == .applyThread {
                 apply(message, of: group)
@@ -376,7 +378,7 @@ package final class ConsensusMachine {
             }
         }
         for state in ready.readStates { permit(state, group) }
-        tellRole(of: group)
+        reportLeadership(of: group)
         if group.node.hasReady { markDirty(group) }
     }
 
@@ -410,7 +412,7 @@ package final class ConsensusMachine {
                 range: group.range, index: entry.index, term: entry.term)
             var payload = entry.payload
             if entry.kind != .command {
-                committed.isChangeOfMembers = true
+                committed.isMembershipChange = true
                 payload = change(entry, of: group)
             }
             sendBuffer.send(.entryCommitted, to: group.home) {
@@ -442,14 +444,14 @@ package final class ConsensusMachine {
 
     /// Reports leadership changes to the home worker. It becomes leader only after it has been sent
     /// every entry of earlier terms.
-    private func tellRole(of group: RangeGroup) {
+    private func reportLeadership(of group: RangeGroup) {
         let leads = group.node.role == .leader && group.appliedTerm == group.node.term
         let isSettled = leads || group.node.role != .leader
         var update = Leadership(
             range: group.range, term: group.node.term, isHere: leads,
             leader: isSettled ? group.node(of: group.node.leader) : nil)
-        guard update != group.told else { return }
-        group.told = update
+        guard update != group.reportedLeadership else { return }
+        group.reportedLeadership = update
         if leads { update.clockLead = peers.clockLead(over: group.members.voters) }
         sendBuffer.send(.leadership, to: group.home) { update.encode(into: &$0) }
     }

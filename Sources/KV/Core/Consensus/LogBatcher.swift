@@ -42,7 +42,7 @@ struct LogBatcher: ~Copyable {
     /// The number of batches that the disk has not completed, and the tick at which it last
     /// completed one or was given one while idle.
     private var batchesInFlight = 0
-    private var diskHeardAt = 0
+    private var lastDiskProgressTick = 0
 
     init(logPort: any LogPort, relaxedStores: Set<StoreKind>) {
         self.logPort = logPort
@@ -117,7 +117,7 @@ struct LogBatcher: ~Copyable {
     mutating func submit(tick: Int) {
         for batch in [durable, relaxed] {
             guard let batch, batch.finish() > 0 else { continue }
-            if batchesInFlight == 0 { diskHeardAt = tick }
+            if batchesInFlight == 0 { lastDiskProgressTick = tick }
             batchesInFlight += 1
             logPort.write(batch)
         }
@@ -128,7 +128,7 @@ struct LogBatcher: ~Copyable {
     /// Records that a batch has completed, and returns the writes that waited for it, in order.
     mutating func complete(_ batch: LogBatch, tick: Int) -> [PendingWrite] {
         batchesInFlight -= 1
-        diskHeardAt = tick
+        lastDiskProgressTick = tick
         return waiting.removeValue(forKey: batch.token) ?? []
     }
 
@@ -139,5 +139,5 @@ struct LogBatcher: ~Copyable {
     }
 
     /// The ticks for which the disk has made no progress, or 0 if no batch is in flight.
-    func stallTicks(at tick: Int) -> Int { batchesInFlight > 0 ? tick - diskHeardAt : 0 }
+    func stallTicks(at tick: Int) -> Int { batchesInFlight > 0 ? tick - lastDiskProgressTick : 0 }
 }

@@ -18,7 +18,7 @@ package enum MembersStep: Equatable {
     case change(ConfigurationChange)
     case handOver(ReplicaID)
     /// Transfer leadership to the preferred leader. This is the last step.
-    case favour(ReplicaID)
+    case preferLeader(ReplicaID)
 
     /// `lost` are the replicas that their nodes no longer have. `hasLog` says whether a replica is
     /// currently receiving the log; it is false for a node that is down.
@@ -32,41 +32,41 @@ package enum MembersStep: Equatable {
         func alive(_ node: NodeID) -> ReplicaID? {
             members.replica(on: node).flatMap { lost.contains($0) ? nil : $0 }
         }
-        let homeless = (reconfiguration.voters + reconfiguration.learners).filter {
+        let withoutReplica = (reconfiguration.voters + reconfiguration.learners).filter {
             alive($0) == nil
         }
-        if !homeless.isEmpty { return join(homeless, members, lost) }
+        if !withoutReplica.isEmpty { return join(withoutReplica, members, lost) }
 
         let voters = reconfiguration.voters.compactMap(alive)
         let learners = reconfiguration.learners.compactMap(alive).filter { !voters.contains($0) }
-        let risen = voters.filter { !configuration.voters.incoming.contains($0) }
-        guard risen.allSatisfy(hasLog) else { return .wait }
-        var changes = risen.map { ReplicaChange(.addVoter, $0) }
+        let promoted = voters.filter { !configuration.voters.incoming.contains($0) }
+        guard promoted.allSatisfy(hasLog) else { return .wait }
+        var changes = promoted.map { ReplicaChange(.addVoter, $0) }
         let leaving = configuration.members.ids.filter {
             !voters.contains($0) && !learners.contains($0)
         }
-        let fallen = learners.filter { configuration.voters.incoming.contains($0) }
+        let demoted = learners.filter { configuration.voters.incoming.contains($0) }
         // A majority of the remaining voters must be able to lead. A node that is waiting for its
         // snapshot cannot even vote.
         let isAble = voters.count(where: hasLog) * 2 > voters.count
-        if !isAble, (leaving + fallen).contains(where: configuration.voters.incoming.contains) {
+        if !isAble, (leaving + demoted).contains(where: configuration.voters.incoming.contains) {
             return changes.isEmpty ? .wait : .change(ConfigurationChange(changes))
         }
-        if leaving.contains(leader) || fallen.contains(leader) {
+        if leaving.contains(leader) || demoted.contains(leader) {
             let transferee = voters.first {
                 configuration.voters.incoming.contains($0) && hasLog($0)
             }
             if let transferee { return .handOver(transferee) }
         } else {
             changes += leaving.map { ReplicaChange(.remove, $0) }
-            changes += fallen.map { ReplicaChange(.addLearner, $0) }
+            changes += demoted.map { ReplicaChange(.addLearner, $0) }
         }
         if !changes.isEmpty { return .change(ConfigurationChange(changes)) }
-        let favourite = reconfiguration.leader.flatMap(alive).flatMap {
+        let preferred = reconfiguration.leader.flatMap(alive).flatMap {
             voters.contains($0) ? $0 : nil
         }
-        guard let favourite, favourite != leader, hasLog(favourite) else { return .done }
-        return .favour(favourite)
+        guard let preferred, preferred != leader, hasLog(preferred) else { return .done }
+        return .preferLeader(preferred)
     }
 
     /// Adds a new replica for each node without one, and removes any lost replica of that node.

@@ -15,7 +15,7 @@ struct NodeTable {
     private var standings: [NodeID: Standing] = [:]
     /// Peers whose last heartbeat said that they should not lead: see
     /// `ConsensusMachine.shouldShedLeadership`.
-    private var unfit: Set<NodeID> = []
+    private var ineligibleLeaders: Set<NodeID> = []
     /// This node's clock at the last tick.
     private(set) var wallTime = WallTime.zero
     /// The milliseconds by which this node's clock was ahead of each peer's at its last heartbeat.
@@ -46,7 +46,7 @@ struct NodeTable {
         for node in gone {
             heardAt[node] = nil
             standings[node] = nil
-            unfit.remove(node)
+            ineligibleLeaders.remove(node)
             clocksBehind[node] = nil
         }
         nodes.removeAll { heardAt[$0] == nil }
@@ -62,9 +62,9 @@ struct NodeTable {
 
     mutating func note(_ node: NodeID, shouldShedLeadership: Bool) {
         if shouldShedLeadership, heardAt[node] != nil {
-            unfit.insert(node)
+            ineligibleLeaders.insert(node)
         } else {
-            unfit.remove(node)
+            ineligibleLeaders.remove(node)
         }
     }
 
@@ -84,7 +84,7 @@ struct NodeTable {
 
     /// Whether a node is reachable and eligible to lead.
     func mayLead(_ node: NodeID, electionTicks: Int) -> Bool {
-        !unfit.contains(node) && silence(of: node) < electionTicks
+        !ineligibleLeaders.contains(node) && silence(of: node) < electionTicks
     }
 
     mutating func tick(wallTime: WallTime) {
@@ -100,11 +100,11 @@ extension ConsensusMachine {
     func tickPeers(wallTime: WallTime) {
         peers.tick(wallTime: wallTime)
         guard peers.ticks % options.heartbeatTicks == 0 else { return }
-        sendNodeHeartbeat()
+        sendHeartbeat()
         reportSilence()
     }
 
-    func sendNodeHeartbeat() {
+    func sendHeartbeat() {
         for node in peers.nodes {
             sendBuffer.send(.nodeAlive, to: WorkerAddress(node: node, worker: .consensus)) {
                 writer in
@@ -157,7 +157,7 @@ extension ConsensusMachine {
     /// Wakes a quiescent group whose leader's node is silent, so that it can elect a new leader. It
     /// waits two extra heartbeats, because the other members may take that long to notice and would
     /// reject a vote request until then.
-    func wakeOrphan(_ group: RangeGroup) {
+    func wakeIfLeaderSilent(_ group: RangeGroup) {
         let silence = silence(ofLeaderOf: group)
         guard silence >= options.electionTicks + 2 * options.heartbeatTicks else { return }
         group.node.wake(afterSilence: silence)

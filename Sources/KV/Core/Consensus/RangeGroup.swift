@@ -17,7 +17,7 @@ final class RangeGroup {
     /// The term of the last entry sent to the home worker.
     var appliedTerm: UInt64
     /// The leadership state that was last sent to the home worker.
-    var told: Leadership?
+    var reportedLeadership: Leadership?
     /// The term and vote in the last batch written, and the commit index known at that time.
     var stored: HardState
     /// The hard state to write with the next batch that contains a record of this group.

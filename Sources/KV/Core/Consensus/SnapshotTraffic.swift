@@ -47,7 +47,7 @@ struct SnapshotSending {
     var silentTicks = 0
 
     /// Whether the transfer is waiting for the receiver rather than for the local disk.
-    var isWithOther: Bool { step == .sent || step == .delivered }
+    var isWaitingForReceiver: Bool { step == .sent || step == .delivered }
 }
 
 /// A snapshot that this node is receiving.

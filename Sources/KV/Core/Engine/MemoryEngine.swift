@@ -49,7 +49,7 @@ package final class MemoryEngine: Engine {
         var first: UnsafeRawBufferPointer { MemoryEngine.key(firstBlock) }
 
         /// Updates the cached first key after the first entry has changed.
-        mutating func recordFirst() {
+        mutating func refreshFirstKey() {
             firstBlock = entries[0].block
             head = KeyOrder.prefix(first)
         }
@@ -318,7 +318,7 @@ package final class MemoryEngine: Engine {
             from: entries + index, count: chunks[chunk].size - index)
         (entries + index).initialize(to: Entry(tail: tail, block: block))
         chunks[chunk].count += 1
-        if index == 0 { chunks[chunk].recordFirst() }
+        if index == 0 { chunks[chunk].refreshFirstKey() }
         count += 1
     }
 
@@ -342,7 +342,7 @@ package final class MemoryEngine: Engine {
         let block = Self.block(key, value, kept)
         byteCount += Self.byteCount(block)
         chunks[chunk].entries[index].block = block
-        if index == 0 { chunks[chunk].recordFirst() }
+        if index == 0 { chunks[chunk].refreshFirstKey() }
         old.deallocate()
     }
 
@@ -395,7 +395,7 @@ package final class MemoryEngine: Engine {
             entries.deallocate()
             chunks.remove(at: chunk)
         } else if index == 0 {
-            chunks[chunk].recordFirst()
+            chunks[chunk].refreshFirstKey()
         }
     }
 

@@ -92,11 +92,11 @@ enum LogEntry {
     }
 
     /// Whether a `CommittedEntry` splits its range. Such an entry contains no other item.
-    static func isCut(_ bytes: RawSpan) -> Bool {
+    static func isSplit(_ bytes: RawSpan) -> Bool {
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {
             let entry = try CommittedEntry(bytes, reader: &reader)
-            if entry.isChangeOfMembers || reader.isAtEnd { return false }
+            if entry.isMembershipChange || reader.isAtEnd { return false }
             _ = try readHead(bytes, &reader)
             return try HostItem(bytes, reader: &reader).kind == .split
         } catch {

@@ -10,7 +10,7 @@ import Base
 /// Invariants:
 /// - A node is never fenced within `RangeLimits.leaseTime` of a heartbeat that this leader
 ///   received, so a lease granted for that heartbeat expires first.
-/// - A node counts as stalled only after this host has led for `RangeLimits.standstillMax`.
+/// - A node counts as stalled only after this host has led for `RangeLimits.workerStallMax`.
 /// - At most one change per node is returned within `RangeLimits.silenceMax`, unless the node
 ///   registry is updated or leadership starts again in between.
 struct LivenessTracker: ~Copyable {
@@ -55,12 +55,12 @@ struct LivenessTracker: ~Copyable {
         return change(.fence, node, known.epoch, at: now)
     }
 
-    /// Returns a `.fence` if a live node has sent no heartbeat for `RangeLimits.standstillMax`.
+    /// Returns a `.fence` if a live node has sent no heartbeat for `RangeLimits.workerStallMax`.
     mutating func checkStall(
         of node: NodeID, in nodeRegistry: NodeRegistry, at now: Instant
     ) -> EpochChange? {
         let heard = max(heardAt[node] ?? .zero, leadingSince)
-        guard heard + RangeLimits.standstillMax <= now, let known = nodeRegistry[node] else {
+        guard heard + RangeLimits.workerStallMax <= now, let known = nodeRegistry[node] else {
             return nil
         }
         return change(.fence, node, known.epoch, at: now)

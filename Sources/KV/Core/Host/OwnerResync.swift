@@ -9,7 +9,7 @@ struct OwnerResync {
     let term: UInt64
     private let startedAt: Instant
     /// When a worker last responded, or else when the resync began.
-    private var toldAt: Instant
+    private var lastProgressAt: Instant
     /// When to send the next request to the nodes that have not responded, and the delay after
     /// that. The delay doubles, so that long responses do not pile up.
     private var nextRequestAt = Instant.zero
@@ -20,7 +20,7 @@ struct OwnerResync {
     init(term: UInt64, startedAt: Instant) {
         self.term = term
         self.startedAt = startedAt
-        toldAt = startedAt
+        lastProgressAt = startedAt
     }
 
     /// Returns whether a request is due, and if so schedules the next one.
@@ -37,7 +37,7 @@ struct OwnerResync {
     ) -> Bool {
         guard done.term == term else { return false }
         let workers = Int(done.workers)
-        toldAt = now
+        lastProgressAt = now
         responses[sender.node, default: ([], workers)].workers.insert(sender.worker)
         responses[sender.node]?.count = workers
         return true
@@ -49,7 +49,7 @@ struct OwnerResync {
     }
 
     /// Whether no worker has responded for `RangeLimits.ownerResyncMax`.
-    func isStalled(at now: Instant) -> Bool { toldAt + RangeLimits.ownerResyncMax <= now }
+    func isStalled(at now: Instant) -> Bool { lastProgressAt + RangeLimits.ownerResyncMax <= now }
 
     /// Whether all live nodes have responded. The list of live nodes must be newer than the start
     /// of this leadership.

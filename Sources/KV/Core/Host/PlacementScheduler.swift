@@ -16,7 +16,7 @@ import Base
 ///   members already match.
 struct PlacementScheduler: ~Copyable {
     /// Since when each node has been fenced, as observed by this host.
-    private var overSince: [NodeID: Instant] = [:]
+    private var fencedSince: [NodeID: Instant] = [:]
     /// When the node registry last changed.
     private var nodeRegistryChangedAt = Instant.zero
     /// When `plan` is next due.
@@ -40,7 +40,7 @@ struct PlacementScheduler: ~Copyable {
     mutating func record(_ nodeRegistry: NodeRegistry, hasChanged: Bool, at now: Instant) {
         if hasChanged { nodeRegistryChangedAt = now }
         for (node, known) in nodeRegistry.nodes {
-            overSince[node] = known.isOver ? overSince[node] ?? now : nil
+            fencedSince[node] = known.isOver ? fencedSince[node] ?? now : nil
         }
         placeSoon()
     }
@@ -53,7 +53,7 @@ struct PlacementScheduler: ~Copyable {
     ) -> [ReconfigureRequest] {
         placementDue = nextAbsence(after: now)
         guard nodeRegistry.votersMax > 0 else { return [] }
-        let away = Set(overSince.filter { $0.value + RangeLimits.absenceMax <= now }.keys)
+        let away = Set(fencedSince.filter { $0.value + RangeLimits.absenceMax <= now }.keys)
         let isSettled = nodeRegistryChangedAt + RangeLimits.leadersSettle <= now
         if !isSettled {
             placementDue = min(placementDue, nodeRegistryChangedAt + RangeLimits.leadersSettle)
@@ -101,7 +101,7 @@ struct PlacementScheduler: ~Copyable {
 
     /// The next time at which a fenced node will have been absent for `absenceMax`.
     private func nextAbsence(after now: Instant) -> Instant {
-        overSince.values.map { $0 + RangeLimits.absenceMax }.filter { $0 > now }.min()
+        fencedSince.values.map { $0 + RangeLimits.absenceMax }.filter { $0 > now }.min()
             ?? .distantFuture
     }
 }

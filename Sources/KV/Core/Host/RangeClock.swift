@@ -18,12 +18,12 @@ import Base
 /// `RangeReplica`.
 package struct RangeClock {
     /// Milliseconds.
-    private static var leanInterval: UInt64 { 1_000 }
-    private static var leanPart: UInt64 { 100 }
+    private static var slewInterval: UInt64 { 1_000 }
+    private static var slewDivisor: UInt64 { 100 }
 
     /// The range time minus the host time, in milliseconds.
     private var lead: Int64 = 0
-    private var leanedAt = Instant.zero
+    private var slewedAt = Instant.zero
     /// True once all further entries are known to be newer than the start of this node's epoch.
     private var isInformed = false
     /// True once this replica has been leader and set the range time. Other clocks then add no
@@ -34,7 +34,7 @@ package struct RangeClock {
 
     /// The current range time, for a replica that is the leader.
     package mutating func time(at now: Instant, _ hostTime: WallTime) -> WallTime {
-        lean(to: 0, now)
+        slew(to: 0, now)
         return Self.shift(hostTime, by: lead)
     }
 
@@ -46,16 +46,16 @@ package struct RangeClock {
     /// Observes an entry that another replica wrote at `time`. Among delayed entries, the one with
     /// the least delay determines the offset.
     package mutating func hear(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
-        goOn(from: time, at: now, hostTime)
-        if isInformed { lean(to: Self.lead(of: time, hostTime), now) }
+        advance(from: time, at: now, hostTime)
+        if isInformed { slew(to: Self.lead(of: time, hostTime), now) }
     }
 
     /// Records that the entry at `time`, and so every later one, was written during this node's
     /// current epoch.
-    package mutating func hearOwnLife(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
+    package mutating func observeOwnEpoch(_ time: WallTime, at now: Instant, _ hostTime: WallTime) {
         if isInformed { return }
         isInformed = true
-        (lead, leanedAt) = (Self.lead(of: time, hostTime), now)
+        (lead, slewedAt) = (Self.lead(of: time, hostTime), now)
     }
 
     /// Called when the replica becomes leader after an entry written at `time`. The host's clock is
@@ -64,23 +64,23 @@ package struct RangeClock {
         from time: WallTime, ownLead: UInt64, at now: Instant, _ hostTime: WallTime
     ) {
         let knowsNothing = !isInformed && !hasLed && lead == 0
-        if knowsNothing, ownLead > 0 { (lead, leanedAt) = (-Int64(clamping: ownLead), now) }
+        if knowsNothing, ownLead > 0 { (lead, slewedAt) = (-Int64(clamping: ownLead), now) }
         hasLed = true
-        goOn(from: time, at: now, hostTime)
+        advance(from: time, at: now, hostTime)
     }
 
     /// Raises the offset, if needed, so that the range time is at least `time`.
-    private mutating func goOn(from time: WallTime, at now: Instant, _ hostTime: WallTime) {
+    private mutating func advance(from time: WallTime, at now: Instant, _ hostTime: WallTime) {
         let least = Self.lead(of: time, hostTime)
-        if least > lead { (lead, leanedAt) = (least, now) }
+        if least > lead { (lead, slewedAt) = (least, now) }
     }
 
-    private mutating func lean(to wanted: Int64, _ now: Instant) {
-        let passed = now.nanoseconds(since: leanedAt) / 1_000_000
-        guard passed >= Self.leanInterval else { return }
-        let step = Int64(clamping: passed / Self.leanPart)
+    private mutating func slew(to wanted: Int64, _ now: Instant) {
+        let passed = now.nanoseconds(since: slewedAt) / 1_000_000
+        guard passed >= Self.slewInterval else { return }
+        let step = Int64(clamping: passed / Self.slewDivisor)
         lead = wanted > lead ? min(wanted, lead + step) : max(wanted, lead - step)
-        leanedAt = now
+        slewedAt = now
     }
 
     private static func lead(of time: WallTime, _ hostTime: WallTime) -> Int64 {

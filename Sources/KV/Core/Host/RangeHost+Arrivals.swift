@@ -14,7 +14,7 @@ extension RangeHost {
             } else if kind == .query {
                 try receiveQuery(body, from: sender)
             } else if kind == .rangeMap || kind == .remoteRanges {
-                map.insert(try RangeMapMessage.decode(body), saidBy: sender)
+                map.insert(try RangeMapMessage.decode(body), sentBy: sender)
             } else if kind == .leaseRequest {
                 try receiveLeaseRequest(body, from: sender)
             } else if kind == .ownerResyncDone {

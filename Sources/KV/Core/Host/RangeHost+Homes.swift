@@ -59,7 +59,7 @@ extension RangeHost {
         guard fault == nil, hasFencedEarlierEpochs(replica) else { return nil }
         // For a range that uses read leases, the caller checks the lease itself.
         let isAlone = consensus == nil || !isShared(replica)
-        guard sharesQueries(replica) || isAlone && replica.isLeading else { return nil }
+        guard usesReadLeases(replica) || isAlone && replica.isLeading else { return nil }
         return HomeRange(
             bounds: replica.descriptor.bounds, machine: replica.machine, engine: replica.engine,
             number: replica.number)

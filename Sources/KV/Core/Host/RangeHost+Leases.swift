@@ -12,7 +12,7 @@ import Base
 /// not use leases.
 extension RangeHost {
     /// Whether every replica of the range serves queries under a read lease.
-    func sharesQueries(_ replica: RangeReplica) -> Bool {
+    func usesReadLeases(_ replica: RangeReplica) -> Bool {
         let store = replica.descriptor.id.store
         return (store == .dist || store == .system) && consensus != nil && isShared(replica)
     }
@@ -24,29 +24,29 @@ extension RangeHost {
 
     /// The highest index up to which every entry is applied here and known to every worker of this
     /// node.
-    private func inForce(_ replica: RangeReplica) -> UInt64 {
-        replica.unheard.first.map { $0.index - 1 } ?? replica.logIndex
+    private func visibleIndex(_ replica: RangeReplica) -> UInt64 {
+        replica.unacknowledged.first.map { $0.index - 1 } ?? replica.logIndex
     }
 
     /// Whether an entry's effect is visible everywhere, so that its response may be sent.
-    func isInForce(_ hold: UInt64, _ index: UInt64, _ replica: RangeReplica) -> Bool {
+    func isVisible(_ hold: UInt64, _ index: UInt64, _ replica: RangeReplica) -> Bool {
         hold <= replica.releasedThrough
-            && (replica.granted.isEmpty || replica.granted.isInForce(index, at: now))
+            && (replica.granted.isEmpty || replica.granted.isVisible(index, at: now))
     }
 
     // MARK: The holder's side
 
     /// Runs the periodic work that is due: owner resync, liveness, lease renewal, placement and
     /// reports. Called once per turn; cheap when nothing is due.
-    func tendLeases() {
+    func runPeriodicTasks() {
         guard leasesDue <= now else { return }
         leasesDue = .distantFuture
         for replica in replicas where replica.ownerResync != nil {
-            tendOwnerResync(replica)
+            advanceOwnerResync(replica)
             if replica.ownerResync != nil { leasesDue = now + RangeLimits.ownerResyncRepeat }
         }
-        for replica in replicas where sharesQueries(replica) {
-            checkLiveness(replica)
+        for replica in replicas where usesReadLeases(replica) {
+            fenceStalledNodes(replica)
             if replica.lease.renewAt <= now { requestLease(replica) }
             if replica.isLeading, !replica.held.isEmpty { release(replica) }
             leasesDue = min(leasesDue, replica.lease.renewAt, nextRelease(replica))
@@ -67,8 +67,8 @@ extension RangeHost {
 
     private func sendLeaseRequest(_ replica: RangeReplica, number: UInt64) {
         guard let leader = replica.descriptor.leader else { return }
-        let index = inForce(replica)
-        replica.lease.toldIndex = index
+        let index = visibleIndex(replica)
+        replica.lease.reportedIndex = index
         sendBuffer.send(.leaseRequest, to: leader) { writer in
             LeaseRequest(
                 range: replica.descriptor.id, boundaryVersion: replica.descriptor.boundaryVersion,
@@ -79,13 +79,15 @@ extension RangeHost {
 
     /// Reports to the leader how far the applied entries are known to every local worker, so that
     /// it can release its responses.
-    func tellInForce(_ replica: RangeReplica) {
-        guard sharesQueries(replica) else { return }
-        if !replica.unheard.isEmpty {
-            replica.unheard.removeAll { $0.hold <= replica.releasedThrough }
+    func reportVisibleIndex(_ replica: RangeReplica) {
+        guard usesReadLeases(replica) else { return }
+        if !replica.unacknowledged.isEmpty {
+            replica.unacknowledged.removeAll { $0.hold <= replica.releasedThrough }
         }
         guard !replica.isLeading else { return }
-        if inForce(replica) > replica.lease.toldIndex { sendLeaseRequest(replica, number: 0) }
+        if visibleIndex(replica) > replica.lease.reportedIndex {
+            sendLeaseRequest(replica, number: 0)
+        }
     }
 
     func receiveGrant(_ body: RawSpan) throws(ByteShortage) {
@@ -97,19 +99,19 @@ extension RangeHost {
         replica.lease.recordGrant(
             until: askedAt + .milliseconds(Int64(min(grant.milliseconds, 60_000))),
             behind: grant.commitIndex, grant.time, at: now)
-        tellLease(replica)
+        publishLease(replica)
     }
 
     /// Tells this node's workers until when the range's patches are valid, as soon as a lease takes
     /// effect.
-    func tellLease(_ replica: RangeReplica) {
+    func publishLease(_ replica: RangeReplica) {
         replica.lease.recordApplied(replica.logIndex)
-        guard replica.lease.told < replica.lease.until else { return }
-        replica.lease.told = replica.lease.until
+        guard replica.lease.reported < replica.lease.until else { return }
+        replica.lease.reported = replica.lease.until
         // The lease certifies how fresh the node registry is, so a registry that was only loaded
         // from disk must be sent first.
         (replica.machine as? NodeRegistryMachine)?.tell(output)
-        tellWorkers(
+        notifyWorkers(
             LeaseUpdate(
                 range: replica.descriptor.id, until: replica.lease.until, time: replica.lease.time))
     }
@@ -118,10 +120,10 @@ extension RangeHost {
     /// state, so the workers must discard what they cached from the old one.
     func voidLease(_ replica: RangeReplica) {
         leasesDue = .zero
-        tellWorkers(LeaseUpdate(range: replica.descriptor.id, until: .zero, time: .zero))
+        notifyWorkers(LeaseUpdate(range: replica.descriptor.id, until: .zero, time: .zero))
     }
 
-    private func tellWorkers(_ update: LeaseUpdate) {
+    private func notifyWorkers(_ update: LeaseUpdate) {
         for worker in 0..<workers {
             let address = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
             sendBuffer.send(.routeLease, to: address) { update.encode(into: &$0) }
@@ -143,9 +145,9 @@ extension RangeHost {
             }
             return
         }
-        guard replica.isLeading, sharesQueries(replica) else { return }
+        guard replica.isLeading, usesReadLeases(replica) else { return }
         if request.holder.node != address.node {
-            replica.granted.note(request.holder.node, inForce: request.appliedIndex)
+            replica.granted.note(request.holder.node, visibleIndex: request.appliedIndex)
             release(replica)
         }
         guard request.number > 0 else { return }
@@ -167,7 +169,7 @@ extension RangeHost {
         if node != address.node {
             guard replica.descriptor.hasReplica(on: node) else { return }
             // A lagging replica delays responses only once, by one lease period.
-            guard replica.granted.mayHold(node, inForce: request.appliedIndex) else { return }
+            guard replica.granted.mayHold(node, visibleIndex: request.appliedIndex) else { return }
             let late = replica.held.first { $0.index > request.appliedIndex }
             if let late, late.since + RangeLimits.leaseTime <= now {
                 return replica.granted.refuse(node, before: replica.logIndex)
@@ -187,7 +189,7 @@ extension RangeHost {
     /// Resets the granted leases. A new leader must wait out every lease that an earlier leader may
     /// have granted.
     func beginGranting(_ replica: RangeReplica) {
-        guard sharesQueries(replica) else {
+        guard usesReadLeases(replica) else {
             replica.granted = GrantedLeases()
             return
         }

@@ -36,7 +36,7 @@ extension RangeHost {
 
     /// On the leader of `system`, fences the nodes whose workers have not requested a lease for too
     /// long.
-    func checkLiveness(_ replica: RangeReplica) {
+    func fenceStalledNodes(_ replica: RangeReplica) {
         guard replica.isLeading, replica.descriptor.id.store == .system else { return }
         for node in nodeRegistry.alive where node != address.node {
             if let change = liveness.checkStall(of: node, in: nodeRegistry, at: now) {
@@ -63,7 +63,7 @@ extension RangeHost {
         reportSoon()
         for replica in replicas where replica.isLeading {
             fenceEnded(in: replica)
-            tellTime(of: replica, to: begun)
+            proposeClockSync(of: replica, to: begun)
         }
         liveness.recordRegistryUpdate()
     }
@@ -79,7 +79,7 @@ extension RangeHost {
 
     /// Proposes an entry that tells `nodes` the range time. A node that has started a new epoch or
     /// joined the range must learn the time before it becomes leader: see `RangeClock`.
-    func tellTime(of replica: RangeReplica, to nodes: [NodeID]) {
+    func proposeClockSync(of replica: RangeReplica, to nodes: [NodeID]) {
         guard replica.descriptor.id.store != .system else { return }
         for node in nodes where node != address.node && replica.members.replica(on: node) != nil {
             guard let life = nodeRegistry[node] else { continue }
@@ -100,7 +100,8 @@ extension RangeHost {
     /// Whether a query can be served. This node's earlier epochs must be fenced in the range. In a
     /// replicated range, dist and inbox require the same of the sender. Inbox also requires that
     /// the sender is alive and that the owner resync is complete.
-    func mayAsk(_ query: Query, from sender: WorkerAddress, _ replica: RangeReplica) -> Bool {
+    func canServeQuery(_ query: Query, from sender: WorkerAddress, _ replica: RangeReplica) -> Bool
+    {
         guard hasFencedEarlierEpochs(replica) else { return false }
         guard isShared(replica) else { return true }
         let hasFencedSenderEpochs =

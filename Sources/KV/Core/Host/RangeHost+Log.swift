@@ -61,7 +61,7 @@ extension RangeHost {
     }
 
     /// Handles an entry that consensus rejected. The proposer of each item in it retries soon.
-    func takeBack(_ item: HostItem, of replica: RangeReplica) {
+    func handleRefusedEntry(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         forEachItem(in: bytes, from: 0, replica) { inner in
             refuse(
@@ -104,7 +104,7 @@ extension RangeHost {
             replica.logTerm = entry.term
             replica.history.note(LogPosition(index: entry.index, term: entry.term))
             guard !reader.isAtEnd else { return 1 }
-            if entry.isChangeOfMembers {
+            if entry.isMembershipChange {
                 changeMembers(bytes.extracting(reader.offset..<reader.end), of: replica)
                 return 1
             }
@@ -155,9 +155,9 @@ extension RangeHost {
             case .begin:
                 let node = NodeID(try reader.readUInt64(bytes))
                 let epoch = LivenessEpoch(try reader.readUInt64(bytes))
-                hearLife(node, epoch, replica)
+                observeEpoch(node, epoch, replica)
                 replica.machine.begin(node, epoch, at: replica.position, output: output)
-                carryOut(replica)
+                processOutput(replica)
             case .query, .message, .committed, .refused, .leadership, .permit, .ownerResync,
                 .checkpointRequest, .replacement:
                 throw ByteShortage()
@@ -170,9 +170,9 @@ extension RangeHost {
 
     /// Tells the range clock when the entry being applied comes from, or mentions, this node's
     /// current epoch.
-    private func hearLife(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
+    private func observeEpoch(_ node: NodeID, _ epoch: LivenessEpoch, _ replica: RangeReplica) {
         guard !replica.isLeading, node == address.node, epoch == self.epoch else { return }
-        replica.clock.hearOwnLife(replica.time, at: now, wallTime)
+        replica.clock.observeOwnEpoch(replica.time, at: now, wallTime)
     }
 
     private func applyCommands(
@@ -180,7 +180,7 @@ extension RangeHost {
         _ replica: RangeReplica
     ) throws(ByteShortage) -> Int {
         let envelope = try CommandEnvelope(bytes, reader: &reader)
-        hearLife(envelope.lane.node, envelope.lane.epoch, replica)
+        observeEpoch(envelope.lane.node, envelope.lane.epoch, replica)
         let isStale = envelope.boundaryVersion != replica.descriptor.boundaryVersion
         switch replica.lanes.verdict(on: envelope.number, of: envelope.lane) {
         case .fenced: refuse(envelope, .fenced, to: sender)
@@ -226,12 +226,12 @@ extension RangeHost {
         replica.lanes.record(
             envelope.number, of: envelope.lane, result: results.bytes, hold: hold)
         let changes = output.writes.count
-        carryOut(replica)
-        if hold > replica.releasedThrough, sharesQueries(replica) {
-            replica.unheard.append((replica.logIndex, hold))
+        processOutput(replica)
+        if hold > replica.releasedThrough, usesReadLeases(replica) {
+            replica.unacknowledged.append((replica.logIndex, hold))
         }
-        guard isInForce(hold, replica.logIndex, replica) else {
-            keepBack(envelope, until: hold, at: replica.logIndex, for: sender, replica)
+        guard isVisible(hold, replica.logIndex, replica) else {
+            holdResponse(envelope, until: hold, at: replica.logIndex, for: sender, replica)
             return changes
         }
         respond(.proposalResponse, to: sender) { writer in
@@ -250,8 +250,8 @@ extension RangeHost {
     ) {
         let next = replica.lanes.next(of: envelope.lane)
         replica.lanes.withResult(of: envelope.lane, number: envelope.number) { result, hold in
-            guard isInForce(hold, index, replica) else {
-                return keepBack(envelope, until: hold, at: index, for: sender, replica)
+            guard isVisible(hold, index, replica) else {
+                return holdResponse(envelope, until: hold, at: index, for: sender, replica)
             }
             respond(.proposalResponse, to: sender) { writer in
                 ProposalResponse(.applied, to: envelope, nextNumber: next).encode(into: &writer)
@@ -260,7 +260,7 @@ extension RangeHost {
         }
     }
 
-    private func keepBack(
+    private func holdResponse(
         _ envelope: CommandEnvelope, until hold: UInt64, at index: UInt64,
         for sender: WorkerAddress,
         _ replica: RangeReplica
@@ -275,7 +275,7 @@ extension RangeHost {
     private func applyDue(_ replica: RangeReplica) {
         replica.isDueProposed = false
         replica.machine.applyDue(at: replica.position, output: output)
-        carryOut(replica)
+        processOutput(replica)
     }
 
     /// Fences a node's epochs up to the given one, both in the lane table and in the machine.
@@ -287,6 +287,6 @@ extension RangeHost {
         replica.lanes.fence(node, through: epoch)
         if node == address.node { homeChanges += 1 }
         replica.machine.fence(node, through: epoch, at: replica.position, output: output)
-        carryOut(replica)
+        processOutput(replica)
     }
 }

@@ -19,7 +19,7 @@ extension RangeHost {
 
     /// Ends the resync if it is done. Otherwise repeats the request, when one is due, to the nodes
     /// that have not responded.
-    func tendOwnerResync(_ replica: RangeReplica) {
+    func advanceOwnerResync(_ replica: RangeReplica) {
         guard replica.isLeading, let resync = replica.ownerResync else { return }
         if resync.isDone(in: nodeRegistry, knownAt: nodeRegistryKnownAt) {
             replica.ownerResync = nil

@@ -18,7 +18,7 @@ extension RangeHost {
     }
 
     /// Whether no range homed here needs this node's vote, so that the node may leave.
-    package var votesNowhere: Bool {
+    package var isVoterInNoRange: Bool {
         replicas.allSatisfy { !$0.members.needsVote(of: address.node) }
     }
 }

@@ -28,7 +28,7 @@ extension RangeHost {
     func ask(_ item: HostItem, _ replica: RangeReplica) {
         let bytes = payload(of: item, replica)
         guard consensus != nil, replica.isLeading, !replica.members.isAlone,
-            !sharesQueries(replica)
+            !usesReadLeases(replica)
         else {
             return ask(RawSpan(_unsafeBytes: bytes), from: item.from, replica)
         }
@@ -39,19 +39,19 @@ extension RangeHost {
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {
             let query = try Query(bytes, reader: &reader)
-            if sharesQueries(replica) ? !holdsLease(replica) : !replica.isLeading {
+            if usesReadLeases(replica) ? !holdsLease(replica) : !replica.isLeading {
                 refuse(
-                    query, sharesQueries(replica) ? .busy : .notLeader, to: sender, replica)
+                    query, usesReadLeases(replica) ? .busy : .notLeader, to: sender, replica)
             } else if query.boundaryVersion != replica.descriptor.boundaryVersion {
                 refuse(query, .staleBoundary, to: sender, replica)
-            } else if tickets.isFull || !mayAsk(query, from: sender, replica) {
+            } else if tickets.isFull || !canServeQuery(query, from: sender, replica) {
                 refuse(query, .busy, to: sender, replica)
             } else {
                 metrics.queries += 1
                 let ticket = tickets.insert(query, from: sender)
                 replica.machine.query(
                     bytes.extracting(reader.offset..<reader.end), ticket: ticket, output: output)
-                carryOut(replica)
+                processOutput(replica)
             }
         } catch {
             damagedFrames += 1
@@ -152,7 +152,7 @@ extension RangeHost {
             }
             replica.machine.receive(
                 kind, whole.extracting(inner.offset..<inner.end), from: item.from, output: output)
-            carryOut(replica)
+            processOutput(replica)
         } catch {
             damagedFrames += 1
         }

@@ -54,7 +54,7 @@ extension RangeHost {
     func replaceIfPossible() {
         switch checkpointer.beginReplacement(among: replicas, canInstall: makeMachine != nil) {
         case .notStarted, .installing: break
-        case .snapshotUnused(let range): leaveAsIs(range)
+        case .snapshotUnused(let range): cancelReplacement(range)
         case .stopped(let range):
             guard let consensus else { return }
             sendBuffer.send(.replicaStopped, to: consensus) { $0.append(rangeID: range) }
@@ -69,7 +69,7 @@ extension RangeHost {
     }
 
     /// Tells consensus that a snapshot was not installed, and lets the old replica continue.
-    private func leaveAsIs(_ range: RangeID) {
+    private func cancelReplacement(_ range: RangeID) {
         if let consensus {
             sendBuffer.send(.snapshotUnused, to: consensus) { $0.append(rangeID: range) }
         }
@@ -85,13 +85,13 @@ extension RangeHost {
         guard checkpointer.isNextReplacement(range) else { return }
         guard let state, let machine = makeMachine?(state.descriptor) else {
             checkpointer.abandonInstall()
-            return leaveAsIs(range)
+            return cancelReplacement(range)
         }
         let bounds = [replicaByID[range]?.descriptor.bounds, state.descriptor.bounds]
         for bounds in bounds.compactMap({ $0 }) { checkpointer.forget(bounds, of: range.store) }
         // Release the old usage before the new machine counts the same rows, so that no tenant is
         // charged twice.
-        replicaByID[range]?.machine.takeBackUsage()
+        replicaByID[range]?.machine.releaseUsage()
         checkpointer.beginLoad(of: state, into: machine)
     }
 
@@ -101,13 +101,13 @@ extension RangeHost {
         let replica = makeReplica(state, machine)
         replica.installedIndex = state.logIndex
         if let old = replicaByID[state.descriptor.id] {
-            letGo(old)
+            detach(old)
             swap(&replica.queue, &old.queue)
             replica.clock = old.clock
         }
         begin(replica)
         announce([state.descriptor])
-        if sharesQueries(replica) { voidLease(replica) }
+        if usesReadLeases(replica) { voidLease(replica) }
         activate(replica)
         metrics.installs += 1
     }
@@ -116,8 +116,8 @@ extension RangeHost {
     package func completeRemoval(_ range: RangeID) {
         guard checkpointer.finishRemoval(of: range), let old = replicaByID[range] else { return }
         checkpointer.forget(old.descriptor.bounds, of: range.store)
-        old.machine.takeBackUsage()
-        letGo(old)
+        old.machine.releaseUsage()
+        detach(old)
         // The map entry may name this worker as the leader, as it does after startup until the real
         // leader is known.
         if !isDismissed(old) { map.remove(range) }
@@ -126,7 +126,7 @@ extension RangeHost {
 
     /// Removes a replica from this host. Its pending queries are rejected, so that clients retry
     /// elsewhere.
-    private func letGo(_ old: RangeReplica) {
+    private func detach(_ old: RangeReplica) {
         let range = old.descriptor.id
         refuseWaiting(old)
         checkpointer.cancelReads(of: range)

@@ -4,7 +4,7 @@ import Base
 extension RangeHost {
     /// Executes the effects of one machine call: writes first, then responses. Messages are already
     /// in the send buffer, which is flushed at the end of the turn.
-    func carryOut(_ replica: RangeReplica) {
+    func processOutput(_ replica: RangeReplica) {
         if output.writes.count > 0 { replica.engine.apply(output.writes) }
         for response in output.responses { give(response.ticket, response.bytes, replica) }
         if !output.reads.isEmpty {
@@ -36,10 +36,10 @@ extension RangeHost {
 
     /// Sends the held responses that no longer need to wait.
     func release(_ replica: RangeReplica) {
-        tellInForce(replica)
-        let released = replica.held.filter { isInForce($0.until, $0.index, replica) }
+        reportVisibleIndex(replica)
+        let released = replica.held.filter { isVisible($0.until, $0.index, replica) }
         if released.isEmpty { return }
-        replica.held.removeAll { isInForce($0.until, $0.index, replica) }
+        replica.held.removeAll { isVisible($0.until, $0.index, replica) }
         for response in released {
             respondToRepeat(response.envelope, at: response.index, to: response.address, replica)
         }

@@ -31,7 +31,7 @@ extension RangeHost {
         return true
     }
 
-    func splitByFault() {
+    func injectSplit() {
         guard let index = fault?.split(of: replicas.count) else { return }
         if splitInMiddle(replicas[index].descriptor.id) { fault?.splitsMax -= 1 }
     }
@@ -41,7 +41,7 @@ extension RangeHost {
     /// meantime.
     func mustWait(_ item: HostItem, of replica: RangeReplica) -> Bool {
         item.kind == .committed && isStillCopying()
-            && LogEntry.isCut(RawSpan(_unsafeBytes: payload(of: item, replica)))
+            && LogEntry.isSplit(RawSpan(_unsafeBytes: payload(of: item, replica)))
     }
 
     /// Whether a value that a replica cannot find may still be in the process of being copied from
@@ -88,8 +88,8 @@ extension RangeHost {
         metrics.splits += 1
         reportSoon()
         announce([replica.descriptor, half.descriptor])
-        carryOut(replica)
-        carryOut(half)
+        processOutput(replica)
+        processOutput(half)
         startReads(of: replica)
         isCopying = isCopying || !replica.machine.isWhole
     }
@@ -105,12 +105,12 @@ extension RangeHost {
         half.descriptor.leaderTerm = replica.logTerm
         half.descriptor.leader = nil
         half.machine.leadershipChanged(nil, output: output)
-        tellConsensus(of: half)
+        sendReplicaOpened(of: half)
     }
 
     /// Sends descriptors to every worker of this node.
     func announce(_ descriptors: [RangeDescriptor]) {
-        map.insert(descriptors, saidBy: address)
+        map.insert(descriptors, sentBy: address)
         for worker in 0..<workers {
             let address = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
             sendBuffer.send(.rangeMap, to: address) {
@@ -139,7 +139,7 @@ extension RangeHost {
             max(replica.descriptor.configurationVersion, floor) + 1
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
         guard replica.isLeading else { return }
-        tellTime(of: replica, to: nodeRegistry.alive)
+        proposeClockSync(of: replica, to: nodeRegistry.alive)
         reportSoon()
     }
 
@@ -159,7 +159,7 @@ extension RangeHost {
         let leader = update.leader.map { WorkerAddress(node: $0, worker: WorkerIndex(0)) }
         replica.descriptor.leader = update.isHere ? address : leader
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
-        if sharesQueries(replica) {
+        if usesReadLeases(replica) {
             replica.lease.renewAt = .zero
             leasesDue = .zero
         }
@@ -183,10 +183,10 @@ extension RangeHost {
         if update.isHere {
             fenceEnded(in: replica)
             // The previous leader may not have done this yet.
-            tellTime(of: replica, to: nodeRegistry.alive)
+            proposeClockSync(of: replica, to: nodeRegistry.alive)
         }
         replica.machine.leadershipChanged(update.isHere ? replica.position : nil, output: output)
-        carryOut(replica)
+        processOutput(replica)
     }
 
     /// Fences a node's epochs up to `epoch` in every local range. Their lanes are freed, and their

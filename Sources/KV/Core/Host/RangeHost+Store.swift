@@ -26,7 +26,7 @@ extension RangeHost {
             }
             guard !missing.isEmpty, checkpointer.hasStore else {
                 replica.machine.completeRead(read.token, values: values, output: output)
-                carryOut(replica)
+                processOutput(replica)
                 continue
             }
             checkpointer.beginRead(
@@ -61,7 +61,7 @@ extension RangeHost {
             return activate(replica)
         }
         replica.machine.completeRead(read.token, values: read.values, output: output)
-        carryOut(replica)
+        processOutput(replica)
         // A split may have been waiting for this copy.
         if replica.hasWork { activate(replica) }
     }

@@ -186,11 +186,11 @@ package final class RangeHost {
         map.insert([replica.descriptor])
         replica.machine.rangeChanged(replica.descriptor)
         replica.nextDue = replica.machine.nextDue
-        tellConsensus(of: replica)
+        sendReplicaOpened(of: replica)
     }
 
     /// Tells consensus to open the Raft group of a replica.
-    func tellConsensus(of replica: RangeReplica) {
+    func sendReplicaOpened(of replica: RangeReplica) {
         guard let consensus else { return }
         sendBuffer.send(.replicaOpened, to: consensus) { writer in
             OpenedReplica(
@@ -211,7 +211,7 @@ package final class RangeHost {
         map.insert([descriptor])
         machine.rangeChanged(descriptor)
         machine.leadershipChanged(replica.position, output: output)
-        carryOut(replica)
+        processOutput(replica)
     }
 
     func take(_ replica: RangeReplica) {
@@ -233,13 +233,13 @@ package final class RangeHost {
         self.now = now
         self.wallTime = wallTime
         delayed.send(through: turnNumber, sendBuffer)
-        splitByFault()
+        injectSplit()
         if !active.isEmpty { work() }
         if earliestDue <= wallTime { proposeDue() }
-        tendLeases()
+        runPeriodicTasks()
         if checkpointer.hasReplacements { replaceIfPossible() }
         if checkpointer.isCheckpointDue { checkpointer.beginCheckpoint(of: replicas) }
-        if isSplitPending, !isStillCopying() { goOn() }
+        if isSplitPending, !isStillCopying() { resumeAfterCopying() }
         return !delayed.isEmpty || !active.isEmpty
     }
 
@@ -284,7 +284,7 @@ package final class RangeHost {
     }
 
     /// Reactivates every replica that a pending split has blocked.
-    private func goOn() {
+    private func resumeAfterCopying() {
         isSplitPending = false
         for replica in replicas where replica.hasWork { activate(replica) }
     }
@@ -323,12 +323,12 @@ package final class RangeHost {
         case .committed:
             let count = applyEntry(item, to: replica)
             continueIfPermitted(replica)
-            if sharesQueries(replica) {
-                tellLease(replica)
-                tellInForce(replica)
+            if usesReadLeases(replica) {
+                publishLease(replica)
+                reportVisibleIndex(replica)
             }
             return count
-        case .refused: takeBack(item, of: replica)
+        case .refused: handleRefusedEntry(item, of: replica)
         case .leadership: changeLeadership(item, of: replica)
         case .permit: takePermit(item, of: replica)
         case .ownerResync: takeOwnerResync(item, of: replica)

@@ -66,7 +66,7 @@ final class RangeReplica {
     var lease = HeldLease()
     /// Applied entries that some worker of this node has not acknowledged yet, each with the
     /// release number that it waits for.
-    var unheard: [(index: UInt64, hold: UInt64)] = []
+    var unacknowledged: [(index: UInt64, hold: UInt64)] = []
     /// The read leases granted to other nodes. Set on the leader only.
     var granted = GrantedLeases()
     /// Set on a new leader until it knows the owner of every client ID; see `OwnerResync`.

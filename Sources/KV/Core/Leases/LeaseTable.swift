@@ -19,9 +19,9 @@ struct HeldLease {
     private var askedAt: [Instant] = []
     var renewAt = Instant.zero
     /// The expiry time last reported to this node's workers.
-    var told = Instant.zero
-    /// The value of `inForce` last reported to the leader.
-    var toldIndex: UInt64 = 0
+    var reported = Instant.zero
+    /// The value of `visibleIndex` last reported to the leader.
+    var reportedIndex: UInt64 = 0
 
     /// Assigns the next request number and records the send time.
     mutating func recordRequest(at now: Instant) {
@@ -66,10 +66,10 @@ struct GrantedLeases {
         var until: Instant
         /// The holder has applied the entries up to this index, and every worker of its node knows
         /// them.
-        var inForce: UInt64 = 0
+        var visibleIndex: UInt64 = 0
         /// A holder that fell behind gets no new lease until the entries up to this index are
         /// visible there. They are all committed, so every replica of the range can catch up.
-        var owes: UInt64 = 0
+        var requiredIndex: UInt64 = 0
     }
 
     private(set) var holders: [NodeID: Holder] = [:]
@@ -82,9 +82,9 @@ struct GrantedLeases {
         for node in others { holders[node] = Holder(until: until) }
     }
 
-    mutating func note(_ node: NodeID, inForce index: UInt64) {
-        holders[node, default: Holder(until: .zero)].inForce = max(
-            holders[node]?.inForce ?? 0, index)
+    mutating func note(_ node: NodeID, visibleIndex index: UInt64) {
+        holders[node, default: Holder(until: .zero)].visibleIndex = max(
+            holders[node]?.visibleIndex ?? 0, index)
     }
 
     mutating func grant(_ node: NodeID, until: Instant) {
@@ -93,25 +93,25 @@ struct GrantedLeases {
     }
 
     mutating func refuse(_ node: NodeID, before index: UInt64) {
-        holders[node, default: Holder(until: .zero)].owes = index
+        holders[node, default: Holder(until: .zero)].requiredIndex = index
     }
 
     /// Whether a node whose entries are visible up to `index` has caught up since it was last
     /// denied a lease.
-    func mayHold(_ node: NodeID, inForce index: UInt64) -> Bool {
-        index >= holders[node]?.owes ?? 0
+    func mayHold(_ node: NodeID, visibleIndex index: UInt64) -> Bool {
+        index >= holders[node]?.requiredIndex ?? 0
     }
 
     /// Whether no holder can still serve a query that misses the entry at `index`.
-    func isInForce(_ index: UInt64, at now: Instant) -> Bool {
-        holders.values.allSatisfy { $0.inForce >= index || $0.until <= now }
+    func isVisible(_ index: UInt64, at now: Instant) -> Bool {
+        holders.values.allSatisfy { $0.visibleIndex >= index || $0.until <= now }
     }
 
     /// The earliest lease expiry among the holders on which the entry at `index` is not visible
     /// yet.
     func nextEnd(behind index: UInt64, at now: Instant) -> Instant {
         var next = Instant.distantFuture
-        for holder in holders.values where holder.inForce < index && holder.until > now {
+        for holder in holders.values where holder.visibleIndex < index && holder.until > now {
             next = min(next, holder.until)
         }
         return next

@@ -27,7 +27,7 @@ package struct CommittedEntry: Equatable, Sendable {
     /// The term of the leader that proposed the entry.
     package var term: UInt64
     /// Whether the payload is the group's members after a configuration change.
-    package var isChangeOfMembers = false
+    package var isMembershipChange = false
 
     package init(range: RangeID, index: UInt64, term: UInt64) {
         self.range = range
@@ -39,7 +39,7 @@ package struct CommittedEntry: Equatable, Sendable {
         writer.append(rangeID: range)
         writer.append(bigEndian: index)
         writer.append(bigEndian: term)
-        writer.append(isChangeOfMembers ? 1 : 0)
+        writer.append(isMembershipChange ? 1 : 0)
         writer.append(entry)
     }
 
@@ -47,7 +47,7 @@ package struct CommittedEntry: Equatable, Sendable {
         range = try reader.readRangeID(bytes)
         index = try reader.readUInt64(bytes)
         term = try reader.readUInt64(bytes)
-        isChangeOfMembers = try reader.readUInt8(bytes) != 0
+        isMembershipChange = try reader.readUInt8(bytes) != 0
     }
 }
 

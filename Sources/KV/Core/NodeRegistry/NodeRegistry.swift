@@ -52,10 +52,10 @@ package struct NodeRegistry: Equatable, Sendable {
     /// The desired number of voters per range. 0 until the cluster has been bootstrapped.
     package private(set) var votersMax = 0
     /// The desired number of replicas of each range of routes or retained messages.
-    package private(set) var copiesMax = NodeRegistry.usualCopies
+    package private(set) var copiesMax = NodeRegistry.defaultCopies
     /// The default for `copiesMax`. It also applies to clusters bootstrapped before the number was
     /// configurable.
-    package static let usualCopies = 7
+    package static let defaultCopies = 7
     /// The log position of the last change. A registry with a higher version is newer.
     package private(set) var version: UInt64 = 0
 
@@ -102,7 +102,7 @@ package struct NodeRegistry: Equatable, Sendable {
     /// Fences a node's epochs up to `epoch`. Returns false if there was nothing to fence. A node
     /// with status `left` becomes `gone`.
     mutating func end(_ node: NodeID, through epoch: LivenessEpoch, at position: UInt64) -> Bool {
-        if epoch == Self.allLives { return expel(node, at: position) }
+        if epoch == Self.allEpochs { return expel(node, at: position) }
         guard let known = nodes[node], known.epoch <= epoch, !known.isOver else { return false }
         change(node, at: position) {
             $0.isOver = true
@@ -112,7 +112,7 @@ package struct NodeRegistry: Equatable, Sendable {
     }
 
     /// Fencing a node through this epoch expels it.
-    package static let allLives = LivenessEpoch(.max)
+    package static let allEpochs = LivenessEpoch(.max)
 
     /// Expels a node. After a recovery, the registry may not know the node or its latest epochs,
     /// although other ranges do.
@@ -160,7 +160,7 @@ package struct NodeRegistry: Equatable, Sendable {
         guard let known = nodes[node], known.standing != .gone else { return .unknown }
         guard !known.isOver else { return .dead }
         guard !known.isLeaving else { return .done }
-        guard hasTransferee(node) else { return .last }
+        guard hasOtherNodeInService(node) else { return .last }
         change(node, at: position) { $0.standing = .leaves }
         return .done
     }
@@ -170,12 +170,12 @@ package struct NodeRegistry: Equatable, Sendable {
     {
         guard let known = nodes[node], known.standing != .gone else { return .unknown }
         guard known.isDrained != isDrained else { return .done }
-        guard hasTransferee(node) || !isDrained else { return .last }
+        guard hasOtherNodeInService(node) || !isDrained else { return .last }
         change(node, at: position) { $0.isDrained = isDrained }
         return .done
     }
 
-    private func hasTransferee(_ node: NodeID) -> Bool {
+    private func hasOtherNodeInService(_ node: NodeID) -> Bool {
         nodes.contains { $0.key != node && $0.value.isInService }
     }
 
@@ -272,7 +272,7 @@ extension ByteWriter {
 extension ByteReader {
     /// Reads the trailing byte with the number of copies. Earlier releases did not write it.
     mutating func readCopies(_ bytes: RawSpan) -> Int {
-        (try? readUInt8(bytes)).map(Int.init) ?? NodeRegistry.usualCopies
+        (try? readUInt8(bytes)).map(Int.init) ?? NodeRegistry.defaultCopies
     }
 
     package mutating func readAddress(_ bytes: RawSpan) throws(ByteShortage) -> ListenAddress? {

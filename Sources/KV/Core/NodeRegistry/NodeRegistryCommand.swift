@@ -11,7 +11,7 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     /// range.
     case found(
         [(node: NodeID, address: ListenAddress)], votersMax: Int,
-        copiesMax: Int = NodeRegistry.usualCopies)
+        copiesMax: Int = NodeRegistry.defaultCopies)
     /// Adds a new node, or updates the address of an existing one.
     case admit(NodeID, ListenAddress)
     /// Starts the graceful departure of a live node. Other nodes take over its replicas first.

@@ -19,7 +19,7 @@ package final class NodeRegistryMachine: RangeMachine {
     /// Every loop of this node.
     private let loops: [WorkerAddress]
     /// Whether the loops have not been sent the current registry yet.
-    private var isUntold = true
+    private var needsBroadcast = true
 
     package init(loops: [WorkerAddress]) { self.loops = loops }
 
@@ -51,7 +51,7 @@ package final class NodeRegistryMachine: RangeMachine {
     private func change(_ output: MachineOutput, _ body: (inout NodeRegistry) -> Bool) {
         let old = nodeRegistry
         if body(&nodeRegistry), nodeRegistry != old {
-            isUntold = true
+            needsBroadcast = true
             store(since: old, output)
         }
         tell(output)
@@ -87,8 +87,8 @@ package final class NodeRegistryMachine: RangeMachine {
 
     /// Sends the node registry to every loop of this node, unless they already have it.
     func tell(_ output: MachineOutput) {
-        guard isUntold else { return }
-        isUntold = false
+        guard needsBroadcast else { return }
+        needsBroadcast = false
         for loop in loops {
             output.sendBuffer.send(.nodeRegistry, to: loop) { nodeRegistry.encode(into: &$0) }
         }

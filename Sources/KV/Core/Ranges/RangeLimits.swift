@@ -78,7 +78,7 @@ package enum RangeLimits {
     package static let silenceMax: Duration = .milliseconds(1_500)
     /// A node that sends heartbeats but has requested no lease for this long is fenced too: its
     /// workers are stalled.
-    package static let standstillMax: Duration = .seconds(5)
+    package static let workerStallMax: Duration = .seconds(5)
     /// How long a node may stay fenced before it loses its votes, if other nodes can take them; and
     /// the interval at which a leader rechecks its range's placement.
     package static let absenceMax: Duration = .seconds(300)

@@ -45,7 +45,7 @@ package struct RangeMap: Sendable {
 
     private func index(_ store: StoreKind, at key: RawSpan) -> Int? {
         let list = stores[Int(store.rawValue)]
-        let index = firstBehind(key, in: list) - 1
+        let index = firstAfter(key, in: list) - 1
         return index >= 0 && list[index].bounds.contains(key) ? index : nil
     }
 
@@ -57,7 +57,7 @@ package struct RangeMap: Sendable {
     package func overlapping(_ store: StoreKind, _ bounds: KeyBounds) -> [RangeDescriptor] {
         guard !bounds.isEmpty else { return [] }
         let list = stores[Int(store.rawValue)]
-        var index = max(firstBehind(bounds.start, in: list) - 1, 0)
+        var index = max(firstAfter(bounds.start, in: list) - 1, 0)
         var found: [RangeDescriptor] = []
         while index < list.count {
             if let end = bounds.end, KeyOrder.compare(end, list[index].bounds.start) <= 0 { break }
@@ -84,7 +84,7 @@ package struct RangeMap: Sendable {
     /// Returns whether anything changed.
     @discardableResult
     package mutating func insert(
-        _ descriptors: [RangeDescriptor], saidBy speaker: WorkerAddress? = nil
+        _ descriptors: [RangeDescriptor], sentBy speaker: WorkerAddress? = nil
     ) -> Bool {
         var changed = false
         for descriptor in descriptors.sorted(by: { $0.boundaryVersion < $1.boundaryVersion })
@@ -117,16 +117,16 @@ package struct RangeMap: Sendable {
             $0.id == descriptor.id || $0.bounds.overlaps(descriptor.bounds)
         }
         stores[store].insert(
-            descriptor, at: firstBehind(descriptor.bounds.start, in: stores[store]))
+            descriptor, at: firstAfter(descriptor.bounds.start, in: stores[store]))
         return true
     }
 
     /// The index of the first range that starts after `key`.
-    private func firstBehind(_ key: [UInt8], in list: [RangeDescriptor]) -> Int {
-        key.withRawSpan { firstBehind($0, in: list) }
+    private func firstAfter(_ key: [UInt8], in list: [RangeDescriptor]) -> Int {
+        key.withRawSpan { firstAfter($0, in: list) }
     }
 
-    private func firstBehind(_ key: RawSpan, in list: [RangeDescriptor]) -> Int {
+    private func firstAfter(_ key: RawSpan, in list: [RangeDescriptor]) -> Int {
         var low = 0
         var high = list.count
         while low < high {

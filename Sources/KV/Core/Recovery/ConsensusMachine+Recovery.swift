@@ -12,7 +12,7 @@ struct RecoveryState {
     /// Tick of the last poll of the recovery in which this node takes part.
     var polledAt: Int?
     /// Messages from these nodes are ignored during the recovery.
-    var shunned: Set<NodeID> = []
+    var ignoredNodes: Set<NodeID> = []
     /// Whether a change has been forced on some range, here or elsewhere. That range may have lost
     /// data that was acknowledged to this node in its current epoch.
     var hasForced = false
@@ -46,14 +46,14 @@ extension ConsensusMachine {
     func receive(_ message: RecoveryMessage, from sender: WorkerAddress) {
         switch message {
         case .request(let ticket, let request): begin(request, ticket, for: sender)
-        case .poll(let poll): takePart(in: poll, of: sender)
+        case .poll(let poll): participate(in: poll, of: sender)
         case .report(let report):
             recovery.survey?.run.receive(report, from: sender.node)
             recovery.run?.receive(report, from: sender.node)
         case .coverage(let tick, let part):
-            guard sender.node == address.node else { return recordDamage() }
+            guard sender.node == address.node else { return countDamagedFrame() }
             recovery.coverage[sender.worker] = (Int(clamping: tick), part)
-        case .response, .expel, .inquiry, .create, .begun, .recovered, .ended: recordDamage()
+        case .response, .expel, .inquiry, .create, .begun, .recovered, .ended: countDamagedFrame()
         }
     }
 
@@ -65,7 +65,7 @@ extension ConsensusMachine {
             tell(.expel([]), to: group.home)
         }
         if let polledAt = recovery.polledAt, hasPassed(RecoveryLimits.lapseTimeouts, polledAt) {
-            endPart()
+            endParticipation()
         }
         tickSurvey()
         tickRun()
@@ -135,7 +135,7 @@ extension ConsensusMachine {
         WorkerAddress(node: address.node, worker: WorkerIndex(0))
     }
 
-    private func takePart(in poll: RecoveryPoll, of sender: WorkerAddress) {
+    private func participate(in poll: RecoveryPoll, of sender: WorkerAddress) {
         switch poll.stage {
         case .survey: break
         case .repair: repair(poll)
@@ -187,7 +187,7 @@ extension ConsensusMachine {
 
     private func repair(_ poll: RecoveryPoll) {
         recovery.polledAt = peers.ticks
-        recovery.shunned = poll.lost
+        recovery.ignoredNodes = poll.lost
         if poll.hasForced, !recovery.hasForced {
             recovery.hasForced = true
             tell(.begun, to: firstWorker)
@@ -225,8 +225,8 @@ extension ConsensusMachine {
         tell(.recovered(group.range, lastIndex: order.transferee.last.index), to: firstWorker)
     }
 
-    private func endPart() {
+    private func endParticipation() {
         recovery.polledAt = nil
-        if recovery.hasForced { tell(.ended, to: firstWorker) } else { recovery.shunned = [] }
+        if recovery.hasForced { tell(.ended, to: firstWorker) } else { recovery.ignoredNodes = [] }
     }
 }

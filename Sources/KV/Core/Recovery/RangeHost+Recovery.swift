@@ -20,7 +20,7 @@ extension RangeHost {
         guard let replica = replicaByID[.system] else { return }
         (replica.machine as? NodeRegistryMachine)?.tell(output)
         guard replica.isLeading else { return }
-        for node in nodes.sorted() { fence(node, through: NodeRegistry.allLives, in: replica) }
+        for node in nodes.sorted() { fence(node, through: NodeRegistry.allEpochs, in: replica) }
     }
 
     private var coverage: Coverage {
@@ -60,6 +60,6 @@ extension RangeHost {
     func openIfCreated(_ range: RangeID) {
         guard let replica = replicaByID[range], replica.opensWhenStored else { return }
         replica.opensWhenStored = false
-        tellConsensus(of: replica)
+        sendReplicaOpened(of: replica)
     }
 }

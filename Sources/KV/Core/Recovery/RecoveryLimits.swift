@@ -6,7 +6,7 @@ enum RecoveryLimits {
     static let surveyTimeouts = 6
     /// Replicas must be unchanged for this long before any conclusion is drawn. By then, messages
     /// in flight have arrived and home workers have opened the ranges that were split off.
-    static let stillTimeouts = 1
+    static let stableTimeouts = 1
     /// The same wait for a range that still has a majority of its nodes. It may get votes from
     /// uninitialized replicas, or be about to be split off another range on those nodes.
     static let patienceTimeouts = 10

@@ -16,9 +16,9 @@ struct RecoveryRun {
     private var stuck: [RangeID: (survivors: RangeSurvivors, since: Int)] = [:]
     /// The gaps and overlaps in the key space, and the tick since which they have been unchanged
     /// with everything else settled.
-    private var flaws: (gaps: [LostSpan], superseded: [RangeID], since: Int)?
+    private var coverageProblems: (gaps: [LostSpan], superseded: [RangeID], since: Int)?
     private var orderedAt = 0
-    private var wellSince: Int?
+    private var healthySince: Int?
 
     init(lost: Set<NodeID>, on node: NodeID, round: UInt64, at tick: Int) {
         poll = RecoveryPoll(round: round, stage: .survey, lost: lost)
@@ -70,7 +70,7 @@ struct RecoveryRun {
     /// ends the recovery.
     mutating func conclude(at tick: Int, electionTicks: Int) {
         let ranges = ranges
-        let still = RecoveryLimits.stillTimeouts * electionTicks
+        let still = RecoveryLimits.stableTimeouts * electionTicks
         let patience = RecoveryLimits.patienceTimeouts * electionTicks
         let before = stuck
         stuck = [:]
@@ -78,7 +78,8 @@ struct RecoveryRun {
         for (range, survivors) in ranges where survivors.isStuck {
             let since = before[range].flatMap { $0.survivors == survivors ? $0.since : nil } ?? tick
             stuck[range] = (survivors, since)
-            let due = survivors.isHopeless ? since + still : max(since, orderedAt) + patience
+            let due =
+                survivors.lacksMajorityEverywhere ? since + still : max(since, orderedAt) + patience
             if tick >= due, let order = survivors.order { poll.orders.append(order) }
         }
         if !poll.orders.isEmpty {
@@ -89,8 +90,8 @@ struct RecoveryRun {
         let isLed = led.count == ranges.count && led.isSuperset(of: coverage.replicas.map(\.id))
         let isCovered = coverKeys(isLed: isLed, at: tick, electionTicks: electionTicks)
         let isWell = isLed && isCovered && reports.values.allSatisfy(\.hasExpelled)
-        wellSince = isWell ? wellSince ?? tick : nil
-        beginRound(tick >= (wellSince ?? tick) + still ? .end : .repair)
+        healthySince = isWell ? healthySince ?? tick : nil
+        beginRound(tick >= (healthySince ?? tick) + still ? .end : .repair)
     }
 
     /// Returns whether each key belongs to exactly one range, and otherwise issues the orders to
@@ -98,8 +99,8 @@ struct RecoveryRun {
     /// logs may contain splits.
     private mutating func coverKeys(isLed: Bool, at tick: Int, electionTicks: Int) -> Bool {
         let coverage = coverage
-        let (gaps, superseded, before) = (coverage.gaps, coverage.superseded, flaws)
-        flaws = nil
+        let (gaps, superseded, before) = (coverage.gaps, coverage.superseded, coverageProblems)
+        coverageProblems = nil
         poll.superseded = []
         poll.successors = []
         if gaps.isEmpty, superseded.isEmpty { return true }
@@ -107,7 +108,7 @@ struct RecoveryRun {
         guard isLed, coverage.isSettled, let node = survivors.first else { return false }
         var since = tick
         if let before, before.gaps == gaps, before.superseded == superseded { since = before.since }
-        flaws = (gaps, superseded, since)
+        coverageProblems = (gaps, superseded, since)
         guard tick >= since + RecoveryLimits.gapTimeouts * electionTicks else { return false }
         poll.hasForced = true
         poll.superseded = superseded

@@ -94,7 +94,7 @@ package struct RangeSurvivors: Equatable {
     var lacksMajority: Bool { furthest?.members.hasMajority(without: lost) == false }
 
     /// Whether the quorum is lost in the configuration of every surviving replica.
-    var isHopeless: Bool { !views.contains { $0.members.hasMajority(without: lost) } }
+    var lacksMajorityEverywhere: Bool { !views.contains { $0.members.hasMajority(without: lost) } }
 
     var isLed: Bool {
         views.contains { $0.activity == .leads && $0.members.hasMajority(without: lost) }

@@ -56,7 +56,7 @@ package final class LogWriter: @unchecked Sendable {
     /// `onFailure` does not return, except in tests.
     package init(
         _ log: EntryLog, syncInterval: Duration = .zero, now: @escaping @Sendable () -> Instant,
-        onFailure: @escaping @Sendable (StoreError) -> Void = LogWriter.endProcess,
+        onFailure: @escaping @Sendable (StoreError) -> Void = LogWriter.exitProcess,
         onComplete: @escaping @Sendable (LogBatch) -> Void
     ) {
         self.log = log
@@ -70,8 +70,8 @@ package final class LogWriter: @unchecked Sendable {
     /// Exits the process. Data that was reported as stored may be lost, so nothing more may be
     /// acknowledged.
     @Sendable
-    package static func endProcess(_ error: StoreError) {
-        Base.endProcess(because: "the log cannot be written: \(error)")
+    package static func exitProcess(_ error: StoreError) {
+        Base.exitProcess(because: "the log cannot be written: \(error)")
     }
 
     package var status: Status { sharedStatus.withLock { $0 } }

@@ -90,7 +90,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private func receive(_ bytes: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             if sender.node == node { follow(kind, body) }
-            if kind == .gossipAddress { hearOfGossip(body) }
+            if kind == .gossipAddress { receiveGossipAddress(body) }
             machine.receive(kind, body, from: sender)
         }
         invariant(
@@ -120,7 +120,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
     }
 
-    private func hearOfGossip(_ body: RawSpan) {
+    private func receiveGossipAddress(_ body: RawSpan) {
         if let address = try? MemberAddress(body) { gossip?.hear(of: address) }
     }
 
@@ -150,7 +150,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)
             } else {
-                _ = links?.send(block.bytes.bytes, to: block.address, .passing)
+                _ = links?.send(block.bytes.bytes, to: block.address, .bestEffort)
             }
             block.empty()
         }

@@ -151,7 +151,7 @@ package final class NodeStore: RangeSource, Sendable {
                 bounds.start = next
             }
         } catch {
-            endProcess(because: "\(applied.descriptor.id) cannot be read: \(error)")
+            exitProcess(because: "\(applied.descriptor.id) cannot be read: \(error)")
         }
     }
 
@@ -163,7 +163,7 @@ package final class NodeStore: RangeSource, Sendable {
             switch result {
             case .success(let values): responses.put(.values(values), worker: worker, token: ticket)
             // Reporting the value as absent would lose data.
-            case .failure(let error): endProcess(because: "stored state cannot be read: \(error)")
+            case .failure(let error): exitProcess(because: "stored state cannot be read: \(error)")
             }
         }
     }
@@ -181,7 +181,7 @@ package final class NodeStore: RangeSource, Sendable {
                     }
                 }
             } catch {
-                endProcess(because: "a checkpoint cannot be written: \(error)")
+                exitProcess(because: "a checkpoint cannot be written: \(error)")
             }
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }

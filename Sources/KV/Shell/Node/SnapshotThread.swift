@@ -18,7 +18,7 @@ final class SnapshotThread: @unchecked Sendable {
             do throws(StoreError) {
                 try job(stage)
             } catch {
-                endProcess(because: "a snapshot cannot be read or written: \(error)")
+                exitProcess(because: "a snapshot cannot be read or written: \(error)")
             }
         }
         invariant(isTaken, "the snapshot queue is full despite `SnapshotLimits`")

@@ -88,7 +88,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     private func get(
         _ keys: [[UInt8]], _ reading: OpaquePointer
     ) throws(StoreError) -> [[UInt8]?] {
-        if Self.areAdjacent(keys) { return try walk(keys, reading) }
+        if Self.areSequential(keys) { return try walk(keys, reading) }
         var values: [[UInt8]?] = []
         values.reserveCapacity(keys.count)
         for key in keys {
@@ -111,7 +111,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
 
     /// Whether the keys are ascending and differ only in their last eight bytes, as the keys of one
     /// queue do.
-    private static func areAdjacent(_ keys: [[UInt8]]) -> Bool {
+    private static func areSequential(_ keys: [[UInt8]]) -> Bool {
         guard keys.count >= 8, let first = keys.first, let last = keys.last,
             first.count == last.count, first.count > 8, first.dropLast(8) == last.dropLast(8)
         else { return false }

@@ -93,7 +93,7 @@ package struct LogFolder: Sendable {
                 if now - flood.lastSeen >= Self.quietTime { floods[key] = nil }
                 continue
             }
-            if now >= flood.dueAt, let line = takeSum(key, now) { lines.append(line) }
+            if now >= flood.dueAt, let line = takeSummary(key, now) { lines.append(line) }
         }
         return lines.sorted { $0.text < $1.text }
     }
@@ -104,7 +104,7 @@ package struct LogFolder: Sendable {
         return floods.values.compactMap(\.pending).map(Self.line).sorted { $0.text < $1.text }
     }
 
-    private mutating func takeSum(_ key: Key, _ now: Instant) -> Line? {
+    private mutating func takeSummary(_ key: Key, _ now: Instant) -> Line? {
         guard var flood = floods[key], let sum = flood.pending else { return nil }
         flood.pending = nil
         flood.interval = min(flood.interval * 2, Self.intervalMax)

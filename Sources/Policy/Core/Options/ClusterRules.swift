@@ -60,8 +60,10 @@ enum ClusterRules {
             problems.append(
                 "cluster.address: must be an address that other nodes can reach, not \(own)")
         }
-        let isFar = (cluster.nodes + cluster.join + [own]).contains { $0.literal?.isLocal != true }
-        if cluster.keyFile.isEmpty, !cluster.isInsecure, isFar {
+        let leavesHost = (cluster.nodes + cluster.join + [own]).contains {
+            $0.literal?.isLocal != true
+        }
+        if cluster.keyFile.isEmpty, !cluster.isInsecure, leavesHost {
             problems.append(
                 "cluster.keyFile: is required unless all nodes are on loopback; create a key with "
                     + "'head -c 32 /dev/urandom > FILE' and copy it to every node")

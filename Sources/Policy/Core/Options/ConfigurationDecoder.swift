@@ -11,7 +11,7 @@ package struct ConfigurationDecoder {
         package var configuration = Configuration()
         /// The origin of each option, by full path. An option without an entry has its default
         /// value.
-        package var origins: [String: OptionMark] = [:]
+        package var origins: [String: OptionOrigin] = [:]
         package var warnings: [OptionError] = []
         package var errors: [OptionError] = []
     }
@@ -23,7 +23,7 @@ package struct ConfigurationDecoder {
     /// arrive.
     private struct ListenerDraft {
         var name: String
-        var mark: OptionMark
+        var mark: OptionOrigin
         var isOff = false
         var values: [(name: String, assignment: OptionAssignment)] = []
     }
@@ -49,7 +49,7 @@ package struct ConfigurationDecoder {
         outcome.configuration.tenancy.fromUsername = false
     }
 
-    private mutating func fail(_ mark: OptionMark, _ problem: String) {
+    private mutating func fail(_ mark: OptionOrigin, _ problem: String) {
         outcome.errors.append(OptionError(mark, problem))
     }
 
@@ -159,7 +159,7 @@ package struct ConfigurationDecoder {
 
 /// Tenants.
 extension ConfigurationDecoder {
-    private mutating func tenantName(_ text: String, _ mark: OptionMark) -> TenantName? {
+    private mutating func tenantName(_ text: String, _ mark: OptionOrigin) -> TenantName? {
         if let name = TenantName(text) { return name }
         fail(
             mark,
@@ -346,7 +346,7 @@ extension ConfigurationDecoder {
             OptionError(mark, "\(path): is empty, so \(effect); remove it if that is intended"))
     }
 
-    private func origin(_ path: String) -> OptionMark { outcome.origins[path] ?? .builtIn }
+    private func origin(_ path: String) -> OptionOrigin { outcome.origins[path] ?? .builtIn }
 
     private mutating func check(_ listener: ListenerConfiguration) {
         let path = "listeners.\(listener.name)"

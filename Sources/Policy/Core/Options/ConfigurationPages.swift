@@ -32,7 +32,7 @@ package enum ConfigurationPages {
         return lines.map { $0 + "\n" }.joined()
     }
 
-    private static func line(_ name: String, _ value: OptionLeaf, _ mark: OptionMark?) -> String {
+    private static func line(_ name: String, _ value: OptionLeaf, _ mark: OptionOrigin?) -> String {
         let start = "\(name): \(value.text)"
         let padding = String(repeating: " ", count: max(1, 44 - start.utf8.count))
         return start + padding + "# " + (mark ?? .builtIn).text
@@ -40,7 +40,7 @@ package enum ConfigurationPages {
 
     private static func settings(
         _ name: String, _ overrides: TenantOverrides, _ prefix: String,
-        _ origins: [String: OptionMark]
+        _ origins: [String: OptionOrigin]
     ) -> [String] {
         let indent = prefix.isEmpty ? "" : "  "
         if overrides.isEmpty { return prefix.isEmpty ? [] : ["\(indent)\(name): {}"] }

@@ -16,7 +16,7 @@ package enum OptionSources {
         var warnings: [OptionError] = []
         for (name, value) in variables.sorted(by: { $0.name < $1.name })
         where name.hasPrefix(prefix) {
-            let mark = OptionMark.environment(name: name)
+            let mark = OptionOrigin.environment(name: name)
             guard let path = path(of: String(name.dropFirst(prefix.count))) else {
                 warnings.append(OptionError(mark, "is not a known option and is ignored"))
                 continue
@@ -33,7 +33,7 @@ package enum OptionSources {
         var options: [OptionValue] = []
         var errors: [OptionError] = []
         for argument in arguments {
-            let mark = OptionMark.commandLine(argument: argument)
+            let mark = OptionOrigin.commandLine(argument: argument)
             guard let equals = argument.firstIndex(of: "="), equals != argument.startIndex else {
                 errors.append(OptionError(mark, "must be NAME=VALUE"))
                 continue
@@ -46,7 +46,7 @@ package enum OptionSources {
     }
 
     private static func nest(
-        _ path: ArraySlice<String>, _ value: String, _ mark: OptionMark
+        _ path: ArraySlice<String>, _ value: String, _ mark: OptionOrigin
     ) -> OptionEntry {
         guard let name = path.first, path.count > 1 else {
             let leaf: OptionValue = value == "\"\"" ? .cleared(mark) : .scalar(value, mark)

@@ -1,5 +1,5 @@
 /// The origin of an option's value.
-package enum OptionMark: Equatable, Sendable {
+package enum OptionOrigin: Equatable, Sendable {
     case builtIn
     case file(path: String, line: Int)
     case environment(name: String)
@@ -20,13 +20,13 @@ package enum OptionMark: Equatable, Sendable {
 /// records its origin.
 package indirect enum OptionValue: Equatable, Sendable {
     /// Empty or blank text counts as a missing value, as left by an unset template variable.
-    case scalar(String, OptionMark)
+    case scalar(String, OptionOrigin)
     /// A literal `""`, including the quotes: the option is deliberately unset.
-    case cleared(OptionMark)
-    case list([String], OptionMark)
-    case map([OptionEntry], OptionMark)
+    case cleared(OptionOrigin)
+    case list([String], OptionOrigin)
+    case map([OptionEntry], OptionOrigin)
 
-    package var mark: OptionMark {
+    package var mark: OptionOrigin {
         switch self {
         case .scalar(_, let mark), .cleared(let mark), .list(_, let mark), .map(_, let mark): mark
         }
@@ -36,10 +36,10 @@ package indirect enum OptionValue: Equatable, Sendable {
 /// One name and its value in a map. A map keeps its entries in source order.
 package struct OptionEntry: Equatable, Sendable {
     package var name: String
-    package var mark: OptionMark
+    package var mark: OptionOrigin
     package var value: OptionValue
 
-    package init(name: String, mark: OptionMark, value: OptionValue) {
+    package init(name: String, mark: OptionOrigin, value: OptionValue) {
         self.name = name
         self.mark = mark
         self.value = value
@@ -48,10 +48,10 @@ package struct OptionEntry: Equatable, Sendable {
 
 /// A configuration error, with its origin and, where possible, a suggestion.
 package struct OptionError: Error, Equatable, CustomStringConvertible {
-    package var mark: OptionMark
+    package var mark: OptionOrigin
     package var problem: String
 
-    package init(_ mark: OptionMark, _ problem: String) {
+    package init(_ mark: OptionOrigin, _ problem: String) {
         self.mark = mark
         self.problem = problem
     }
@@ -63,7 +63,7 @@ package struct OptionError: Error, Equatable, CustomStringConvertible {
 struct OptionAssignment {
     var path: [String]
     var value: OptionLeaf
-    var mark: OptionMark
+    var mark: OptionOrigin
     /// True if the source names the option but gives no value.
     var isMissing = false
 }

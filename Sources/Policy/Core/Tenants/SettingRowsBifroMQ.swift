@@ -1,6 +1,6 @@
 /// The settings that BifroMQ also has, under the same names. Several defaults differ from
 /// BifroMQ's.
-let referenceSettingRows: [SettingRow] = [
+let bifroMQSettingRows: [SettingRow] = [
     SettingRow(
         1, "MQTT3Enabled", .flag(\.mqtt31Enabled),
         .none, .nextPacket,

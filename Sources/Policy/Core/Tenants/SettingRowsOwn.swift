@@ -1,6 +1,6 @@
 /// The settings that are specific to Apus, and the tenant quotas and rate limits, which are named
 /// as in `ResourceType`.
-let ownSettingRows: [SettingRow] = [
+let apusSettingRows: [SettingRow] = [
     SettingRow(
         101, "SlowConsumerPolicy", .policy(\.slowConsumerPolicy),
         .none, .nextPacket,

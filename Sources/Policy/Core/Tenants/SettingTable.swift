@@ -4,7 +4,7 @@
 /// `TenantSettings` holds the values and their defaults. A test checks that each of its fields has
 /// exactly one row.
 package enum SettingTable {
-    package static let rows: [SettingRow] = referenceSettingRows + ownSettingRows
+    package static let rows: [SettingRow] = bifroMQSettingRows + apusSettingRows
 
     static let indexByName: [String: Int] = Dictionary(
         uniqueKeysWithValues: rows.enumerated().map { ($1.name.lowercased(), $0) })

@@ -46,7 +46,7 @@ package struct AddressTable: ~Copyable {
     private var slotCount: Int
     package private(set) var count = 0
     /// The bucket shared by addresses that did not fit into the table.
-    private var strangers = TokenBucket()
+    private var overflowBucket = TokenBucket()
     private var nextSweep = Instant.zero
 
     package init(seed: UInt64) {
@@ -64,7 +64,7 @@ package struct AddressTable: ~Copyable {
     ) -> Verdict {
         let address = Self.key(peer)
         guard let slot = slot(of: address) ?? insert(address, now: now) else {
-            return strangers.take(1, limits.connectRate, now: now) ? .accepted : .tooFast
+            return overflowBucket.take(1, limits.connectRate, now: now) ? .accepted : .tooFast
         }
         if limits.connectionsMax > 0, Int(slots[slot].connections) >= limits.connectionsMax {
             return .tooManyConnections

@@ -8,13 +8,13 @@ import Base
 /// the entry invalidates the cached value.
 package final class PasswordAuthenticator: Authenticator {
     /// The maximum number of cached passwords. When the cache is full, it is cleared and refills.
-    package static let rememberedMax = 262_144
+    package static let cachedPasswordsMax = 262_144
 
     private struct Contents {
         var table: PasswordTable
         var rule: TenantRule
         /// The HMAC of each user's entry and verified password.
-        var remembered: [String: [UInt8]] = [:]
+        var cached: [String: [UInt8]] = [:]
     }
 
     private let contents: Guarded<Contents>
@@ -68,13 +68,13 @@ package final class PasswordAuthenticator: Authenticator {
         if request.method == ScramMachine.method { return beginScram(request) }
         guard request.method == nil, let user = request.username else { return .notMine }
         let password = request.password ?? []
-        let (entry, remembered, rule) = contents.withLock {
-            ($0.table.entries[user], $0.remembered[user], $0.rule)
+        let (entry, cached, rule) = contents.withLock {
+            ($0.table.entries[user], $0.cached[user], $0.rule)
         }
         let principal = rule.principal(
             user, request, method: .password(fingerprint: entry?.fingerprint ?? 0))
-        if let entry, let remembered,
-            ConstantTime.equals(remembered, proof(user, password, entry))
+        if let entry, let cached,
+            ConstantTime.equals(cached, proof(user, password, entry))
         {
             return .accepted(principal)
         }
@@ -106,8 +106,8 @@ package final class PasswordAuthenticator: Authenticator {
         let proof = self.proof(user, password, entry)
         contents.withLock { contents in
             guard contents.table.entries[user] == entry else { return }
-            if contents.remembered.count >= Self.rememberedMax { contents.remembered = [:] }
-            contents.remembered[user] = proof
+            if contents.cached.count >= Self.cachedPasswordsMax { contents.cached = [:] }
+            contents.cached[user] = proof
         }
         return .accepted(principal)
     }

@@ -29,7 +29,7 @@ package final class LogEventSink: EventSink {
     }
 
     /// Writes the summaries of folded events that are due. Call about once per second.
-    package func writeDueSums() {
+    package func writeDueSummaries() {
         let now = clock()
         for line in folder.withLock({ $0.takeDue(now: now) }) { write(line.level, line.text) }
     }

@@ -233,7 +233,7 @@ package final class GossipNet {
         let wallTime = wallTime(of: to)
         let step = bytes.withRawSpan {
             receiver.machine?.receiveExchange(
-                $0, from: members[from].address, isOpener: toOpener, now, wallTime)
+                $0, from: members[from].address, isInitiator: toOpener, now, wallTime)
         }
         carryOut(to)
         guard case .response(let response, _) = step else { return }

@@ -199,7 +199,7 @@ package final class JournalMachine: RangeMachine {
         }
     }
 
-    package func takeBackUsage() { usageReturns += 1 }
+    package func releaseUsage() { usageReturns += 1 }
 
     package func splitKey(near key: [UInt8]) -> [UInt8]? {
         lists.keys.filter { KeyOrder.compare($0, key) >= 0 }

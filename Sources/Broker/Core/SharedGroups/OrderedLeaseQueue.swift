@@ -3,7 +3,7 @@
 /// Their take commands are committed in different ranges and may complete in any order, but the
 /// messages are sent in arrival order. Owned by one worker; bounded by the credit of the client's
 /// memberships.
-final class LeaseLine {
+final class OrderedLeaseQueue {
     private var leases: ArraySlice<GroupLease> = []
 
     func append(_ lease: GroupLease) {

@@ -10,7 +10,7 @@ import Policy
 ///
 /// Each step sends, runs one turn of every loop, and reads. The clients cost one system call in
 /// each direction per batch, and nothing per message.
-final class WorkerStage {
+final class WorkerFixture {
     private let loops: [EventLoop]
     private let fabric: MailFabric
     private let path: String
@@ -59,9 +59,9 @@ final class WorkerStage {
     /// Returns a client that is connected to the given worker.
     func client(
         on worker: Int = 0, _ version: ProtocolVersion = .v5, expirySeconds: UInt32 = 0
-    ) -> StageClient {
+    ) -> BenchClient {
         clientCount += 1
-        let client = StageClient(self, version, path: path)
+        let client = BenchClient(self, version, path: path)
         // Run only this loop, so that it is the one that accepts the connection.
         turn(worker, untilCountIs: loops[worker].connectionCount + 1)
         var packet = ConnectPacket(
@@ -89,15 +89,15 @@ final class WorkerStage {
     let turnsMax = 10_000
 }
 
-/// One client of a `WorkerStage`.
-final class StageClient {
+/// One client of a `WorkerFixture`.
+final class BenchClient {
     let version: ProtocolVersion
-    private unowned let stage: WorkerStage
+    private unowned let stage: WorkerFixture
     private var descriptor: Int32
     private let input = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 16, alignment: 16)
     private var packetID: UInt16 = 0
 
-    init(_ stage: WorkerStage, _ version: ProtocolVersion, path: String) {
+    init(_ stage: WorkerFixture, _ version: ProtocolVersion, path: String) {
         self.stage = stage
         self.version = version
         descriptor = socket(
