@@ -4,7 +4,7 @@ import Broker
 import Policy
 import Testing
 
-@Suite("Who may use the HTTP port", .serialized, .ownThreads)
+@Suite("Access to the HTTP port", .serialized, .ownThreads)
 struct AccessTests {
     private static let key = "apus_0123456789"
 
@@ -13,7 +13,7 @@ struct AccessTests {
         return try APIKeyTable(Array("# keys\n\n\(line)\n".utf8), path: "keys")
     }
 
-    @Test("with keys, the API and the metrics ask for one; health does not")
+    @Test("with keys configured, the API and metrics require a key, but health checks do not")
     func keys() throws {
         let rig = try AdminRig(keys: table())
         for path in ["/api/v1/sessions", "/metrics", "/api/v1/openapi.json"] {
@@ -34,7 +34,7 @@ struct AccessTests {
         #expect(rig.state.openCount == 0)
     }
 
-    @Test("a reload puts other keys in force at once")
+    @Test("a reload applies new keys immediately")
     func reload() throws {
         let rig = try AdminRig(keys: table())
         let header = ["X-API-Key: \(Self.key)"]
@@ -45,7 +45,7 @@ struct AccessTests {
         #expect(rig.request("GET", "/metrics", headers: header)?.status == 401)
     }
 
-    @Test("beyond loopback nothing is served without keys")
+    @Test("a non-loopback address requires API keys")
     func needsKeys() throws {
         let rig = try AdminRig()
         let open = AdminOptions(address: .ip(IPAddress(high: 0, low: 0), port: 0))
@@ -67,7 +67,10 @@ struct AccessTests {
     }
 
     @Test(
-        "without keys only loopback names are served, so that no page can come in by another",
+        """
+        without keys only loopback host names are served, so that a web page cannot use another \
+        name
+        """,
         arguments: [
             ("localhost", 200), ("localhost:8091", 200), ("127.0.0.1", 200), ("127.0.0.1:1", 200),
             ("[::1]:8091", 200), ("evil.example", 421), ("127.0.0.1.evil.example", 421),
@@ -80,7 +83,7 @@ struct AccessTests {
         #expect(connection.reply()?.status == status)
     }
 
-    @Test("without keys a page in a browser may change nothing, whatever name it uses")
+    @Test("without keys a browser page cannot change anything, whatever host name it uses")
     func origin() throws {
         let page = ["Origin: https://evil.example"]
         let rig = try AdminRig()
@@ -94,7 +97,7 @@ struct AccessTests {
     }
 
     @Test(
-        "a file of keys that makes no sense is refused with its line",
+        "an invalid key file is rejected",
         arguments: [
             "ops", "ops:sha256:12", "ops:md5:" + String(repeating: "0", count: 64),
             "o p:sha256:" + String(repeating: "0", count: 64),

@@ -4,13 +4,13 @@ import Broker
 import Policy
 import Testing
 
-@Suite("What the endpoints do", .serialized, .ownThreads)
+@Suite("HTTP endpoints", .serialized, .ownThreads)
 struct EndpointTests {
     private func json(_ reply: HTTPReply?) -> JSONValue {
         (reply.map { try? JSONReader.decode($0.body) } ?? nil) ?? .null
     }
 
-    @Test("a published message arrives with its properties, and the answer says so")
+    @Test("a published message arrives with its properties, and the response reports the delivery")
     func publishes() throws {
         let rig = try AdminRig()
         let client = rig.client("reader")
@@ -24,7 +24,7 @@ struct EndpointTests {
         #expect(text.contains("news/1") && text.contains("text/x") && text.hasSuffix("hello"))
     }
 
-    @Test("lists go on with their cursor until every session has been shown once")
+    @Test("following the cursor lists every session once")
     func pages() throws {
         let rig = try AdminRig()
         let clients = (0..<9).map { rig.client("client-\($0)", isStored: $0 % 2 == 0) }
@@ -60,7 +60,7 @@ struct EndpointTests {
         for line in reply.text.split(separator: "\n") {
             let words = line.split(separator: " ")
             if line.hasPrefix("# TYPE ") {
-                #expect(kinds[String(words[2])] == nil, "\(words[2]) stands twice")
+                #expect(kinds[String(words[2])] == nil, "\(words[2]) appears twice")
                 kinds[String(words[2])] = String(words[3])
             } else if !line.hasPrefix("#") {
                 let name = words[0].split(separator: "{")[0]
@@ -89,7 +89,7 @@ struct EndpointTests {
         withExtendedLifetime(client) {}
     }
 
-    @Test("a loop that does not answer counts in the metrics with what it said last")
+    @Test("an unresponsive loop is counted in the metrics with its last values")
     func silentLoops() throws {
         let rig = try AdminRig()
         let client = rig.client("counted")
@@ -106,7 +106,7 @@ struct EndpointTests {
         withExtendedLifetime(client) {}
     }
 
-    @Test("a node that has ended is alive for a moment, and not ready, with the reason")
+    @Test("a stopped node still passes the liveness check, and reports why it is not ready")
     func notReady() throws {
         let rig = try AdminRig()
         #expect(rig.request("GET", "/readyz")?.status == 200)
@@ -120,7 +120,7 @@ struct EndpointTests {
     }
 
     @Test(
-        "a range tolerates the failure of the living voters beyond its majority",
+        "a range tolerates as many failures as it has live voters beyond its majority",
         arguments: [
             [1, 1, 0], [2, 2, 0], [3, 3, 1], [2, 3, 0], [1, 3, 0], [4, 4, 1], [5, 5, 2], [4, 5, 1],
         ])
@@ -128,7 +128,7 @@ struct EndpointTests {
         #expect(AdminRange.toleratedFailures(alive: row[0], of: row[1]) == row[2])
     }
 
-    @Test("a node alone leads every range with a majority, and tolerates no failure")
+    @Test("a single node leads every range with a majority and tolerates no failure")
     func alone() throws {
         let rig = try AdminRig()
         let ranges = json(rig.request("GET", "/api/v1/cluster/ranges"))["ranges"]?.list ?? []
@@ -137,7 +137,7 @@ struct EndpointTests {
         #expect(json(rig.request("GET", "/readyz"))["toleratedFailures"]?.integer == 0)
     }
 
-    @Test("HEAD is GET without the body, and a connection takes several requests")
+    @Test("HEAD is GET without the body, and a connection serves several requests")
     func head() throws {
         let rig = try AdminRig()
         let connection = HTTPConnection(port: rig.httpPort)

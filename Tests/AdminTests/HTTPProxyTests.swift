@@ -46,7 +46,7 @@ struct HTTPProxyTests {
         #expect(rig.request("GET", "/metrics", headers: ["Connection: close"])?.status == 200)
     }
 
-    @Test("the client is the last address that no trusted proxy has")
+    @Test("the client address is the last forwarded address that is not a trusted proxy")
     func clientAddress() throws {
         let lines = Guarded<[String]>([])
         let rig = try AdminRig { options in

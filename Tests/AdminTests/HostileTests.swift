@@ -73,7 +73,7 @@ struct HostileTests {
         ),
     ]
 
-    @Test("[attack 37] each is answered as it must be, and the port serves on")
+    @Test("[attack 37] each bad request gets the expected status, and the port keeps serving")
     func requests() throws {
         let rig = try AdminRig()
         for (request, status) in Self.requests {
@@ -90,7 +90,7 @@ struct HostileTests {
         #expect(rig.node.adminGateway.openCount == 0)
     }
 
-    @Test("a body without an end is cut off at the limit")
+    @Test("an endless body is rejected at the size limit")
     func endlessBody() throws {
         let rig = try AdminRig()
         let connection = HTTPConnection(port: rig.httpPort)
@@ -104,7 +104,7 @@ struct HostileTests {
         #expect(rig.state.openCount == 0)
     }
 
-    @Test("a head that does not come, or a body by the byte, costs its connection alone")
+    @Test("an incomplete head or body times out and affects only its own connection")
     func slow() throws {
         let rig = try AdminRig { options in
             options.idleTime = .milliseconds(100)
@@ -124,7 +124,7 @@ struct HostileTests {
         #expect(Patience.waits { rig.state.openCount == 0 })
     }
 
-    @Test("thousands of connections: as many as may be are served, the others wait their turn")
+    @Test("connections above the limit wait until a slot is free")
     func manyConnections() throws {
         let rig = try AdminRig { options in
             options.connectionsMax = 32

@@ -5,7 +5,7 @@ import Testing
 @Suite("JSON")
 struct JSONTests {
     @Test(
-        "what it writes it reads again",
+        "values round-trip through the writer and the reader",
         arguments: [
             #"{"a":[1,-2,3.5,true,false,null,"x\"y\\z\u2028ü😀"],"b":{}}"#, "[]", "0", "\"\"",
             "9223372036854775807", "1e3", "-0.5",
@@ -16,7 +16,7 @@ struct JSONTests {
     }
 
     @Test(
-        "what is no JSON is refused",
+        "invalid JSON is rejected",
         arguments: [
             "", " ", "{", "}", "[1,]", "{\"a\":1,}", "{a:1}", "01", "+1", ".5", "1.", "1e", "-",
             "\"\\x\"", "\"\\u12\"", "\"\\udc00\"", "\"\\ud800\\u0041\"", "'a'", "tru", "[1 2]",
@@ -31,13 +31,13 @@ struct JSONTests {
         #expect(throws: JSONError.self) { try JSONReader.decode([0x22, 0xFF, 0x22]) }
     }
 
-    @Test("escapes are what they stand for")
+    @Test("escape sequences are decoded")
     func escapes() throws {
         let value = try JSONReader.decode(Array(#""\u0041\n\ud83d\ude00\/""#.utf8))
         #expect(value == .text("A\n😀/"))
     }
 
-    @Test("random bytes are read or refused, never trapped on", arguments: Seed.series(4))
+    @Test("random bytes are parsed or rejected, and never trap", arguments: Seed.series(4))
     func random(seed: Seed) {
         var random = seed.random()
         let alphabet = Array("{}[]\",:\\u0123456789eE+-.truefalsn \u{1}ü".utf8)

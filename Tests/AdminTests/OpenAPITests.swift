@@ -26,7 +26,7 @@ struct Exchange: Sendable {
     }
 }
 
-@Suite("The OpenAPI document and what is answered", .serialized, .ownThreads)
+@Suite("The OpenAPI document and the API's responses", .serialized, .ownThreads)
 struct OpenAPITests {
     /// An operation of the document.
     private struct Operation {
@@ -44,7 +44,7 @@ struct OpenAPITests {
         for path in document["paths"]?.members ?? [] {
             for method in path.value.members ?? [] where method.name != "parameters" {
                 let id = try #require(method.value["operationId"]?.text)
-                #expect(found[id] == nil, "\(id) stands twice")
+                #expect(found[id] == nil, "\(id) appears twice")
                 found[id] = Operation(
                     method: method.name.uppercased(), path: path.name, description: method.value)
             }
@@ -52,14 +52,14 @@ struct OpenAPITests {
         operations = found
     }
 
-    @Test("it describes every route, and no other")
+    @Test("the document describes exactly the served routes")
     func routes() {
         let described = operations.values.map { "\($0.method) \($0.path)" }.sorted()
         let served = RouteTable.routes.map { "\($0.method) \($0.path)" }.sorted()
         #expect(described == served)
     }
 
-    @Test("it is a document of OpenAPI 3.1 whose references lead somewhere")
+    @Test("the document is OpenAPI 3.1 and all its references resolve")
     func references() {
         #expect(document["openapi"] == "3.1.0")
         let checker = SchemaChecker(document: document)
@@ -148,7 +148,7 @@ struct OpenAPITests {
         Exchange("removeNode", 400, ["1"], query: "?force=maybe"),
     ]
 
-    @Test("every operation answers as it is described there")
+    @Test("every operation responds as the document describes")
     func responses() throws {
         let rig = try AdminRig { _ in
         } node: { options in
@@ -182,7 +182,7 @@ struct OpenAPITests {
             let reply = rig.request("GET", "/api/v1/sessions/away")
             return reply?.text.contains(#""online":false"#) == true
         }
-        #expect(isAway, "the session stays online")
+        #expect(isAway, "the session is still online")
     }
 
     private func check(_ exchange: Exchange, _ rig: AdminRig) {
@@ -195,7 +195,7 @@ struct OpenAPITests {
             $0.hasPrefix("{") ? parameters.popFirst() ?? "" : String($0)
         }.joined(separator: "/")
         let reply = rig.request(operation.method, path + exchange.query, json: exchange.json)
-        let comment = Comment(rawValue: "\(exchange): \(reply?.text ?? "no answer")")
+        let comment = Comment(rawValue: "\(exchange): \(reply?.text ?? "no response")")
         guard let reply, reply.status == exchange.status else {
             Issue.record("\(exchange): \(reply?.status ?? 0) \(reply?.text ?? "")")
             return
@@ -213,7 +213,7 @@ struct OpenAPITests {
         #expect(reply.headers["content-type"] == content.name, comment)
         guard content.name.contains("json"), let schema = content.value["schema"] else { return }
         guard let body = try? JSONReader.decode(reply.body) else {
-            Issue.record("\(exchange): no JSON: \(reply.text)")
+            Issue.record("\(exchange): not JSON: \(reply.text)")
             return
         }
         #expect(checker.faults(of: body, schema) == [], comment)

@@ -5,7 +5,7 @@ import Policy
 import TestKit
 import Testing
 
-@Suite("What the API accepts and how it refuses", .serialized, .ownThreads)
+@Suite("API input and error responses", .serialized, .ownThreads)
 struct ProblemTests {
     private func json(_ reply: HTTPReply?) -> JSONValue {
         reply.flatMap { try? JSONReader.decode($0.body) } ?? .null
@@ -103,7 +103,7 @@ struct ProblemTests {
         #expect(listed.count == 3 && Set(listed) == Set(topics))
     }
 
-    @Test("large bodies at once are bounded, and small ones pass meanwhile")
+    @Test("concurrent large bodies are limited, and small ones are still served")
     func largeBodies() throws {
         let rig = try AdminRig(bodyBytesMax: 4 << 20)
         let padding = String(repeating: " ", count: AdminLimits.largeBodyBytes + 1)

@@ -2,9 +2,9 @@ import TestKit
 import Testing
 import fuzz
 
-@Suite("Fuzz slice of whole sessions")
+@Suite("Short fuzz run of whole sessions")
 struct SessionFuzzSliceTests {
-    @Test("what a client sends breaks no worker and leaves nothing", arguments: Seed.series(3))
+    @Test("client input neither breaks a worker nor leaks state", arguments: Seed.series(3))
     func slice(seed: Seed) throws {
         let target = try #require(FuzzTable.all.first { $0.name == "session" })
         let found = target.feed(seed: seed.value, first: 0, count: 60)

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("TestKit")
 struct TestKitTests {
-    @Test("a series repeats itself and differs from file to file")
+    @Test("a seed series is reproducible and differs between files")
     func seriesRepeats() {
         #expect(Seed.series(5, test: "A/a.swift") == Seed.series(5, test: "A/a.swift"))
         #expect(
@@ -12,13 +12,13 @@ struct TestKitTests {
                 != Seed.series(5, test: "A/b.swift").map(\.value))
     }
 
-    @Test("a seed says how to replay it")
+    @Test("a seed's description is its replay command")
     func seedDescribesReplay() {
         let seed = Seed(77, test: "KVTests/RangeTests.swift")
         #expect(seed.description == "seed 77 (APUS_SEED=77 swift test --filter KVTests)")
     }
 
-    @Test("a temporary directory goes with its owner")
+    @Test("a temporary directory is removed when it is deinitialized")
     func directoryIsRemoved() throws {
         var directory: TemporaryDirectory? = try TemporaryDirectory()
         let path = try #require(directory).write("text", to: "a/b.txt")
@@ -27,7 +27,7 @@ struct TestKitTests {
         #expect(!FileManager.default.fileExists(atPath: path))
     }
 
-    @Test("a child's output and exit status arrive")
+    @Test("a child's output and exit status are reported")
     func childPrintsAndExits() throws {
         let child = try ChildProcess(
             path: "/bin/sh", arguments: ["-c", "echo \"$WORD\"; exit 3"],
@@ -36,7 +36,7 @@ struct TestKitTests {
         #expect(child.waitForExit() == 3)
     }
 
-    @Test("a child that runs on is reported after the bound and ended on request")
+    @Test("waiting for a running child times out, and terminate stops it")
     func childIsTerminated() throws {
         let child = try ChildProcess(path: "/bin/sleep", arguments: ["1000"])
         #expect(child.waitForExit(within: .milliseconds(1)) == nil)
@@ -44,7 +44,7 @@ struct TestKitTests {
         #expect(!child.isRunning)
     }
 
-    @Test("a file that a child writes is awaited")
+    @Test("waitForFile returns a file that a child writes")
     func childWritesFile() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("ready")
@@ -56,7 +56,7 @@ struct TestKitTests {
         #expect(child.waitForExit() == -9)
     }
 
-    @Test("files beside the checkout are found or explained")
+    @Test("a missing shared file is reported as missing")
     func sharedFiles() {
         #expect(SharedFiles.require("no-such-folder-\(UUID().uuidString)") == nil)
         #expect(!SharedFiles.has("no-such-folder-\(UUID().uuidString)"))

@@ -5,7 +5,7 @@ import TestKit
 import Testing
 
 /// Nodes of a cluster as processes, told what to do as an operator tells them.
-@Suite("apus serve, several times", .serialized)
+@Suite("A cluster of apus serve processes", .serialized)
 struct ClusterProcessTests {
     private let directory: TemporaryDirectory
 
@@ -62,7 +62,7 @@ struct ClusterProcessTests {
             && nodes.allSatisfy { $0["rangesVoted"] as? Int == ranges }
     }
 
-    @Test("a killed node is removed by an operator, and is told so when it comes back")
+    @Test("a killed node can be removed, and exits with an error if it restarts")
     func remove() throws {
         let first = try serve("first")
         let http = try listeners("first", first)["http"]
@@ -90,7 +90,7 @@ struct ClusterProcessTests {
     }
 
     @Test(
-        "[event rangeRecovered] the last of three nodes is told to go on, and others join",
+        "[event rangeRecovered] the last of three nodes can be recovered, and new nodes join it",
         arguments: [false, true])
     func recover(isRestarted: Bool) throws {
         let join = ["--set", "cluster.join=unix:" + directory.file("links-first")]
@@ -154,7 +154,7 @@ struct ClusterProcessTests {
         withExtendedLifetime(new) {}
     }
 
-    @Test("a node that is told to leave ends by itself, and is well")
+    @Test("a node that is asked to leave exits successfully by itself")
     func leave() throws {
         let first = try serve("first")
         let http = try listeners("first", first)["http"]
@@ -207,7 +207,7 @@ struct ClusterProcessTests {
             .filter { $0.hasPrefix("Cpus_allowed_list") || $0.hasPrefix("SigBlk") }
     }
 
-    @Test("a node that begins anew has the processors and the signals that it had")
+    @Test("a node that restarts in place keeps its CPU affinity and signal mask")
     func beginAnew() throws {
         var before: [String] = []
         // As many loops as processors: each is bound to one.
@@ -224,7 +224,7 @@ struct ClusterProcessTests {
         }
     }
 
-    @Test("a node that was told to end does not begin anew when the others go on without it")
+    @Test("a stopping node does not restart when the cluster declares it dead")
     func endForGood() throws {
         var clients: [BlockingSocket] = []
         let slowly = ["shutdown.disconnectRate=1", "shutdown.drainTimeout=1h"]
@@ -248,7 +248,7 @@ struct ClusterProcessTests {
         withExtendedLifetime(clients) {}
     }
 
-    @Test("a reload that is asked for while a node waits for others comes when it serves")
+    @Test("a reload requested while a node waits for its peers is applied once it serves")
     func lateReload() throws {
         let list = ["one", "two"].map { "unix:" + directory.file("links-" + $0) }
         let bootstrap = ["--set", "cluster.nodes=" + list.joined(separator: ",")]
@@ -261,7 +261,7 @@ struct ClusterProcessTests {
         withExtendedLifetime(two) {}
     }
 
-    @Test("a node that waits for others answers that it is not ready, and why")
+    @Test("a node that waits for its peers reports that it is not ready, and why")
     func waits() throws {
         let nodes = ["one", "two"].map { "unix:" + directory.file("links-" + $0) }
         let http = directory.file("http")

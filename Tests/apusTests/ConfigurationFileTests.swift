@@ -42,7 +42,7 @@ struct ConfigurationFileTests {
         #expect(origins["tenants.acme.MaximumQoS"] == .file(path: "apus.yml", line: 15))
     }
 
-    @Test("the file for one of three machines that the reference page shows is sound")
+    @Test("the three-node example on the reference page is valid")
     func example() throws {
         let value = try ConfigurationFile.parse(ConfigurationExamples.cluster, path: "apus.yml")
         let outcome = ConfigurationDecoder.decode([value])
@@ -64,7 +64,7 @@ struct ConfigurationFileTests {
     }
 
     @Test(
-        "what is not YAML, or not of our shape, is an error with its line",
+        "invalid YAML or an unsupported structure is an error with its line number",
         arguments: [
             ("loops: [1", 1), ("a: b: c", 1), ("loops: 1\nlimits:\n\t memory: 1", 3),
             ("loops: 1\n- x", 2), ("x:\n  - {a: 1}", 2), ("? [a]\n: b", 1),
@@ -75,7 +75,7 @@ struct ConfigurationFileTests {
             try ConfigurationFile.parse(text, path: "apus.yml")
         }
         guard case .file(let path, let found) = error?.mark else {
-            Issue.record("no place in \(String(describing: error))")
+            Issue.record("no file position in \(String(describing: error))")
             return
         }
         #expect(path == "apus.yml")

@@ -100,7 +100,11 @@ struct CtlTests {
         return ([String(bytes[bytes[0] == 0x20 ? 3 : 2], radix: 16)] + named).joined(separator: " ")
     }
 
-    @Test("init begins one cluster, once, and the node that began it starts again as it was")
+    @Test(
+        """
+        init bootstraps one cluster, only once, and the bootstrapping node restarts with the same \
+        ID
+        """)
     func initialize() throws {
         var nodes = [try serve("a"), try serve("b")]
         #expect(try ctl("cluster status", at: "a", ends: 2).contains("starting"))
@@ -123,7 +127,8 @@ struct CtlTests {
         withExtendedLifetime(nodes) {}
     }
 
-    @Test("a drained node leads nothing and serves nobody, also after a restart, until undrained")
+    @Test(
+        "a drained node leads no range and serves no client, even after a restart, until undrained")
     func drain() throws {
         var nodes = try cluster()
         for name in ["b", "c"] {
@@ -160,7 +165,7 @@ struct CtlTests {
         withExtendedLifetime(nodes) {}
     }
 
-    @Test("a dead node uses up the failure that was tolerated, and is evicted")
+    @Test("a dead node reduces the tolerated failures and can be evicted")
     func evict() throws {
         let nodes = try cluster()
         let id = try #require(try metric("id", of: "c"))
@@ -174,7 +179,7 @@ struct CtlTests {
         withExtendedLifetime(nodes) {}
     }
 
-    @Test("the loss of the majority shows, although no death can be recorded")
+    @Test("status shows a lost majority, even though no node can be recorded as dead")
     func minority() throws {
         let nodes = try cluster()
         for name in ["b", "c"] {

@@ -72,7 +72,7 @@ struct NetworkProcessTests {
         #expect(try run(client + "-tls1_3 -ciphersuites TLS_AES_128_GCM_SHA256").status != 0)
     }
 
-    @Test("at the first 200 of /readyz the MQTT listener accepts")
+    @Test("the MQTT listener accepts connections as soon as /readyz returns 200")
     func readiness() throws {
         let nodes = [try initialMember("one"), try initialMember("two")]
         let probe = Array(
@@ -113,7 +113,7 @@ struct NetworkProcessTests {
         return Array(bytes.prefix(max(count, 0)))
     }
 
-    @Test("nodes with different keys name cluster.keyFile")
+    @Test("nodes with different keys log a message that names cluster.keyFile")
     func wrongKey() throws {
         let nodes = try ["one", "two"].map { name in
             let key = try directory.write(String(repeating: name, count: 20), to: "key-" + name)

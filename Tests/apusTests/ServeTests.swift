@@ -35,7 +35,11 @@ struct ServeTests {
 
     private static let anyPort = ["--set", "listeners.tcp=127.0.0.1:0"]
 
-    @Test("[attack 19] it says where it serves, keeps its directory to itself, ends when told to")
+    @Test(
+        """
+        [attack 19] serve reports its listeners, keeps its data directory private and stops on \
+        SIGTERM
+        """)
     func lifeCycle() throws {
         let node = try serve(
             Self.anyPort + ["--set", "listeners.ws=127.0.0.1:0", "--set", "poller=epoll"])
@@ -53,7 +57,7 @@ struct ServeTests {
         #expect(node.output.contains("stopped"))
     }
 
-    @Test("every listener is announced by its own name, those for other nodes too")
+    @Test("every listener is logged under its own name, including the cluster listeners")
     func announcements() throws {
         let links = directory.file("links")
         let node = try serve(
@@ -68,7 +72,7 @@ struct ServeTests {
         #expect(node.terminate() == 0)
     }
 
-    @Test("however often it is told to end, it ends in good order")
+    @Test("serve shuts down cleanly however often it receives SIGTERM")
     func impatience() throws {
         let node = try serve(Self.anyPort)
         _ = try ready(node)
@@ -79,7 +83,7 @@ struct ServeTests {
         #expect(hasEnded && node.waitForExit() == 0)
     }
 
-    @Test("what serve would refuse, check finds")
+    @Test("check reports the errors that serve would reject")
     func checks() throws {
         func check(_ arguments: [String]) throws -> (status: Int32?, output: String) {
             let process = try ChildProcess(path: Self.program, arguments: ["check"] + arguments)
@@ -100,7 +104,7 @@ struct ServeTests {
         #expect(mute.status == 1 && mute.output.contains("needs an address with a port"))
     }
 
-    @Test("a new key of the API leaves the others, whatever their lines end with")
+    @Test("adding an API key keeps the existing keys, whatever their line endings")
     func keys() throws {
         let others = "# keys\r\nops:sha256:00\r\nwatch:sha256:11\r\n"
         let path = try directory.write(others, to: "keys")
@@ -127,7 +131,10 @@ struct ServeTests {
     }
 
     @Test(
-        "[event certificateExpiring] a certificate that runs out in some days is told at the start")
+        """
+        [event certificateExpiring] a certificate that expires in a few days is reported at \
+        startup
+        """)
     func expiringCertificate() throws {
         let key = directory.file("key.pem")
         let chain = directory.file("chain.pem")
@@ -150,7 +157,7 @@ struct ServeTests {
         #expect(node.terminate() == 0)
     }
 
-    @Test("systemd hears that it is ready, alive and stopping")
+    @Test("systemd is notified that the node is ready, alive and stopping")
     func systemd() throws {
         let socket = try NotifySocket(directory.file("notify"))
         let node = try serve(
@@ -198,7 +205,7 @@ struct ServeTests {
         #expect(node.terminate() == 0)
     }
 
-    @Test("what is wrong with the configuration ends it with 1, what the machine refuses with 2")
+    @Test("a configuration error exits with 1, and an environment error with 2")
     func exits() throws {
         let wrong = try serve(["--set", "loops=none"])
         #expect(wrong.waitForExit() == 1)

@@ -32,16 +32,18 @@ struct SchemaChecker {
         of value: JSONValue, _ rule: JSONMember, _ schema: JSONValue, _ position: String
     ) -> [String] {
         switch rule.name {
-        case "type": return isOfType(value, rule.value.text) ? [] : ["is no \(rule.value)"]
+        case "type": return isOfType(value, rule.value.text) ? [] : ["is not of type \(rule.value)"]
         case "enum": return rule.value.list?.contains(value) == true ? [] : ["not in \(rule.value)"]
         case "minimum":
             return value.integer.map { $0 >= rule.value.integer ?? 0 } ?? true ? [] : ["too small"]
         case "maximum":
             return value.integer.map { $0 <= rule.value.integer ?? 0 } ?? true ? [] : ["too large"]
         case "minLength":
-            return value.text.map { $0.count >= rule.value.integer ?? 0 } ?? true ? [] : ["short"]
+            return value.text.map { $0.count >= rule.value.integer ?? 0 } ?? true
+                ? [] : ["too short"]
         case "maxItems":
-            return value.list.map { $0.count <= rule.value.integer ?? 0 } ?? true ? [] : ["long"]
+            return value.list.map { $0.count <= rule.value.integer ?? 0 } ?? true
+                ? [] : ["too long"]
         case "required":
             return (rule.value.list ?? []).compactMap(\.text).filter { value[$0] == nil }
                 .map { "'\($0)' is missing" }
@@ -52,7 +54,7 @@ struct SchemaChecker {
                 } ?? []
             }
         case "additionalProperties":
-            guard rule.value == .flag(false) else { return ["only false is understood"] }
+            guard rule.value == .flag(false) else { return ["only false is supported"] }
             return (value.members ?? []).filter { schema["properties"]?[$0.name] == nil }
                 .map { "'\($0.name)' is not described" }
         case "items":

@@ -6,7 +6,7 @@ import Policy
 import Testing
 
 /// The same over real sockets: input is held by a loop and handed out again.
-@Suite("An authoriser that is asked, over sockets", .serialized)
+@Suite("Per-action authorization over sockets", .serialized)
 struct AskedNodeTests {
     /// Answers from a thread of its own, always later.
     private final class ThreadedAuthoriser: Authoriser {
@@ -29,7 +29,7 @@ struct AskedNodeTests {
         }
     }
 
-    @Test("[refusal P01, S03] packets in one burst are judged one after the other")
+    @Test("[refusal P01, S03] packets in one read are authorized one after the other")
     func batch() throws {
         let node = try ServingNode { $0.authoriser = ThreadedAuthoriser() }
         let client = WireClient(port: node.port)

@@ -6,7 +6,7 @@ import Simulation
 import Testing
 
 /// An authoriser that is asked for every single action.
-@Suite("An authoriser that is asked")
+@Suite("Per-action authorization")
 struct AskedTests {
     private typealias Script = ScriptedAuthoriser
 
@@ -29,7 +29,8 @@ struct AskedTests {
         }
     }
 
-    @Test("a packet that waits holds back what follows, and nothing is lost or twice")
+    @Test(
+        "a packet awaiting authorization holds back later packets, and none is lost or duplicated")
     func order() throws {
         let authoriser = Script(Self.byName)
         let access = try RigStage(authoriser, seed: 21, settings: ["MsgPubPerSec": "100"])
@@ -56,7 +57,10 @@ struct AskedTests {
     }
 
     @Test(
-        "[refusal P01, P02] a PUBLISH that the authoriser denies, fails on or never answers",
+        """
+        [refusal P01, P02] a PUBLISH is rejected if the authoriser denies it, fails or never \
+        responds
+        """,
         arguments: [
             ("slowly-denied/a", ReasonCode.notAuthorized), ("denied/a", .notAuthorized),
             ("failing/a", .implementationSpecificError),
@@ -97,7 +101,11 @@ struct AskedTests {
         #expect(access.count(kind) == 4)
     }
 
-    @Test("[refusal S03, S04] filters are asked one by one and answered in any order")
+    @Test(
+        """
+        [refusal S03, S04] filters are authorized individually, and the responses may come in any \
+        order
+        """)
     func subscribes() throws {
         let authoriser = Script(Self.byName)
         let access = try RigStage(authoriser, seed: 23)
@@ -123,7 +131,7 @@ struct AskedTests {
         #expect(authoriser.asked.contains(.subscribe(filter: "denied/a", qos: 2)))
     }
 
-    @Test("[refusal U01, U02] an UNSUBSCRIBE that the authoriser denies or fails on")
+    @Test("[refusal U01, U02] an UNSUBSCRIBE is rejected if the authoriser denies it or fails")
     func unsubscribes() throws {
         let authoriser = Script { _ in .now(Script.free) }
         let access = try RigStage(authoriser, seed: 24)
@@ -150,7 +158,7 @@ struct AskedTests {
         access.settle([client, publisher]) { !client.received.isEmpty }
     }
 
-    @Test("[refusal C12, C14] whether a client may connect is asked as well")
+    @Test("[refusal C12, C14] the authoriser is also queried for CONNECT")
     func connects() throws {
         for (response, code, older)
             in [
@@ -175,7 +183,11 @@ struct AskedTests {
         }
     }
 
-    @Test("[setting ByPassPermCheckError] errors count as consent where the tenant wants it")
+    @Test(
+        """
+        [setting ByPassPermCheckError] an authoriser error allows the action if the tenant enables \
+        the bypass
+        """)
     func consent() throws {
         let authoriser = Script(Self.byName)
         let access = try RigStage(
@@ -191,7 +203,11 @@ struct AskedTests {
         #expect(access.count(.accessControlError) == 2)
     }
 
-    @Test("a connection that goes while its packet waits leaves nothing, and a late answer nothing")
+    @Test(
+        """
+        a connection that closes during authorization leaves no state, and the late response is \
+        ignored
+        """)
     func gone() throws {
         let authoriser = Script(Self.byName)
         let access = try RigStage(authoriser, seed: 27)
@@ -207,7 +223,7 @@ struct AskedTests {
         #expect(access.drops(.noPubPermission) == 0)
     }
 
-    @Test("a verdict on a packet that is dropped meanwhile is not the next one's")
+    @Test("the verdict for a dropped packet is not applied to the next packet")
     func dropped() throws {
         let authoriser = Script(Self.byName)
         let access = try RigStage(authoriser, seed: 30)
@@ -223,7 +239,11 @@ struct AskedTests {
         #expect(publisher.acknowledged == ["y": .notAuthorized])
     }
 
-    @Test("after a change live clients are asked about anew; an error alone ends no connection")
+    @Test(
+        """
+        after a rule change connected clients are re-authorized, and an error alone disconnects \
+        none
+        """)
     func changed() throws {
         let authoriser = Script { _ in .now(Script.free) }
         let access = try RigStage(authoriser, seed: 28)
@@ -243,7 +263,7 @@ struct AskedTests {
         #expect(client.disconnect?.reasonCode == .notAuthorized)
     }
 
-    @Test("deliveries of a filter that wants to be checked are asked, and not waited for")
+    @Test("deliveries for a filter that needs a delivery check are authorized without waiting")
     func deliveries() throws {
         let partly = AccessVerdict.allowed(needsDeliveryCheck: true)
         let authoriser = Script { action in

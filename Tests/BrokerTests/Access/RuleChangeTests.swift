@@ -6,7 +6,7 @@ import Simulation
 import Testing
 
 /// Rules that change under live sessions.
-@Suite("Access rules that change")
+@Suite("Access rule changes")
 struct RuleChangeTests {
     private static let open = "default allow\n"
     private static let closed = """
@@ -15,7 +15,7 @@ struct RuleChangeTests {
         """
     private static let banning = "deny connect user=banned\ndefault allow\n"
 
-    @Test("[refusal D07] who may not connect any more is disconnected, others are not")
+    @Test("[refusal D07] only clients that may no longer connect are disconnected")
     func connectWithdrawn() throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
         let access = try RigStage(authoriser)
@@ -34,7 +34,7 @@ struct RuleChangeTests {
         #expect(newer.connack?.reasonCode == .notAuthorized)
     }
 
-    @Test("every session of a worker is judged again, however many turns it takes")
+    @Test("every session of a worker is re-authorized, however many turns it takes")
     func manySessions() throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
         let access = try RigStage(authoriser, workers: 1)
@@ -57,7 +57,7 @@ struct RuleChangeTests {
     }
 
     @Test(
-        "what a group has for a member that may not connect any more, another member gets",
+        "group messages for a member that may no longer connect go to another member",
         arguments: 0..<8, [0, 60] as [UInt32])
     func groupMemberBanned(turns: Int, expiry: UInt32) throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
@@ -82,7 +82,7 @@ struct RuleChangeTests {
     }
 
     @Test(
-        "what comes for a stored session that may not connect any more waits until it may",
+        "messages for a persistent session that may no longer connect stay queued until it may",
         arguments: 0..<8)
     func storedSessionBanned(turns: Int) throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
@@ -104,7 +104,10 @@ struct RuleChangeTests {
     }
 
     @Test(
-        "[refusal Q04] what a receiver may no longer read is dropped and counted, until it may",
+        """
+        [refusal Q04] messages that a receiver may no longer read are dropped and counted until \
+        access is restored
+        """,
         arguments: [0, 1, 2] as [UInt8])
     func deliveries(qos: UInt8) throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
@@ -144,7 +147,7 @@ struct RuleChangeTests {
         #expect(all.flatMap(\.complaints) == [])
     }
 
-    @Test("[refusal Q04] messages that wait in a queue are judged when they leave it")
+    @Test("[refusal Q04] queued messages are authorized when they leave the queue")
     func queued() throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
         let access = try RigStage(authoriser, seed: 3)
@@ -168,7 +171,7 @@ struct RuleChangeTests {
         #expect(access.drops(.noSubPermission) == 3)
     }
 
-    @Test("[refusal Q04] retained messages are judged one by one as well")
+    @Test("[refusal Q04] retained messages are also authorized individually")
     func retained() throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
         let access = try RigStage(authoriser, seed: 5)
@@ -188,7 +191,7 @@ struct RuleChangeTests {
         #expect(access.drops(.noSubPermission) == 2)
     }
 
-    @Test("a stored session that comes back is held to what its rules deny of an old filter")
+    @Test("a resumed persistent session does not receive denied topics through an existing filter")
     func resumed() throws {
         let rules = "deny subscribe closed/# user=held\ndefault allow\n"
         let access = try RigStage(FileAuthoriser(try RigStage.table(rules)), seed: 9)
@@ -211,7 +214,7 @@ struct RuleChangeTests {
         #expect(access.drops(.noSubPermission) == 1)
     }
 
-    @Test("a publish is judged by the rules of its moment, a will by those of its end")
+    @Test("a publish is authorized by the current rules, and a will by the rules at disconnect")
     func publishes() throws {
         let authoriser = FileAuthoriser(try RigStage.table(Self.open))
         let access = try RigStage(authoriser, seed: 13)

@@ -24,7 +24,7 @@ struct MemoryTests {
         Part(name: "an owner", bytes: InboxMachine.ownerCellBytes, ceiling: 32),
     ]
 
-    @Test("no part of a connection grows unnoticed", arguments: parts)
+    @Test("each per-connection structure stays within its size limit", arguments: parts)
     func layout(part: Part) {
         #expect(
             part.bytes <= part.ceiling,
@@ -40,7 +40,7 @@ struct MemoryTests {
         var sums: [MetricID: Int] = [:]
         for worker in 0..<workers {
             guard case .snapshot(let snapshot) = admin.ask(.snapshot, worker: worker) else {
-                Issue.record("worker \(worker) tells no figures")
+                Issue.record("worker \(worker) returned no metrics")
                 continue
             }
             for row in MetricTable.memoryRows {
@@ -50,7 +50,7 @@ struct MemoryTests {
         return sums
     }
 
-    @Test("what a thousand sessions take is told by owner, and given back when they go")
+    @Test("the memory of a thousand sessions is reported per component and released on disconnect")
     func comeAndGo() throws {
         let stage = try RigStage(workers: 2)
         let admin = RigAdminClient(stage.rig)

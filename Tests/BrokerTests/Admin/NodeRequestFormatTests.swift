@@ -5,7 +5,7 @@ import Policy
 import TestKit
 import Testing
 
-@Suite("Requests and answers of the query door as bytes")
+@Suite("Wire format of admin requests and responses")
 struct NodeRequestFormatTests {
     private static let session = AdminSessionName(
         tenant: .standard, clientID: Array("anna".utf8))
@@ -110,7 +110,7 @@ struct NodeRequestFormatTests {
 
     private static let address = WorkerAddress(node: NodeID(3), worker: WorkerIndex(2))
 
-    @Test("every request comes back from its letter as it was", arguments: requests)
+    @Test("every request round-trips through its encoding", arguments: requests)
     func request(request: NodeRequest) {
         let letter = request.letter(ticket: 42, to: Self.address)
         let read = letter.withRawSpan { NodeRequest.decode(letter: $0) }
@@ -118,12 +118,12 @@ struct NodeRequestFormatTests {
         #expect(read?.request == request)
     }
 
-    @Test("every answer comes back from its bytes as it was", arguments: responses)
+    @Test("every response round-trips through its encoding", arguments: responses)
     func respond(response: AdminResponse) {
         #expect(AdminResponse.decode(response.encoded) == response)
     }
 
-    @Test("a letter that is cut or has more behind it asks nothing", arguments: requests)
+    @Test("a request that is truncated or has trailing bytes is not decoded", arguments: requests)
     func splitRequest(request: NodeRequest) {
         let letter = request.letter(ticket: 1, to: Self.address)
         for count in 19..<letter.count {
@@ -136,7 +136,7 @@ struct NodeRequestFormatTests {
         #expect(longer == nil)
     }
 
-    @Test("an answer that is cut is none", arguments: responses)
+    @Test("a truncated response is not decoded", arguments: responses)
     func splitResponse(response: AdminResponse) {
         let bytes = response.encoded
         for count in 0..<bytes.count {
@@ -145,7 +145,7 @@ struct NodeRequestFormatTests {
     }
 
     @Test(
-        "changed bytes are read as something or nothing, never trapped on",
+        "decoding corrupt bytes never traps",
         arguments: Seed.series(8))
     func mutations(seed: Seed) {
         var random = SeededRandom(seed: seed.value)
@@ -165,7 +165,7 @@ struct NodeRequestFormatTests {
         }
     }
 
-    @Test("each figure has one row, and no two have one name")
+    @Test("each metric has one descriptor and a unique name")
     func metricTable() {
         #expect(
             MetricTable.rows.map(\.metric).sorted { $0.rawValue < $1.rawValue } == MetricID.allCases

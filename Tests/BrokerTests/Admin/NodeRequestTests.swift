@@ -9,7 +9,7 @@ import Simulation
 import TestKit
 import Testing
 
-@Suite("The query door")
+@Suite("Admin requests on workers")
 struct NodeRequestTests {
     private func name(_ clientID: String) -> AdminSessionName {
         AdminSessionName(tenant: .standard, clientID: Array(clientID.utf8))
@@ -55,7 +55,7 @@ struct NodeRequestTests {
 
     // MARK: Publish
 
-    @Test("a publish is answered once every receiver has it, in order, whatever the ranges do")
+    @Test("a publish completes once every receiver has it, in order, despite range faults")
     func publishes() {
         var options = RigOptions()
         options.hostFaultPercent = 10
@@ -75,7 +75,7 @@ struct NodeRequestTests {
         #expect(rig.rigWorkers.allSatisfy { $0.worker.load.trackers == 0 })
     }
 
-    @Test("a QoS 1 publish for a stored session that is away is answered when it is stored")
+    @Test("a QoS 1 publish to an offline persistent session completes once it is stored")
     func publishToAbsent() {
         let (rig, admin, clients) = serving(2)
         let asked = clients[2].subscribe(["t"])
@@ -87,7 +87,7 @@ struct NodeRequestTests {
         #expect(session(admin, "stored")?.isOnline == false)
     }
 
-    @Test("nobody subscribes: the answer says so")
+    @Test("a publish without subscribers reports that none matched")
     func nobody() {
         let (_, admin, _) = serving(3)
         #expect(admin.ask(publish("nobody", "x")) == .published(.noMatchingSubscribers))
@@ -97,7 +97,7 @@ struct NodeRequestTests {
     }
 
     @Test(
-        "what may not be published is refused, and says why",
+        "a publish to an invalid topic is rejected with the reason",
         arguments: [
             ("", AdminFailure.topicInvalid), ("a/+", .topicInvalid), ("a/#/b", .topicInvalid),
             ("$SYS/broker/uptime", .topicInvalid), ("a\u{0}b", .topicInvalid),
@@ -107,7 +107,7 @@ struct NodeRequestTests {
         #expect(admin.ask(publish(topic, "x")) == .refused(refusal))
     }
 
-    @Test("what a message may not carry is refused, and says why")
+    @Test("an invalid message is rejected with the reason")
     func badMessages() {
         let (_, admin, _) = serving(5)
         func refusal(_ change: (inout AdminMessage) -> Void) -> AdminResponse? {
@@ -129,7 +129,7 @@ struct NodeRequestTests {
     // MARK: Retained
 
     @Test(
-        "retained messages are listed page by page, shown with everything they carry, cleared once")
+        "retained messages are listed in pages, shown with all their properties, and cleared once")
     func retained() {
         let (_, admin, _) = serving(6)
         for number in 0..<25 {
@@ -189,7 +189,10 @@ struct NodeRequestTests {
     // MARK: Sessions
 
     @Test(
-        "stored and transient sessions are listed once each, by prefix and presence, page by page")
+        """
+        persistent and clean sessions are listed once each, in pages, filtered by prefix and \
+        presence
+        """)
     func listsSessions() {
         let (rig, admin, clients) = serving(8)
         let more = (0..<12).map { RigClient(rig, "extra-\($0)") }
@@ -218,7 +221,7 @@ struct NodeRequestTests {
         #expect(names { $0.tenant = TenantName("other") ?? .standard } == [])
     }
 
-    @Test("a session is shown with its connection, and who is not there is not found")
+    @Test("a session is shown with its connection, and an unknown session is not found")
     func showsSession() {
         let (_, admin, clients) = serving(9)
         for (worker, clientID) in ["one", "two", "stored"].enumerated() {
@@ -248,8 +251,8 @@ struct NodeRequestTests {
 
     @Test(
         """
-        [refusal D06] a disconnected client hears 0x98; its stored session stays, the \
-        transient one is gone
+        [refusal D06] a disconnected client gets 0x98; a persistent session stays and a clean \
+        session is removed
         """
     )
     func disconnects() {
@@ -268,7 +271,7 @@ struct NodeRequestTests {
         #expect(session(admin, "stored")?.isStored == true)
     }
 
-    @Test("a terminated session is gone, stored or not, connected or not")
+    @Test("a terminated session is removed, whether persistent or clean, connected or not")
     func terminates() {
         let (rig, admin, clients) = serving(11)
         for client in [clients[0], clients[2]] {
@@ -283,7 +286,11 @@ struct NodeRequestTests {
 
     // MARK: Subscriptions on behalf
 
-    @Test("a subscription on behalf delivers, is shown, and ends, whatever the session")
+    @Test(
+        """
+        a subscription on behalf of a clean or persistent session delivers, is listed and can be \
+        removed
+        """)
     func subscribesOnBehalf() {
         let (rig, admin, clients) = serving(12)
         let options = SubscriptionOptions(rawValue: 1)
@@ -327,7 +334,11 @@ struct NodeRequestTests {
         #expect(clients.flatMap(\.complaints) == [])
     }
 
-    @Test("a stored session that is away is subscribed, and finds what came meanwhile")
+    @Test(
+        """
+        an offline persistent session can be subscribed and receives the messages queued since \
+        then
+        """)
     func subscribesAbsent() {
         let (rig, admin, clients) = serving(13)
         clients[2].leave()
@@ -343,7 +354,7 @@ struct NodeRequestTests {
         #expect(admin.ask(.subscribe(name("nobody"), wanted)) == .refused(.notFound))
     }
 
-    @Test("a stored session is subscribed on behalf where its tenant sets no limit to speak of")
+    @Test("a persistent session can be subscribed when the tenant's filter limit is Int.max")
     func subscribesWithoutLimit() throws {
         let rig = try SettingRig(["MaxTopicFiltersPerInbox": "\(Int.max)"])
         _ = rig.connect("stored", expiry: 300)
@@ -381,7 +392,7 @@ struct NodeRequestTests {
         DistKeys.routingKey(tenant: Array("default".utf8), filter: filter)
     }
 
-    @Test("a SUBSCRIBE whose connection ends half-way holds up none of its filters")
+    @Test("a SUBSCRIBE whose connection closes midway blocks none of its filters")
     func endsHalfWay() throws {
         let rig = Rig(seed: 19)
         let clientID = try name(ledBy: rig.rigWorkers[0], .inbox, inboxKey)
@@ -415,7 +426,7 @@ struct NodeRequestTests {
         #expect(rig.now - start < .seconds(10))
     }
 
-    @Test("a subscription on behalf whose route comes late has the QoS that was granted")
+    @Test("a subscription on behalf of a client keeps its granted QoS when its route is added late")
     func routeComesLate() throws {
         let rig = try SettingRig(["MaximumQoS": "1"])
         let rigWorkers = rig.rig.rigWorkers
@@ -444,7 +455,7 @@ struct NodeRequestTests {
         #expect(reader.received.first?.qos == .atLeastOnce)
     }
 
-    @Test("a change that waits too long for an earlier one is refused, and never made")
+    @Test("a change that waits too long for an earlier one is rejected and never applied")
     func givesUpOnBusyFilter() throws {
         let (rig, admin, clients) = serving(15)
         func wanted(_ qos: UInt8) -> AdminSubscription {
@@ -473,7 +484,7 @@ struct NodeRequestTests {
     }
 
     @Test(
-        "a filter that is none is refused",
+        "an invalid filter is rejected",
         arguments: ["", "a/#/b", "a+", "$share/g", "$share/+/a", "a\u{0}"])
     func badFilters(filter: String) {
         let (_, admin, _) = serving(14)
@@ -482,7 +493,7 @@ struct NodeRequestTests {
         #expect(admin.ask(.subscribe(name("stored"), wanted)) == .refused(.filterInvalid))
     }
 
-    @Test("a shared subscription on behalf brings what waits in the group's inbox")
+    @Test("a shared subscription on behalf of a client delivers the messages in the group's inbox")
     func sharesOnBehalf() {
         let (rig, admin, clients) = serving(18)
         let asked = clients[2].subscribe(["$share/g/jobs"])
@@ -505,7 +516,7 @@ struct NodeRequestTests {
 
     // MARK: Figures
 
-    @Test("figures tell what is there, health that all ranges are led")
+    @Test("metrics reflect the sessions, and health reports that all ranges have a leader")
     func snapshot() {
         let (_, admin, clients) = serving(15)
         var connected: UInt64 = 0
@@ -529,7 +540,7 @@ struct NodeRequestTests {
 
     // MARK: Other nodes
 
-    @Test("what a session's place is asked is passed on to its node, and so is the answer")
+    @Test("a request for a connection on another node is forwarded, and so is the response")
     func elsewhere() throws {
         var options = RigOptions()
         options.nodes = 2
@@ -565,7 +576,7 @@ struct NodeRequestTests {
         #expect(admin.responses(1_000) == [.refused(.moved)])
     }
 
-    @Test("a letter that makes no sense is answered or counted, never obeyed")
+    @Test("a malformed request is rejected or counted, and never executed")
     func nonsense() {
         let (rig, admin, _) = serving(16)
         let worker = rig.rigWorkers[0].worker

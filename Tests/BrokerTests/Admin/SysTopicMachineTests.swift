@@ -43,7 +43,7 @@ struct SysTopicMachineTests {
             ])
     }
 
-    @Test("a node in a cluster names itself, and tells no clients of the whole cluster")
+    @Test("a node in a cluster publishes under its own ID and omits cluster-wide client counts")
     func cluster() {
         let start = Instant(nanoseconds: 0)
         var machine = SysTopicMachine(version: "7", startedAt: start, node: NodeID(12))
@@ -61,7 +61,7 @@ struct SysTopicMachineTests {
         }
     }
 
-    @Test("loads are per minute, and after their time constant two thirds of the way there")
+    @Test("load averages are per minute and reach 63% of a step after their time constant")
     func loads() throws {
         let start = Instant(nanoseconds: 0)
         var machine = SysTopicMachine(version: "7", startedAt: start)

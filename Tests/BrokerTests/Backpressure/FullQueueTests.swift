@@ -36,7 +36,10 @@ struct FullQueueTests {
     }
 
     @Test(
-        "a QoS 2 publisher that reconnects at any moment is refused, and nobody gets two copies",
+        """
+        a QoS 2 publisher that reconnects at any moment is rejected, and no subscriber gets two \
+        copies
+        """,
         arguments: 0..<14)
     func reconnects(steps: Int) throws {
         let rig = try SettingRig(["SessionInboxSize": "1"])
@@ -124,7 +127,7 @@ struct FullQueueTests {
         #expect(rig.publish(publisher, "small", padding) == "0x0")
     }
 
-    @Test("backlogs may be smaller the nearer the disk is to its reserve")
+    @Test("the backlog limit shrinks as free disk space approaches the reserve")
     func diskReserve() {
         var limits = NodeLimits()
         limits.diskReserve = 1 << 30

@@ -7,7 +7,7 @@ import Simulation
 import TestKit
 import Testing
 
-@Suite("Several nodes are one broker")
+@Suite("Several nodes act as one broker")
 struct ClusterTests {
     private static func rig(_ nodes: Int, seed: UInt64 = 7) -> Rig {
         var options = RigOptions()
@@ -49,7 +49,10 @@ struct ClusterTests {
         #expect(all.flatMap(\.complaints) == [])
     }
 
-    @Test("a message that expires reaches other nodes, though its publisher's clock is behind")
+    @Test(
+        """
+        a message with an expiry reaches other nodes even if the publisher's node has a slow clock
+        """)
     func clockBehind() {
         var options = RigOptions()
         options.nodes = 3
@@ -78,7 +81,7 @@ struct ClusterTests {
         #expect(rig.settle(all) { subscriber.received.count == 1 })
     }
 
-    @Test("a publish that was read after the lease on the routes had ended is not routed by it")
+    @Test("a publish read after the route lease has expired is not routed under that lease")
     func readLate() throws {
         let rig = Self.rig(3)
         let rigWorker = rig.rigWorkers[0]
@@ -102,7 +105,11 @@ struct ClusterTests {
         _ = rigWorker.worker.endTurn()
     }
 
-    @Test("a stored session finds at another node what came while it was away")
+    @Test(
+        """
+        a persistent session that reconnects to another node receives the messages queued while \
+        offline
+        """)
     func storedSession() {
         let rig = Self.rig(3)
         let publisher = RigClient(rig, "publisher")
@@ -135,7 +142,8 @@ struct ClusterTests {
         #expect(older.disconnect?.reasonCode == .sessionTakenOver)
     }
 
-    @Test("a closed connection whose end nobody reads does not hide the owner from a new leader")
+    @Test(
+        "a closed connection with unread output does not hide the current owner from a new leader")
     func unreadEnd() throws {
         let rig = Self.rig(3)
         // The range of its client id is led by a node that it is not connected to.
@@ -160,7 +168,7 @@ struct ClusterTests {
         #expect(second.disconnect?.reasonCode == .sessionTakenOver)
     }
 
-    @Test("a new leader hears of the owner whom an answer in the same mail has made")
+    @Test("an owner resync includes an owner that was established by a response in the same mail")
     func wantedBehindResponse() throws {
         let rig = Rig(seed: 7)
         let name = SessionName(tenant: TenantName.standard.bytes, clientID: Array("client".utf8))
@@ -189,7 +197,11 @@ struct ClusterTests {
         #expect(Rig.count(.ownerAnnounce, in: told) == 1)
     }
 
-    @Test("a session's credit goes to who has called the roll, whoever attached it")
+    @Test(
+        """
+        a session's credit goes to the leader that requested the owner resync, not the one that \
+        attached it
+        """)
     func creditToCaller() throws {
         let rig = Rig(seed: 7)
         let name = SessionName(tenant: TenantName.standard.bytes, clientID: Array("client".utf8))
@@ -216,7 +228,10 @@ struct ClusterTests {
         #expect(Rig.count(.inboxCredit, in: mail) == 1)
     }
 
-    @Test("what is being retained comes once to a new subscriber whose node's clock is ahead")
+    @Test(
+        """
+        a new subscriber on a node with a fast clock receives a concurrently retained message once
+        """)
     func retainedWithClockAhead() {
         let rig = Self.rig(3)
         rig.kill(2, losesPower: false)
@@ -245,7 +260,10 @@ struct ClusterTests {
 
     /// Only two come back, so that the fast one leads some ranges before it has heard their time.
     @Test(
-        "after a restart of all nodes, sessions end by the clocks of most and not of a fast one",
+        """
+        after a restart of all nodes, sessions expire by the majority's clocks, not by one fast \
+        clock
+        """,
         arguments: 0..<2)
     func restartWithClockAhead(fast: Int) {
         let rig = Self.rig(3)
@@ -272,7 +290,7 @@ struct ClusterTests {
         #expect(brief.allSatisfy { $0.connack?.sessionPresent == false })
     }
 
-    @Test("a subscription waits one lease for a node that is cut off, and no longer")
+    @Test("a subscription waits at most one lease period for a partitioned node")
     func subscribeWithoutANode() {
         let rig = Self.rig(3)
         let subscriber = RigClient(rig, "subscriber")
@@ -285,7 +303,7 @@ struct ClusterTests {
         #expect(rig.now - before < .seconds(6))
     }
 
-    @Test("a node that is cut off acknowledges nothing, and must begin another life")
+    @Test("a partitioned node acknowledges nothing and is fenced")
     func cutOff() {
         let rig = Self.rig(3)
         let publisher = RigClient(rig, "publisher")
@@ -307,7 +325,7 @@ struct ClusterTests {
         #expect(rig.settle(all, 20_000) { rig.rigWorkers[4].port.isNodeFenced })
     }
 
-    @Test("who was connected to a node that died is let in elsewhere, and its will is published")
+    @Test("a client of a dead node can connect to another node, and its will is published")
     func deadNode() {
         let rig = Self.rig(3)
         let old = RigClient(rig, "client")
@@ -341,7 +359,7 @@ struct ClusterTests {
             })
     }
 
-    @Test("a group's stored QoS 0 comes once at most, though its range's leader dies")
+    @Test("a group's stored QoS 0 message is delivered at most once when the range's leader dies")
     func groupStoredQoS0() throws {
         let rig = Self.rig(3)
         var overrides = TenantOverrides()
@@ -369,7 +387,7 @@ struct ClusterTests {
         #expect(member.received.map(\.payload).sorted() == sent)
     }
 
-    @Test("a group's QoS 2 reaches members of QoS 0 once, though its range's leader dies")
+    @Test("a group's QoS 2 message reaches QoS 0 members once when the range's leader dies")
     func groupWithoutAcknowledgements() throws {
         let rig = Self.rig(3)
         let group = try Self.group(ledBy: NodeID(3), rig)
@@ -394,7 +412,7 @@ struct ClusterTests {
         #expect(received() == sent)
     }
 
-    @Test("a node that dies comes back from its disk, and what it had acknowledged is there")
+    @Test("a node that restarts from its disk after a power loss has lost no acknowledged data")
     func comesBack() {
         let rig = Self.rig(3)
         let publisher = RigClient(rig, "publisher")
@@ -415,7 +433,7 @@ struct ClusterTests {
         #expect(subscriber.connack?.sessionPresent == true)
     }
 
-    @Test("a node's new life gets what is published before a link to it is open")
+    @Test("a restarted node receives messages that were published before a link to it was open")
     func lateLink() {
         let rig = Self.rig(3)
         let publisher = RigClient(rig, "publisher")
@@ -436,7 +454,7 @@ struct ClusterTests {
         #expect(rig.settle(all) { subscriber.received.map(\.payload) == ["1"] })
     }
 
-    @Test("nobody waits for a node that died before a link to it was open")
+    @Test("a publish does not wait for a node that died before a link to it was open")
     func neverLinked() {
         let rig = Self.rig(3)
         let publisher = RigClient(rig, "publisher")
@@ -460,7 +478,7 @@ struct ClusterTests {
         #expect(rig.settle([publisher], 20_000) { publisher.sending.isEmpty })
     }
 
-    @Test("every loop hears where a node is that greets before the roster is known")
+    @Test("every loop learns the address of a node whose handshake precedes the node registry")
     func earlyHandshake() {
         let rig = Rig(seed: 7)
         let worker = rig.rigWorkers[0].worker
@@ -477,7 +495,7 @@ struct ClusterTests {
         #expect(told == [WorkerIndex(0), WorkerIndex(1), WorkerIndex(2), .consensus])
     }
 
-    @Test("nodes die and come back, and nothing is lost", arguments: Seed.series(1))
+    @Test("no message is lost when nodes die and restart", arguments: Seed.series(1))
     func simulatedDeaths(seed: Seed) {
         var options = SimulationOptions.dying
         options.steps = 3_000
@@ -485,7 +503,9 @@ struct ClusterTests {
         #expect(report.failures.isEmpty, "\(report.text)")
     }
 
-    @Test("clients come and go at any node, and nothing is lost", arguments: Seed.series(2))
+    @Test(
+        "no message is lost when clients connect and disconnect at any node",
+        arguments: Seed.series(2))
     func simulated(seed: Seed) {
         var options = SimulationOptions()
         options.nodes = 3

@@ -4,7 +4,7 @@ import MQTT
 import Simulation
 import Testing
 
-@Suite("Nodes serve what they have no replica of")
+@Suite("Nodes without a local replica")
 struct PartialReplicaTests {
     /// Five nodes with a worker each, of which the first three keep the routes.
     private static func rig() -> Rig {
@@ -41,7 +41,7 @@ struct PartialReplicaTests {
         #expect(rig.settle(all, 20_000) { subscriber.received.map(\.payload) == ["after"] })
     }
 
-    @Test("a node without routes finds new subscriptions, also after a restart")
+    @Test("a node without a route replica finds new subscriptions, also after a restart")
     func asksOthers() {
         let rig = Self.rig()
         Self.checkDelivery(rig, from: 4, "first")
@@ -51,7 +51,10 @@ struct PartialReplicaTests {
         Self.checkDelivery(rig, from: 4, "second")
     }
 
-    @Test("an answer that left before a SUBACK does not route what is published after it")
+    @Test(
+        """
+        a route response sent before a SUBACK is not used for a message published after the SUBACK
+        """)
     func staleResponse() {
         let rig = Self.rig()
         let publisher = Self.client(rig, "publisher", at: 4)
@@ -77,7 +80,7 @@ struct PartialReplicaTests {
         }
     }
 
-    @Test("a will does not overtake what its client has published")
+    @Test("a will does not overtake the messages that its client published")
     func willComesLast() {
         let rig = Self.rig()
         let heir = Self.client(rig, "heir", at: 0)
@@ -100,7 +103,7 @@ struct PartialReplicaTests {
         }
     }
 
-    @Test("the routes go to another node while one is away for long, and come back")
+    @Test("route replicas move to another node during a long outage and move back afterwards")
     func routesMove() {
         let rig = Self.rig()
         let heir = rig.rigWorkers[3].worker

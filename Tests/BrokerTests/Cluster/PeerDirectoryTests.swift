@@ -4,7 +4,7 @@ import KV
 import Testing
 
 struct PeerDirectoryTests {
-    @Test("clients are spread over the others that live and say where they serve")
+    @Test("clients are redirected evenly to live peers that advertise a client address")
     func servers() {
         let peerDirectory = PeerDirectory()
         for (id, clients) in [(1, 5), (2, 9), (3, 0), (4, 7), (5, 1), (6, 2)] as [(UInt64, UInt32)]
@@ -21,7 +21,7 @@ struct PeerDirectoryTests {
         #expect(PeerDirectory.reference(["only"], client: 7) == "only")
     }
 
-    @Test("full disks elsewhere count if ranges could lose their majorities by them")
+    @Test("full disks on peers count only if ranges could lose their quorum")
     func fullDisks() {
         let peerDirectory = PeerDirectory()
         peerDirectory[NodeID(1)] = PeerDirectory.Node()

@@ -8,7 +8,7 @@ import TestKit
 import Testing
 
 /// What `PublishBatchTests` says of one node, for receivers at another.
-@Suite("Publishes that go to another node together")
+@Suite("Batches of publishes between nodes")
 struct PublishesBetweenNodesTests {
     private let rig: Rig
     private let publisher: RigClient
@@ -35,7 +35,8 @@ struct PublishesBetweenNodesTests {
         #expect(rig.settle(all) { receiver.received.count == 1 })
     }
 
-    @Test("come in order and once, in fewer frames than they are", arguments: QoS.allCases)
+    @Test(
+        "a batch arrives once and in order, in fewer frames than messages", arguments: QoS.allCases)
     func together(qos: QoS) {
         begin(qos)
         let before = rig.rigWorkers[1].worker.metrics.deliveriesReceived
@@ -49,7 +50,11 @@ struct PublishesBetweenNodesTests {
         #expect(rig.rigWorkers[1].worker.metrics.deliveriesReceived - before < 30)
     }
 
-    @Test("[refusal Q07] wait for leases and answers, not these for them: QoS 0 is dropped early")
+    @Test(
+        """
+        [refusal Q07] a congested link drops QoS 0 early, so that leases and responses do not wait \
+        behind it
+        """)
     func crowdedLink() {
         begin(.atMostOnce)
         let port = rig.rigWorkers[0].port
@@ -65,7 +70,7 @@ struct PublishesBetweenNodesTests {
         #expect(drops == 19)
     }
 
-    @Test("do no harm if they are damaged", arguments: QoS.allCases)
+    @Test("a corrupt delivery frame is counted and does no harm", arguments: QoS.allCases)
     func damaged(qos: QoS) throws {
         begin(qos)
         rig.isolated = [0]

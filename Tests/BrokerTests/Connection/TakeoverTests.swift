@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Takeover of a client id")
 struct TakeoverTests {
-    @Test("the older connection hears 0x8E before the newer one its CONNACK")
+    @Test("the older connection gets 0x8E before the newer one gets its CONNACK")
     func takeover() {
         let rig = Rig(seed: 12)
         let older = RigClient(rig, "same")
@@ -26,7 +26,7 @@ struct TakeoverTests {
         #expect(older.link == nil)
     }
 
-    @Test("many that want one client id at once: one of them has it in the end")
+    @Test("of many concurrent connections with one client ID, exactly one remains")
     func rivals() {
         let rig = Rig(seed: 13)
         let rivals = (0..<6).map { _ in RigClient(rig, "same") }
@@ -77,19 +77,23 @@ struct TakeoverTests {
         return (watcher.received.map(\.payload), waited)
     }
 
-    @Test("DISCONNECT is heard although it waits behind a packet that we are still carrying out")
+    @Test(
+        """
+        a DISCONNECT takes effect even if it is queued behind a packet that is still being \
+        processed
+        """)
     func lastWordBehindSubscribe() throws {
         #expect(try comeBack({ .later($0) }).wills == [])
     }
 
-    @Test("a packet that takes us too long does not keep the next connection waiting for it")
+    @Test("a packet that takes too long to process does not block the next connection")
     func packetWithoutEnd() throws {
         let (wills, waited) = try comeBack({ _ in .never })
         #expect(wills == ["discarded"])
         #expect(waited < WorkerLimits.evictionTimeout + .milliseconds(100))
     }
 
-    @Test("how clients left is not forgotten while their range is out of reach for long")
+    @Test("the way clients disconnected is remembered during a long outage of their range")
     func leavesDuringOutage() throws {
         let stage = try RigStage(change: { $0.rangesPerStore = 1 })
         let watcher = stage.client("watcher", to: 2)
@@ -117,7 +121,11 @@ struct TakeoverTests {
         #expect(Set(watcher.received.map(\.payload)) == wills)
     }
 
-    @Test("a route of a session's earlier life lends nothing to what its present one is sent")
+    @Test(
+        """
+        a route of an earlier session with the same client ID does not affect the current \
+        session's deliveries
+        """)
     func routeOfEarlierLife() throws {
         let stage = try RigStage()
         let client = stage.client("same", expiry: 600)
@@ -160,7 +168,7 @@ struct TakeoverTests {
         return count
     }
 
-    @Test("of those who throw out each other again and again each gets its CONNACK first")
+    @Test("connections that repeatedly take over from each other each get their CONNACK first")
     func followed() {
         let rig = Rig(seed: 14)
         let rivals = (0..<3).map { _ in RigClient(rig, "same") }
@@ -178,7 +186,7 @@ struct TakeoverTests {
         #expect(codes.allSatisfy { $0 == .sessionTakenOver })
     }
 
-    @Test("a delayed will outlives a connection that ends on its way to CONNACK")
+    @Test("a delayed will survives a connection that closes before CONNACK")
     func delayedWill() throws {
         let stage = try RigStage(change: { $0.lateMailPercent = 50 })
         let watcher = stage.client("watcher", to: 2)
@@ -205,7 +213,7 @@ struct TakeoverTests {
         #expect(watcher.received.map(\.payload).sorted() == names.sorted())
     }
 
-    @Test("the session of a connection that ends on its way to CONNACK expires like any other")
+    @Test("the session of a connection that closes before CONNACK expires like any other")
     func endsBeforeConnack() throws {
         let stage = try RigStage(change: { $0.lateMailPercent = 50 })
         for number in 0..<60 {

@@ -9,7 +9,11 @@ import Testing
 /// What takes time, with a clock that the test moves.
 @Suite("Deadlines and rates")
 struct TimeTests {
-    @Test("[attack 24] [refusal C01] a CONNECT that comes byte by byte has one deadline in all")
+    @Test(
+        """
+        [attack 24] [refusal C01] a CONNECT that arrives byte by byte has a single overall \
+        deadline
+        """)
     func slowConnect() throws {
         let rig = Rig(seed: 3)
         let slow = try #require(rig.connect(to: 0))
@@ -29,7 +33,11 @@ struct TimeTests {
         #expect(rig.settle([other]) { other.isConnected && rig.isGone(slow) })
     }
 
-    @Test("[refusal D04] nothing for one and a half keep alives", arguments: [true, false])
+    @Test(
+        """
+        [refusal D04] a client that is silent for one and a half keep-alive periods is \
+        disconnected
+        """, arguments: [true, false])
     func silence(isOld: Bool) {
         let rig = Rig(seed: 4)
         let client = RigClient(rig, "silent", version: isOld ? .v311 : .v5)
@@ -47,7 +55,7 @@ struct TimeTests {
         #expect(client.disconnect?.reasonCode == (isOld ? nil : .keepAliveTimeout))
     }
 
-    @Test("a process that stood still reads what clients sent before it judges them")
+    @Test("after a process stall, pending client input is read before keep-alive timeouts apply")
     func heldUp() {
         let rig = Rig(seed: 7)
         let client = RigClient(rig, "patient")
@@ -65,7 +73,7 @@ struct TimeTests {
         #expect(rig.settle([client]) { client.link == nil })
     }
 
-    @Test("a node changes its time of messages only where what it hears proves that wrong")
+    @Test("a node adjusts its message clock only when a received time proves the clock wrong")
     func messageClock() {
         let (asked, wallTime) = (Instant(nanoseconds: 1_000_000_000), UInt64(1_700_000_000_000))
         var clock = MessageClock()
@@ -80,7 +88,11 @@ struct TimeTests {
         #expect(leads.dropLast() == [0, 60_000, 60_000, -99])
     }
 
-    @Test("[refusal C19] a tenant's connect rate is passed, and free again a second later")
+    @Test(
+        """
+        [refusal C19] a connect above the tenant's rate is rejected, and is accepted again a \
+        second later
+        """)
     func connectRate() throws {
         var overrides = TenantOverrides()
         try overrides.set("TotalConnectPerSecond", to: "1")
@@ -106,7 +118,7 @@ struct TimeTests {
         #expect(rig.settle([second]) { second.isConnected })
     }
 
-    @Test("sessions of every kind, once gone, leave nothing on any worker")
+    @Test("closed sessions of every kind leave no state on any worker")
     func nothingLeft() {
         let rig = Rig(seed: 6)
         let clients = (0..<12).map { RigClient(rig, "client-\($0)") }

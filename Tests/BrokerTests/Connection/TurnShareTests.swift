@@ -7,9 +7,9 @@ import Synchronization
 import Testing
 
 /// How much of a loop's turn one client, and one tenant, may have.
-@Suite("Parts of a turn")
+@Suite("Per-turn budgets")
 struct TurnShareTests {
-    @Test("whoever sends much is read on in the next turn, and a neighbour is heard in between")
+    @Test("a heavy publisher yields until the next turn, and another client is served in between")
     func yields() throws {
         let rig = try SettingRig(workers: 1) { $0.fanOut.turnDeliveries = 8 }
         let readers = (0..<4).map { rig.connect("reader-\($0)") }
@@ -42,7 +42,7 @@ struct TurnShareTests {
     }
 
     @Test(
-        "stored sessions count in a publisher's part of a turn, also while they are away",
+        "persistent sessions count towards a publisher's per-turn budget, even while offline",
         arguments: [QoS.atMostOnce, .atLeastOnce])
     func storedReceivers(qos: QoS) throws {
         let rig = try SettingRig(workers: 1) { $0.fanOut.turnDeliveries = 8 }
@@ -68,7 +68,7 @@ struct TurnShareTests {
         #expect(most > 0 && most <= 3)
     }
 
-    @Test("who publishes to new topics is read on as fast as their receivers are found")
+    @Test("a publisher to new topics is read only as fast as the routes are resolved")
     func newTopics() throws {
         let rig = try SettingRig()
         let publisher = rig.connect("publisher", .v311)
@@ -78,7 +78,7 @@ struct TurnShareTests {
         #expect(rig.rig.rigWorkers[0].worker.metrics.inputsYielded > 0)
     }
 
-    @Test("who is above its bandwidth is read some times a second, not for each packet")
+    @Test("a client above its bandwidth limit is read a few times a second, not once per packet")
     func heldInput() throws {
         let rig = try SettingRig()
         try rig.set(["InBoundBandWidth": "100000"])
@@ -126,7 +126,7 @@ struct TurnShareTests {
         try SettingRig { $0.throttler = throttler }
     }
 
-    @Test("a throttler refuses connections, and what it refused is not used")
+    @Test("a connection that the throttler rejects does not count as used")
     func refusedConnection() throws {
         let throttler = OneRefusal(.totalConnections)
         let rig = try rig(throttler)
@@ -138,7 +138,7 @@ struct TurnShareTests {
         #expect(throttler.asked.load(ordering: .relaxed) == 2)
     }
 
-    @Test("a throttler that refuses bytes holds publishers back until it relents")
+    @Test("a throttler that denies bytes pauses publishers until it allows them again")
     func refusedBytes() throws {
         let throttler = OneRefusal(.totalInboundBytesPerSecond)
         throttler.isRefusing.store(false, ordering: .relaxed)

@@ -4,7 +4,7 @@ import MQTT
 import TestKit
 import Testing
 
-@Suite("Tables of a fan-out")
+@Suite("Fan-out tables")
 struct DeliveryTableTests {
     private struct Best: Equatable {
         var qos: QoS
@@ -13,7 +13,7 @@ struct DeliveryTableTests {
     }
 
     @Test(
-        "a session named by several filters is one receiver, with the best of them",
+        "a session matched by several filters is one receiver with the merged options",
         arguments: Seed.series(6))
     func merge(seed: Seed) {
         var random = seed.random()
@@ -62,7 +62,7 @@ struct DeliveryTableTests {
         }
     }
 
-    @Test("more overlapping subscriptions than sixteen bits count are no trap")
+    @Test("more overlapping subscriptions than fit in a 16-bit count do not trap")
     func manyOverlaps() {
         var table = MergeTable()
         var seen: UInt32 = 0
@@ -76,7 +76,7 @@ struct DeliveryTableTests {
         identifiers.free()
     }
 
-    @Test("a frame is kept per version, QoS and retain, until the next message")
+    @Test("a frame is cached per version, QoS and retain flag until the next message")
     func frameCache() {
         var cache = FrameCache()
         var variants: Set<Int> = []
@@ -114,7 +114,7 @@ struct DeliveryTableTests {
         Array(topic.utf8).withUnsafeBytes { aliases.choose($0, TableHash(seed: 1)) }
     }
 
-    @Test("the first topics keep their aliases; later and short ones go without")
+    @Test("the first topics keep their aliases; later topics and short topics get none")
     func aliases() {
         var aliases = OutboundAliases(clientMaximum: 2)
         #expect(choose("a/b/c", &aliases).number == 1)
@@ -128,7 +128,7 @@ struct DeliveryTableTests {
         #expect(choose("a/b/c", &none).number == 0)
     }
 
-    @Test("an alias whose packet was not sent is unknown to the client, so it is given again")
+    @Test("an alias whose packet was not sent is unknown to the client and is assigned again")
     func aliasTakenBack() {
         var aliases = OutboundAliases(clientMaximum: 5)
         #expect(choose("first/topic", &aliases).number == 1)
@@ -142,7 +142,8 @@ struct DeliveryTableTests {
     // MARK: Deliveries that are awaited
 
     @Test(
-        "deliveries are acknowledged in the order of sending, per place", arguments: Seed.series(3))
+        "deliveries to each worker address are acknowledged in the order they were sent",
+        arguments: Seed.series(3))
     func awaited(seed: Seed) {
         var random = seed.random()
         var table = AwaitedDeliveries()
@@ -171,7 +172,7 @@ struct DeliveryTableTests {
         }
     }
 
-    @Test("what is owed to a place is told once")
+    @Test("the count of deliveries received from each worker address is reported once")
     func received() {
         var table = AwaitedDeliveries()
         let near = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))

@@ -53,7 +53,7 @@ struct FanOutSliceTests {
     }
 
     @Test(
-        "every receiver sees each publisher's messages of a topic once and in their order",
+        "every receiver gets each publisher's messages on a topic once and in order",
         arguments: Seed.series(4), [["a/b"], ["a/b", "a/+"]])
     func order(seed: Seed, filters: [String]) throws {
         let rig = try stage(seed: seed.value)
@@ -109,7 +109,7 @@ struct FanOutSliceTests {
         #expect(rig.rig.rigWorkers.allSatisfy { $0.worker.load.trackers == 0 })
     }
 
-    @Test("a message of another topic passes one that is being delivered")
+    @Test("a message on another topic overtakes a fan-out in progress")
     func bystander() throws {
         let rig = try stage(slice: 2)
         let readers = readers(rig, 12, "a")
@@ -128,7 +128,7 @@ struct FanOutSliceTests {
     }
 
     @Test(
-        "receivers that come and go between slices: who stays gets it once, no other does",
+        "when receivers change between slices, only those that stay get the message, and only once",
         arguments: [["a"], ["a", "+"]])
     func comeAndGo(filters: [String]) throws {
         let rig = try stage(slice: 1)
@@ -162,7 +162,7 @@ struct FanOutSliceTests {
         #expect(newcomer.isConnected && newcomer.responses.count == 1)
     }
 
-    @Test("a client in the place of one that left gets nothing that was sent before it came")
+    @Test("a client that reuses a session slot gets no message published before it connected")
     func sameCell() throws {
         let rig = try stage(slice: 1)
         let readers = readers(rig, 80, "a")
@@ -180,7 +180,7 @@ struct FanOutSliceTests {
     }
 
     @Test(
-        "a message with few receivers waits for the one before it, which had many",
+        "a message with few receivers waits for an earlier message with many receivers",
         arguments: [["a"], ["a", "+"]])
     func fewAfterMany(filters: [String]) throws {
         var waits = 0
@@ -206,7 +206,7 @@ struct FanOutSliceTests {
         #expect(waits > 0)
     }
 
-    @Test("a message keeps its tenant and its place while one of its filters loses its subscriber")
+    @Test("a message keeps its tenant and its order when one of its filters loses its subscriber")
     func staleToken() throws {
         let other = try #require(TenantName("other"))
         let authenticator = ClosureAuthenticator { request in
@@ -228,11 +228,12 @@ struct FanOutSliceTests {
             }
             finish(rig)
             #expect(readers.allSatisfy { $0.payloads == ["first", "0", "1", "2", "3", "4"] })
-            #expect(rig.count(.delivered) == 0, "the neighbour's tenant has had nothing")
+            #expect(rig.count(.delivered) == 0, "the other tenant must have no deliveries")
         }
     }
 
-    @Test("overlapping filters: one copy with all identifiers, also in a slice")
+    @Test(
+        "overlapping filters yield one copy with all subscription identifiers in a sliced fan-out")
     func identifiers() throws {
         let rig = try stage()
         let readers = readers(rig, 8, "a/b", "a/#", "+/b", subscriptionIDs: [3, 1, 2])
@@ -246,7 +247,7 @@ struct FanOutSliceTests {
         #expect(sliced(rig) == 1)
     }
 
-    @Test("the publisher of a long fan-out does not get its own message where it asked for that")
+    @Test("a publisher with No Local does not receive its own message in a sliced fan-out")
     func noLocal() throws {
         let rig = try stage()
         let readers = readers(rig, 6, "a")
@@ -271,7 +272,7 @@ struct FanOutSliceTests {
         #expect(publisher.received.isEmpty)
     }
 
-    @Test("a publisher that is far ahead of its receivers is not read, and goes on afterwards")
+    @Test("reading from a publisher pauses while it is far ahead of its receivers, then resumes")
     func held() throws {
         let rig = try stage(slice: 1)
         let readers = readers(rig, 5, "a")
@@ -289,7 +290,11 @@ struct FanOutSliceTests {
             })
     }
 
-    @Test("what may wait has a limit: QoS 0 is dropped and counted, QoS 1 arrives all the same")
+    @Test(
+        """
+        at the limit of pending fan-outs, QoS 0 is dropped and counted, and QoS 1 is still \
+        delivered
+        """)
     func bound() throws {
         let rig = try stage(slice: 1, bytesMax: 4_000)
         let readers = readers(rig, 4, "a")
@@ -310,7 +315,7 @@ struct FanOutSliceTests {
         }
     }
 
-    @Test("a publisher that leaves in between, and a node that drains, leave nothing behind")
+    @Test("a publisher disconnect or a node drain during a fan-out leaks no state")
     func ends() throws {
         let rig = try stage(slice: 1)
         let readers = readers(rig, 6, "a")

@@ -10,7 +10,7 @@ struct SeenSourcesTests {
         OutboxSource(identity: identity, origin: origin, sequence: sequence)
     }
 
-    @Test("a message of an outbox is taken once, and none behind a newer one")
+    @Test("an outbox message is accepted once, and never after a newer one")
     func once() {
         var seen = SeenSources(generationMax: 4)
         let taken = [1, 3, 2, 3, 1, 4].map { seen.take(Self.source(1, $0)) }
@@ -19,10 +19,11 @@ struct SeenSourcesTests {
         let others = [
             Self.source(1, 1, origin: 8), Self.source(1, 1, origin: 2), Self.source(2, 1),
         ].map { seen.take($0) }
-        #expect(others == [true, true, true], "other lives of the outbox, and another outbox")
+        #expect(
+            others == [true, true, true], "other incarnations of the outbox, and another outbox")
     }
 
-    @Test("memory is bounded, and the latest are remembered")
+    @Test("memory is bounded, and the most recent sources are remembered")
     func bounded() {
         var seen = SeenSources(generationMax: 4)
         let taken = (Array(1...9) + Array(5...9) + [1]).map { seen.take(Self.source($0, 1)) }

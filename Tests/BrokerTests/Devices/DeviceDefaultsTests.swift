@@ -55,7 +55,7 @@ struct DeviceDefaultsTests {
     }
 
     @Test(
-        "a will waits at a shutdown and comes only if its client stays away",
+        "a will is postponed at shutdown and is published only if its client does not reconnect",
         arguments: [true, false])
     func postponedWill(returns: Bool) throws {
         let node = try RefusalRig(workers: 2)
@@ -110,7 +110,7 @@ struct DeviceDefaultsTests {
     }
 
     @Test(
-        "[setting MaxKeepAliveSeconds] a keep alive of 0 or above the cap is replaced by it",
+        "[setting MaxKeepAliveSeconds] a keep alive of 0 or above the cap is replaced by the cap",
         arguments: [0, 65_535] as [UInt16])
     func keepAliveCap(seconds: UInt16) throws {
         let stage = try RigStage(settings: ["MaxKeepAliveSeconds": "30"])
@@ -123,7 +123,10 @@ struct DeviceDefaultsTests {
     }
 
     @Test(
-        "[setting WriteTimeoutSeconds] [event writeTimeout] [refusal D30] a stall ends it",
+        """
+        [setting WriteTimeoutSeconds] [event writeTimeout] [refusal D30] a write stall closes the \
+        connection
+        """,
         arguments: [true, false])
     func writeTimeout(reads: Bool) throws {
         let node = try RefusalRig(["WriteTimeoutSeconds": "5"])

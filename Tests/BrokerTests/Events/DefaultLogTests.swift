@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-@Suite("What the default log explains")
+@Suite("Contents of the default log")
 struct DefaultLogTests {
     private func lines(_ node: RefusalRig) -> [String] {
         node.pass()
@@ -45,7 +45,7 @@ struct DefaultLogTests {
             "MaxUserPayloadBytes=1000")
     }
 
-    @Test("a connection that TLS ends is logged, one that the client resets is not")
+    @Test("a connection closed by TLS is logged, but a reset by the client is not")
     func transportFailure() throws {
         let node = try RefusalRig()
         node.rig.fail(try node.open("reset").link, "connection reset")

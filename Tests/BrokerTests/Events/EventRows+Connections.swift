@@ -30,7 +30,7 @@ extension EventRow {
 
     static let channels: [EventRow] = [
         EventRow(
-            "[event authError] the authenticator could not judge",
+            "[event authError] the authenticator could not decide",
             .channel(.authError(reason: "busy")),
             change: refusing(.serverBusy("busy")), play: tries()),
         EventRow(
@@ -62,11 +62,11 @@ extension EventRow {
             "[event unauthenticatedClient] a wrong password", .channel(.unauthenticatedClient),
             change: refusing(.badUserOrPassword("no")), play: tries()),
         EventRow(
-            "[event notAuthorizedClient] rules that forbid to connect",
+            "[event notAuthorizedClient] rules that deny connecting",
             .channel(.notAuthorizedClient), rules: "deny connect user=x\ndefault allow\n",
             play: tries { $0.username = Array("x".utf8) }),
         EventRow(
-            "[event channelError] gone before CONNECT was whole",
+            "[event channelError] closed before CONNECT was complete",
             .channel(.channelError(cause: "closed by the client")), clientID: "",
             play: { stage in try stage.raw([0x10]) { stage.rig.cut($0) } }),
         EventRow(
@@ -76,7 +76,7 @@ extension EventRow {
             "[event identifierRejected] a control character in the client id",
             .channel(.identifierRejected), clientID: "c\u{7}", play: tries("c\u{7}")),
         EventRow(
-            "[event malformedClientIdentifier] a client id that is no UTF-8",
+            "[event malformedClientIdentifier] a client id that is not UTF-8",
             .channel(.malformedClientIdentifier), clientID: "",
             play: { stage in
                 try stage.raw(
@@ -86,7 +86,7 @@ extension EventRow {
                             + ConnectOutcome.text16([0xFF])))
             }),
         EventRow(
-            "[event malformedUsername] a user name that is no UTF-8",
+            "[event malformedUsername] a user name that is not UTF-8",
             .channel(.malformedUsername), clientID: "",
             play: { stage in
                 try stage.raw(
@@ -103,7 +103,7 @@ extension EventRow {
             .channel(.malformedWillTopic), settings: ["MaxTopicLevels": "2"],
             play: tries { $0.will = will("a/b/c") }),
         EventRow(
-            "[event protocolError] CONNECT without an end",
+            "[event protocolError] a truncated CONNECT",
             .channel(.protocolError(statement: "packet ends inside a field ")), clientID: "",
             play: { stage in
                 try stage.raw(ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0]))
@@ -160,7 +160,7 @@ extension EventRow {
                 for rigWorker in stage.rig.rigWorkers { rigWorker.worker.drain() }
             }),
         EventRow(
-            "[event serverBusy] a publish of 3.1.1 that comes to nothing",
+            "[event serverBusy] a 3.1.1 publish that fails",
             .disconnect(.serverBusy(reason: "implementationSpecificError")),
             play: { stage in
                 let client = stage.client("client", version: .v311)
@@ -188,7 +188,7 @@ extension EventRow {
                 stage.rig.skip(.seconds(91))
             }),
         EventRow(
-            "[event inboxTransientError] nobody says whose the client id is",
+            "[event inboxTransientError] the client ID claim times out",
             .disconnect(.inboxTransientError(reason: "claim")),
             play: { stage in
                 stage.rig.isolated = [0, 1, 2]
@@ -203,14 +203,14 @@ extension EventRow {
             "[event invalidTopic] a wildcard", .invalidTopic(topic: "a/#"),
             ConnectOutcome.packet(0x30, ConnectOutcome.text("a/#") + [0])),
         sends(
-            "[event malformedTopic] a topic that is no UTF-8", .malformedTopic(topic: "a\u{FFFD}"),
+            "[event malformedTopic] a topic that is not UTF-8", .malformedTopic(topic: "a\u{FFFD}"),
             ConnectOutcome.packet(0x30, ConnectOutcome.text16([0x61, 0xFF]) + [0])),
         sends(
             "[event invalidTopicFilter] a wildcard where CONNACK said there are none",
             .invalidTopicFilter(filter: "a/+"),
             settings: ["WildcardSubscriptionEnabled": "false"], ConnectOutcome.subscribe("a/+")),
         sends(
-            "[event malformedTopicFilter] a filter that is no UTF-8",
+            "[event malformedTopicFilter] a filter that is not UTF-8",
             .malformedTopicFilter(filter: "\u{FFFD}"),
             ConnectOutcome.packet(
                 0x82,

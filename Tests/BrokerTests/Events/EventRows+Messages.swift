@@ -33,7 +33,7 @@ extension EventRow {
 
     static let publishes: [EventRow] = [
         EventRow(
-            "[event oversizePacketDropped] a message larger than its receiver takes",
+            "[event oversizePacketDropped] a message above the receiver's packet size",
             .packet(.oversizePacketDropped(packetType: "PUBLISH", size: 100)),
             play: { stage in
                 let client = stage.client("client") { $0.properties.maximumPacketSize = 60 }
@@ -53,7 +53,7 @@ extension EventRow {
             .packet(.unsubAcked(packetID: 1, filters: ["a", "b"])),
             play: { _ = $0.client("client").unsubscribe(["a", "b"]) }),
         EventRow(
-            "[event subStalled] a client that takes nothing",
+            "[event subStalled] a client that does not read",
             .subStalled,
             expects: { event in
                 guard case .packet(.subStalled(let bytes, 0)) = event else { return false }
@@ -67,7 +67,7 @@ extension EventRow {
                 for _ in 0..<12 { publisher.publish("a", payload) }
             }),
         EventRow(
-            "[event discard] the message that passes the publish rate",
+            "[event discard] the message that exceeds the publish rate",
             .publish(.discard(rateLimit: 1, topic: "b", qos: 1)), settings: ["MsgPubPerSec": "1"],
             play: { stage in
                 let client = stage.client("client")
@@ -111,10 +111,12 @@ extension EventRow {
             "[event pubReced] PUBREC", .publish(.pubReced(packetID: 1, topic: "a/b", size: 2)),
             play: { $0.client("client").publish("a/b", "xy", qos: .exactlyOnce) }),
         unacknowledged(
-            "[event pubAckDropped] gone before PUBACK", .pubAckDropped(packetID: 1, topic: "a"),
+            "[event pubAckDropped] disconnected before PUBACK",
+            .pubAckDropped(packetID: 1, topic: "a"),
             1),
         unacknowledged(
-            "[event pubRecDropped] gone before PUBREC", .pubRecDropped(packetID: 1, topic: "a"),
+            "[event pubRecDropped] disconnected before PUBREC",
+            .pubRecDropped(packetID: 1, topic: "a"),
             2),
         EventRow(
             "[event msgRetained] a retained message",
@@ -142,7 +144,7 @@ extension EventRow {
                 _ = stage.subscribe(client, "r/+", qos: .atLeastOnce)
             }),
         EventRow(
-            "[event msgRetainedError] the topic's range is out of reach",
+            "[event msgRetainedError] the topic's range is unreachable",
             .retain(
                 .msgRetainedError(topic: "r", isWill: false, reason: "the outcome is unknown")),
             play: { stage in
@@ -152,7 +154,7 @@ extension EventRow {
                 stage.run([client], until: .msgRetainedError)
             }),
         EventRow(
-            "[event matchRetainError] the retained messages are out of reach",
+            "[event matchRetainError] the retain ranges are unreachable",
             .matchRetainError, clientID: nil,
             expects: { event in
                 guard case .retain(.matchRetainError(let filter, "storeError")) = event else {
@@ -204,7 +206,7 @@ extension EventRow {
             },
             play: { _ = $0.client("client").unsubscribe(["a"]) }),
         EventRow(
-            "[event accessControlError] an authoriser that does not answer",
+            "[event accessControlError] an authoriser that does not respond",
             .access(.accessControlError(cause: "timed out")),
             change: { options in
                 options.authoriser = ScriptedAuthoriser { action in
@@ -290,17 +292,17 @@ extension EventRow {
             "[event qos2Dropped] QoS 2, too large for its receiver", 2,
             .qos2Dropped(topic: "a", filter: "a", size: 100, reason: .oversize)),
         EventRow(
-            "[event qos1Dropped] what waits for a client that goes",
+            "[event qos1Dropped] messages queued for a client that disconnects",
             .push(.qos1Dropped(topic: "a", filter: "a", size: 1, reason: .sessionClosed)),
             play: { stage in
                 stage.overflow(messages: 3)
                 stage.client("client", to: 2).leave()
             }),
         unconfirmed(
-            "[event qos1PushError] gone before PUBACK", 1,
+            "[event qos1PushError] disconnected before PUBACK", 1,
             .qos1PushError(packetID: 1, reason: "the connection ended before PUBACK")),
         unconfirmed(
-            "[event qos2PushError] gone before PUBREC", 2,
+            "[event qos2PushError] disconnected before PUBREC", 2,
             .qos2PushError(packetID: 1, reason: "the connection ended before PUBREC")),
     ]
 }

@@ -25,7 +25,7 @@ extension EventRow {
 
     static let sessions: [EventRow] = [
         EventRow(
-            "[event disted] a message and how many it goes to",
+            "[event disted] a message and its number of receivers",
             .dist(.disted(topic: "a", messages: 1, fanout: 2)), clientID: "publisher",
             play: { stage in
                 for worker in [0, 1] {
@@ -35,7 +35,7 @@ extension EventRow {
                 stage.publish(stage.client("publisher"), "a", "x")
             }),
         EventRow(
-            "[event distError] nobody says who receives a topic",
+            "[event distError] the route query times out",
             .dist(.distError(topic: "a", messages: 1, code: "storeError")), clientID: nil,
             play: { stage in
                 let client = stage.client("client")
@@ -51,7 +51,7 @@ extension EventRow {
                 stage.publish(stage.client("publisher"), "a", "x")
             }),
         EventRow(
-            "[event deliverError] inboxes that are out of reach", .deliverError, clientID: nil,
+            "[event deliverError] unreachable inboxes", .deliverError, clientID: nil,
             expects: { event in
                 guard case .dist(.deliverError(let receiver, 1..., _)) = event else {
                     return false
@@ -67,11 +67,11 @@ extension EventRow {
                 stage.run(clients + [publisher], until: .deliverError)
             }),
         EventRow(
-            "[event persistentFanoutThrottled] more stored receivers than the tenant allows",
+            "[event persistentFanoutThrottled] more persistent receivers than allowed",
             .dist(.persistentFanoutThrottled(topic: "a", max: 3)), clientID: "publisher",
             settings: ["MaxPersistentFanout": "3"], play: { fanOut($0) { _ in "a" } }),
         EventRow(
-            "[event persistentFanoutBytesThrottled] more bytes for stored receivers than allowed",
+            "[event persistentFanoutBytesThrottled] too many bytes for persistent receivers",
             .dist(.persistentFanoutBytesThrottled(topic: "a", maxBytes: 20)),
             clientID: "publisher", settings: ["MaxPersistentFanoutBytes": "20"],
             play: { fanOut($0) { _ in "a" } }),
@@ -104,7 +104,7 @@ extension EventRow {
                 _ = client.unsubscribe(["a"])
             }),
         EventRow(
-            "[event unmatched] a stored subscription ends",
+            "[event unmatched] a persistent subscription ends",
             .dist(.unmatched(filter: "a", receiver: "client")),
             play: { stage in
                 let client = stage.client("client", expiry: 600)
@@ -112,7 +112,7 @@ extension EventRow {
                 _ = client.unsubscribe(["a"])
             }),
         EventRow(
-            "[event unmatchError] a route that stays behind for now", .unmatchError, clientID: nil,
+            "[event unmatchError] a route cannot be removed yet", .unmatchError, clientID: nil,
             expects: { event in
                 guard case .dist(.unmatchError(let filter, let receiver, _)) = event else {
                     return false
@@ -158,7 +158,7 @@ extension EventRow {
             .session(.sessionStop(sessionID: "user/client", isStored: false)),
             play: { $0.client("client", user: "user").leave() }),
         EventRow(
-            "[event mqttSessionStop] a stored session gives way to a clean start",
+            "[event mqttSessionStop] a clean start ends a persistent session",
             .session(.sessionStop(sessionID: "user/client", isStored: true)),
             play: { stage in
                 let client = stage.client("client", user: "user", expiry: 60)
@@ -192,7 +192,7 @@ extension EventRow {
             },
             play: { $0.overflow() }),
         EventRow(
-            "[event messageDropped] the mail of another worker is full",
+            "[event messageDropped] the mailbox of another worker is full",
             .session(.messageDropped(topic: "a", qos: 0, reason: .mailboxFull)),
             clientID: "publisher",
             play: { stage in

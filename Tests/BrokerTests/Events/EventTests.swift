@@ -8,22 +8,22 @@ import Testing
 /// tests of the program, of the listeners and of overload.
 @Suite("Events")
 struct EventTests {
-    @Test("of connections that get no session", arguments: EventRow.channels)
+    @Test("connections that get no session report their events", arguments: EventRow.channels)
     func channels(row: EventRow) throws { try row.check(seed: 31) }
 
-    @Test("of sessions that lose their connection", arguments: EventRow.disconnects)
+    @Test("disconnects report their events", arguments: EventRow.disconnects)
     func disconnects(row: EventRow) throws { try row.check(seed: 32) }
 
-    @Test("of packets and of messages on their way in", arguments: EventRow.publishes)
+    @Test("packets and inbound messages report their events", arguments: EventRow.publishes)
     func publishes(row: EventRow) throws { try row.check(seed: 33) }
 
-    @Test("of messages on their way out", arguments: EventRow.pushes)
+    @Test("outbound messages report their events", arguments: EventRow.pushes)
     func pushes(row: EventRow) throws { try row.check(seed: 34) }
 
-    @Test("of routes and of sessions", arguments: EventRow.sessions)
+    @Test("routes and sessions report their events", arguments: EventRow.sessions)
     func sessions(row: EventRow) throws { try row.check(seed: 35) }
 
-    @Test("a tenant that is not debugged has its messages counted and nothing built of them")
+    @Test("without debug mode, per-message events are counted but no records are built")
     func countsOnly() throws {
         let stage = try RigStage(seed: 36, settings: ["DebugModeEnabled": "false"])
         let client = stage.client("client")

@@ -9,7 +9,10 @@ import Testing
 @Suite("Events of the node", .serialized)
 struct NodeEventTests {
     @Test(
-        "[event acceptPaused, acceptResumed] no descriptor is left, and then there are some again")
+        """
+        [event acceptPaused, acceptResumed] accepting pauses when file descriptors run out and \
+        resumes when some are free
+        """)
     func descriptors() async {
         await #expect(processExitsWith: .success) {
             let notes = EventNotes()
@@ -32,7 +35,11 @@ struct NodeEventTests {
         }
     }
 
-    @Test("[event overloadStarted, overloadEnded] a late loop, and memory that is used up")
+    @Test(
+        """
+        [event overloadStarted, overloadEnded] the start and end of loop lag and of memory \
+        exhaustion are reported
+        """)
     func overload() throws {
         var limits = NodeLimits()
         limits.memory = 1_000

@@ -35,7 +35,7 @@ struct OverloadTests {
         return link
     }
 
-    @Test("[refusal D13] who does not read is disconnected when memory is used up, nobody else")
+    @Test("[refusal D13] only clients that do not read are disconnected when memory is exhausted")
     func slowReadersAreShed() throws {
         let rig = rig()
         let reader = try #require(open(rig, "reader"))
@@ -61,8 +61,7 @@ struct OverloadTests {
         #expect(rig.rigWorkers[0].worker.metrics.clientsShed == 1)
     }
 
-    @Test(
-        "what is dropped for want of memory is counted, and publishers are read ten times a second")
+    @Test("under memory pressure, drops are counted and publishers are read ten times a second")
     func publishersAreSlowed() throws {
         let rig = rig()
         let publisher = try #require(open(rig, "publisher"))
@@ -89,7 +88,7 @@ struct OverloadTests {
         same(worker.events.total(.memoryPressure, TenantSlot(0)), 1)
     }
 
-    @Test("while memory is short, who comes back to a stored session is let in, and nobody else")
+    @Test("under memory pressure, only clients that resume a persistent session are accepted")
     func storedSessionsComeBack() throws {
         let node = try RefusalRig { $0.limits = NodeLimitStore(limits) }
         func connect(_ clientID: String, cleanStart: Bool = false) throws -> HostileRow.Response? {
@@ -111,7 +110,11 @@ struct OverloadTests {
         #expect(node.rig.options.load.clients == 2)
     }
 
-    @Test("[refusal P15] no room on the disk: what would be stored is refused, the rest goes on")
+    @Test(
+        """
+        [refusal P15] a full disk rejects messages that would be stored, and other messages are \
+        delivered
+        """)
     func diskFull() throws {
         let node = try RefusalRig(["QueueQoS0Offline": "true"]) { options in
             var limits = NodeLimits()
@@ -148,7 +151,11 @@ struct OverloadTests {
         #expect(respond("stored/a", 4) == .puback(0))
     }
 
-    @Test("[refusal P15] nor is there room to retain, for groups, or for QoS 2 of stored sessions")
+    @Test(
+        """
+        [refusal P15] a full disk also rejects retained messages, group messages and QoS 2 from \
+        persistent sessions
+        """)
     func diskFullForOthers() throws {
         let node = try RefusalRig { options in
             var limits = NodeLimits()
@@ -191,7 +198,11 @@ struct OverloadTests {
         #expect(member.delivery()?.payload == [6])
     }
 
-    @Test("[refusal P15] nothing is stored while other nodes' disks are full, and that ends there")
+    @Test(
+        """
+        [refusal P15] nothing is stored while peers' disks are full, and storing resumes when they \
+        have space
+        """)
     func diskFullElsewhere() throws {
         let node = try RefusalRig { options in
             var limits = NodeLimits()
@@ -213,7 +224,7 @@ struct OverloadTests {
         #expect(live.delivery()?.payload == [2])
     }
 
-    @Test("a full disk takes no QoS 0 from connected sessions, which needs no room there")
+    @Test("a full disk does not drop QoS 0 for connected sessions, which needs no disk space")
     func diskFullWithoutQueue() throws {
         let node = try RefusalRig { options in
             var limits = NodeLimits()
@@ -233,7 +244,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("[refusal P15] of a group with one stored member only that one's share is refused")
+    @Test("[refusal P15] a full disk rejects only the share of a group's one persistent member")
     func diskFullForOneMember() throws {
         let node = try RefusalRig { options in
             var limits = NodeLimits()
@@ -258,7 +269,11 @@ struct OverloadTests {
         #expect(responses.count { $0 == .puback(0) } == 6, "\(responses)")
     }
 
-    @Test("who retains messages of ever new topics is read as far as they are committed")
+    @Test(
+        """
+        a client that retains on ever new topics is read only as fast as the messages are \
+        committed
+        """)
     func retainingIsBounded() throws {
         let node = try RefusalRig()
         let publisher = try node.open("publisher")
@@ -280,7 +295,7 @@ struct OverloadTests {
         publisher.hears(.pingresp)
     }
 
-    @Test("who does not read is not read either, until it does, and loses no answer")
+    @Test("reading from a client pauses while it does not read, and no response is lost")
     func deafClient() throws {
         let node = try RefusalRig(["MaxUserPayloadBytes": "8000000"])
         let wire = try node.subscriber("deaf", qos: .atMostOnce)
@@ -313,7 +328,7 @@ struct OverloadTests {
         #expect(port[wire.link.key]?.isPaused == false)
     }
 
-    @Test("a client that takes everything while more is written for it is not taken for slow")
+    @Test("a client that reads all its output while more is being written is not treated as slow")
     func takesMeanwhile() throws {
         let node = try RefusalRig()
         let publisher = try node.open("publisher", .v311)
@@ -358,7 +373,11 @@ struct OverloadTests {
         }
     }
 
-    @Test("[refusal C22, D09] a node stops at its rate, and lets nobody in meanwhile")
+    @Test(
+        """
+        [refusal C22, D09] a stopping node disconnects clients at the configured rate and accepts \
+        no new ones
+        """)
     func drain() throws {
         let rig = rig()
         let links = try (0..<5).map { try #require(open(rig, "client-\($0)")) }
@@ -384,7 +403,7 @@ struct OverloadTests {
         for link in links { #expect(heard[link] == [0xE0, 1, 0x8B]) }
     }
 
-    @Test("a pressure begins at its limit and ends a twentieth below it")
+    @Test("a memory pressure level begins at its limit and ends 5% of the memory limit below it")
     func hysteresis() {
         func after(_ used: Int, _ before: MemoryPressure) -> MemoryPressure {
             MemoryPressure.of(used, limits, before: before)

@@ -5,7 +5,7 @@ import Policy
 import TestKit
 import Testing
 
-@Suite("Start of a node")
+@Suite("Node startup")
 struct PreflightTests {
     private static var sound: HostResources {
         var resources = HostResources(
@@ -24,7 +24,8 @@ struct PreflightTests {
         return configuration
     }
 
-    @Test("a sound machine gives no findings, nor does one of which nothing could be read")
+    @Test(
+        "a well-configured host gives no findings, nor does a host whose resources cannot be read")
     func sound() {
         #expect(Preflight.findings(Self.sound, Self.configuration).isEmpty)
         let unknown = HostResources(
@@ -54,7 +55,7 @@ struct PreflightTests {
         Ailment("prefer tsc") { $0.clockSource = "hpet" },
     ]
 
-    @Test("each ailment gives one finding, which says what to change", arguments: ailments)
+    @Test("each host problem gives one finding that says what to change", arguments: ailments)
     func findings(_ ailment: Ailment) {
         var resources = Self.sound
         ailment.change(&resources)
@@ -63,7 +64,7 @@ struct PreflightTests {
         #expect(findings.first?.contains(ailment.remedy) == true, "\(findings)")
     }
 
-    @Test("with a limit of connections just so many files are asked for")
+    @Test("with a connection limit, only the file descriptors for that limit are required")
     func connectionsLimit() {
         var resources = Self.sound
         resources.descriptorLimit = 2_000
@@ -75,7 +76,10 @@ struct PreflightTests {
     }
 
     @Test(
-        "[refusal W01] clients leave descriptors to the node, whatever their own limit is",
+        """
+        [refusal W01] file descriptors are reserved for the node regardless of the connection \
+        limit
+        """,
         arguments: [
             (20_000, 0, 18_976), (1_000, 0, 500), (20_000, 80, 154), (20_000, 1_000_000, 18_976),
         ])
@@ -86,7 +90,7 @@ struct PreflightTests {
         #expect(limits.acceptedMax == accepted)
     }
 
-    @Test("a configuration becomes listeners with their address, tenant, path, proxy and time")
+    @Test("a configuration yields listeners with their address, tenant, path, proxy and timeout")
     func listeners() throws {
         var configuration = Self.configuration
         var web = ListenerConfiguration(name: "web", kind: .ws)
@@ -122,7 +126,7 @@ struct PreflightTests {
         #expect(second.socket.proxy != nil && second.socket.backlog == 7)
     }
 
-    @Test("a sealed listener without readable files is refused, naming the file")
+    @Test("a TLS listener with unreadable files is rejected with an error that names the file")
     func missingCertificate() {
         var listener = ListenerConfiguration(name: "tls", kind: .tls)
         listener.certificates = ["/nowhere.pem"]

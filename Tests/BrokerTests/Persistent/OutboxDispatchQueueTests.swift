@@ -15,7 +15,7 @@ struct OutboxDispatchQueueTests {
 
     private var next: UInt64? { lane.next?.source.sequence }
 
-    @Test("a message that is refused once it was fanned out takes the turn of no other")
+    @Test("a message rejected after its fan-out does not displace the message in progress")
     mutating func refusedLate() {
         for sequence in 1...3 as ClosedRange<UInt64> { lane.add(Self.ready(sequence)) }
         lane.start()
@@ -24,9 +24,9 @@ struct OutboxDispatchQueueTests {
         let isFirst = lane.putBack(Self.ready(1))
         lane.resume()
         #expect(isFirst)
-        #expect(next == nil, "2 is on its way")
+        #expect(next == nil, "message 2 is in flight")
         lane.fannedOut(1)
-        #expect(next == nil, "1 is not")
+        #expect(next == nil, "message 1 is not in flight")
         lane.fannedOut(2)
         #expect(next == 1)
         lane.start()
@@ -34,14 +34,14 @@ struct OutboxDispatchQueueTests {
         #expect(next == 3)
     }
 
-    @Test("nothing begins until what was refused is tried again, in the order of the outbox")
+    @Test("dispatch pauses until rejected messages are retried, in outbox order")
     mutating func order() {
         for sequence in 1...3 as ClosedRange<UInt64> { lane.add(Self.ready(sequence)) }
         lane.start()
         lane.fannedOut(1)
         lane.start()
         let responses = [lane.putBack(Self.ready(2)), lane.putBack(Self.ready(1))]
-        #expect(responses == [true, false], "one time to resume is enough")
+        #expect(responses == [true, false], "only the first rejection schedules a resume")
         #expect(next == nil)
         lane.resume()
         var started: [UInt64] = []
@@ -53,7 +53,7 @@ struct OutboxDispatchQueueTests {
         #expect(started == [1, 2, 3])
     }
 
-    @Test("idle lanes are forgotten when there are too many, and busy ones not looked at each time")
+    @Test("idle queues are removed above the limit, and busy queues are not rescanned every time")
     func forgetting() {
         var busy = OutboxDispatchQueue(origin: 7)
         busy.add(Self.ready(1))
@@ -63,7 +63,7 @@ struct OutboxDispatchQueueTests {
         lanes[5] = OutboxDispatchQueue(origin: 7)
         lanes.evictIdle()
         let isKept = lanes[5] != nil
-        #expect(isKept, "nothing was idle the last time: not before there are 8")
+        #expect(isKept, "the last scan found no idle queue, so the next one waits for 8")
         for identity in 6...8 as ClosedRange<UInt64> { lanes[identity] = busy }
         lanes.evictIdle()
         let left = (1...8 as ClosedRange<UInt64>).filter { lanes[$0] != nil }

@@ -1,9 +1,9 @@
 import Broker
 import Testing
 
-@Suite("What a stored session's queue holds")
+@Suite("Estimated queue depth of a persistent session")
 struct QueueDepthEstimateTests {
-    @Test("what was found, replayed and pushed is owed until it is finished or gone")
+    @Test("existing, replayed and pushed messages are counted until they are finished or removed")
     func owed() {
         var depthEstimate = QueueDepthEstimate(messages: 2, bytes: 20)
         depthEstimate.add(100)
@@ -18,7 +18,7 @@ struct QueueDepthEstimateTests {
         #expect((depthEstimate.messages, depthEstimate.bytes) == (0, 0))
     }
 
-    @Test("a full queue takes another replayed message when another one has gone, no sooner")
+    @Test("a full queue accepts another replayed message only after one has left it")
     func refused() {
         var depthEstimate = QueueDepthEstimate(messages: 0, bytes: 0)
         for _ in 0..<4 { depthEstimate.add(10) }

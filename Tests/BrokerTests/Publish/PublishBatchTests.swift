@@ -6,7 +6,7 @@ import TestKit
 import Testing
 
 /// Many PUBLISH packets in one read: what is known of one is used for those that follow.
-@Suite("Publishes that come together")
+@Suite("Batches of publishes")
 struct PublishBatchTests {
     static func publishes(
         _ version: ProtocolVersion, _ topic: String, _ qos: QoS, _ numbers: Range<Int>,
@@ -37,7 +37,7 @@ struct PublishBatchTests {
     }
 
     @Test(
-        "reach receivers of every version and QoS, in the order of their topic and once",
+        "a batch reaches receivers of every version and QoS once, in order per topic",
         arguments: [ProtocolVersion.v31, .v311, .v5], [QoS.atMostOnce, .atLeastOnce, .exactlyOnce])
     func everyReceiver(version: ProtocolVersion, qos: QoS) {
         let rig = Rig(seed: 21)
@@ -65,7 +65,7 @@ struct PublishBatchTests {
         if qos == .atLeastOnce { #expect(publisher.codes.count == 20) }
     }
 
-    @Test("a receiver alone gets them by the version and QoS of its own")
+    @Test("a single receiver gets a batch in its own version and QoS")
     func oneReceiver() {
         for (version, qos) in [(ProtocolVersion.v311, QoS.atMostOnce), (.v5, .atLeastOnce)] {
             let rig = Rig(seed: 22)
@@ -84,7 +84,11 @@ struct PublishBatchTests {
         }
     }
 
-    @Test("a faulty packet among them ends the connection; those before it arrive")
+    @Test(
+        """
+        an invalid packet in a batch closes the connection, and the packets before it are \
+        delivered
+        """)
     func faultyPacket() {
         let rig = Rig(seed: 23)
         let publisher = RigClient(rig, "publisher")
@@ -106,7 +110,7 @@ struct PublishBatchTests {
         #expect(receiver.received.map(\.payload) == ["0", "1"])
     }
 
-    @Test("who subscribes or leaves in between gets what it should")
+    @Test("an UNSUBSCRIBE between two batches applies to the second batch only")
     func routesInBetween() {
         let rig = Rig(seed: 24)
         let client = RigClient(rig, "client", version: .v311)
@@ -129,7 +133,7 @@ struct PublishBatchTests {
         #expect(client.received.map(\.payload) == numbers(0..<6))
     }
 
-    @Test("what is known of one read says nothing of the next")
+    @Test("state cached from one read is not applied to the next read")
     func nextRead() {
         let rig = Rig(seed: 25)
         let publisher = RigClient(rig, "publisher")
@@ -149,7 +153,7 @@ struct PublishBatchTests {
     }
 
     @Test(
-        "of QoS 0 are copied together, and counted one by one",
+        "a QoS 0 batch is copied as a whole, and each message is counted",
         arguments: [ProtocolVersion.v31, .v311, .v5])
     func batches(version: ProtocolVersion) {
         let rig = Rig(seed: 26)
@@ -181,7 +185,7 @@ struct PublishBatchTests {
     }
 
     @Test(
-        "of QoS 1 and 2 are copied, acknowledged and counted together",
+        "a QoS 1 or 2 batch is copied, acknowledged and counted as a whole",
         arguments: [ProtocolVersion.v31, .v311, .v5], [QoS.atLeastOnce, .exactlyOnce])
     func acknowledgedBatches(version: ProtocolVersion, qos: QoS) {
         let rig = Rig(seed: 28)
@@ -255,7 +259,7 @@ struct PublishBatchTests {
     }
 
     @Test(
-        "go to other workers together, and are acknowledged once all have them",
+        "a batch goes to other workers as a whole and is acknowledged once all of them have it",
         arguments: [ProtocolVersion.v311, .v5], QoS.allCases)
     func otherWorkers(version: ProtocolVersion, qos: QoS) {
         let rig = Rig(seed: 31)
@@ -288,7 +292,7 @@ struct PublishBatchTests {
         if qos != .atMostOnce { #expect(publisher.codes.count == 50) }
     }
 
-    @Test("a QoS 2 PUBLISH that comes twice among them is published once")
+    @Test("a QoS 2 PUBLISH that is repeated within a batch is published once")
     func repeatedIdentifier() {
         let rig = Rig(seed: 30)
         let publisher = RigClient(rig, "publisher")
@@ -322,7 +326,7 @@ struct PublishBatchTests {
     }
 
     @Test(
-        "one receiver that needs its own packets leaves the others theirs",
+        "a receiver that needs its own encoding does not affect the other receivers",
         arguments: Peculiar.allCases)
     func peculiarReceiver(kind: Peculiar) {
         let rig = Rig(seed: 27)

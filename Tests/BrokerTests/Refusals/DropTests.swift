@@ -6,7 +6,7 @@ import Simulation
 import Testing
 
 /// Messages that a receiver does not get, each counted under its reason; and the bounds of queues.
-@Suite("Messages that are dropped")
+@Suite("Dropped messages")
 struct DropTests {
     private func stored(_ packet: inout ConnectPacket) {
         packet.cleanStart = false
@@ -18,7 +18,10 @@ struct DropTests {
     }
 
     @Test(
-        "[refusal Q01] a full queue drops the newest or the oldest, as the tenant says",
+        """
+        [refusal Q01] a full queue drops the newest or the oldest message, according to the \
+        tenant's policy
+        """,
         arguments: [("dropNewest", [2, 3]), ("dropOldest", [4, 5])] as [(String, [UInt8])])
     func overflow(policy: String, kept: [UInt8]) throws {
         for isStored in [false, true] {
@@ -43,7 +46,7 @@ struct DropTests {
         }
     }
 
-    @Test("[refusal D12] a full queue ends the connection, where the tenant wants that")
+    @Test("[refusal D12] a full queue closes the connection under the disconnect policy")
     func slowConsumerEnds() throws {
         let node = try RefusalRig(["SlowConsumerPolicy": "disconnect", "SessionInboxSize": "2"])
         let newer = try node.subscriber("newer") { $0.properties.receiveMaximum = 1 }
@@ -54,7 +57,7 @@ struct DropTests {
         #expect(node.drops(.overflow) == 1)
     }
 
-    @Test("[refusal D12] so it does for 3.1.1, without a word")
+    @Test("[refusal D12] a full queue closes a 3.1.1 connection without sending DISCONNECT")
     func olderSlowConsumerEnds() throws {
         let node = try RefusalRig([
             "SlowConsumerPolicy": "disconnect", "SessionInboxSize": "2", "MaxSendWindow": "1",
@@ -66,7 +69,7 @@ struct DropTests {
         older.hears(.closed)
     }
 
-    @Test("[refusal Q02] a message that expires before its delivery begins")
+    @Test("[refusal Q02] a message that expires before its delivery begins is dropped")
     func expired() throws {
         let node = try RefusalRig()
         let receiver = try node.subscriber { $0.properties.receiveMaximum = 1 }
@@ -88,7 +91,7 @@ struct DropTests {
         #expect(node.drops(.expired) == 1)
     }
 
-    @Test("[refusal Q02] a message of QoS 1 that was sent, and expires before it is sent again")
+    @Test("[refusal Q02] a sent QoS 1 message that expires before it is resent is dropped")
     func expiredSinceSent() throws {
         let node = try RefusalRig()
         let receiver = try node.subscriber("receiver", change: stored)
@@ -107,7 +110,11 @@ struct DropTests {
         #expect(node.drops(.expired) == 1)
     }
 
-    @Test("[refusal Q05] QoS 0 for a stored session that is away, unless the tenant queues it")
+    @Test(
+        """
+        [refusal Q05] QoS 0 for an offline persistent session is dropped, unless the tenant queues \
+        it
+        """)
     func offline() throws {
         for queues in [false, true] {
             let node = try RefusalRig(["QueueQoS0Offline": "\(queues)"])
@@ -125,7 +132,7 @@ struct DropTests {
         }
     }
 
-    @Test("[refusal Q06] QoS 0 for a client that does not read; QoS 1 waits")
+    @Test("[refusal Q06] for a client that does not read, QoS 0 is dropped and QoS 1 waits")
     func slowConsumer() throws {
         let node = try RefusalRig()
         let receiver = try node.subscriber()
@@ -145,7 +152,7 @@ struct DropTests {
         #expect(got.count == 60 - dropped + 1)
     }
 
-    @Test("[refusal Q07, P20] the way to another loop is full: QoS 0 is dropped, the rest is not")
+    @Test("[refusal Q07, P20] a full mailbox to another loop drops only QoS 0")
     func mailboxFull() throws {
         let node = try RefusalRig(workers: 2)
         let receiver = try node.subscriber("receiver", to: 1)
@@ -164,7 +171,7 @@ struct DropTests {
         #expect(receiver.delivery()?.payload == [4])
     }
 
-    @Test("[refusal Q07] so is the way to the inbox of a stored session")
+    @Test("[refusal Q07] a full mailbox to a persistent session's inbox drops only QoS 0")
     func inboxMailboxFull() throws {
         let node = try RefusalRig(["QueueQoS0Offline": "false"])
         let receiver = try node.subscriber("receiver", change: stored)
@@ -180,7 +187,8 @@ struct DropTests {
         #expect(receiver.delivery()?.payload == [4])
     }
 
-    @Test("[refusal Q07] what the same turn has written for that inbox counts, too")
+    @Test(
+        "[refusal Q07] mail written for an inbox in the same turn counts towards the mailbox limit")
     func inboxMailOfOneTurn() throws {
         let node = try RefusalRig(["QueueQoS0Offline": "false"])
         let receiver = try node.subscriber("receiver", change: stored)
@@ -197,7 +205,7 @@ struct DropTests {
         #expect(received == 10 - dropped)
     }
 
-    @Test("[refusal Q11] what waits for a session that ends")
+    @Test("[refusal Q11] messages queued for a session that ends are counted as dropped")
     func sessionClosed() throws {
         let node = try RefusalRig()
         let receiver = try node.subscriber { $0.properties.receiveMaximum = 1 }
@@ -209,7 +217,11 @@ struct DropTests {
         #expect(node.drops(.sessionClosed) == 3, "one had been sent")
     }
 
-    @Test("[refusal Q12] [attack 16] a will that its owner may no longer publish when it is due")
+    @Test(
+        """
+        [refusal Q12] [attack 16] a will is dropped if its owner may no longer publish it when it \
+        is due
+        """)
     func willDenied() throws {
         let rules = { (verb: String) in try RigStage.table("\(verb) publish w\ndefault allow") }
         let authoriser = FileAuthoriser(try rules("allow"))
@@ -230,11 +242,11 @@ struct DropTests {
         }
         #expect(observer.delivery()?.payload == [1])
         observer.send([0xC0, 0])
-        #expect(observer.next() == [0xD0, 0], "the second will was not to come")
+        #expect(observer.next() == [0xD0, 0], "the second will must not be published")
         #expect(node.drops(.noPubPermission) == 1)
     }
 
-    @Test("[refusal C34] a will to a name of the server's is not kept, and costs no connection")
+    @Test("[refusal C34] a will on a reserved topic is dropped, and the connection is accepted")
     func reservedWill() throws {
         let node = try RefusalRig()
         let observer = try node.open("observer")
@@ -250,11 +262,11 @@ struct DropTests {
             node.pass()
         }
         observer.send([0xC0, 0])
-        #expect(observer.next() == [0xD0, 0], "no will was to come")
+        #expect(observer.next() == [0xD0, 0], "no will must be published")
         #expect(node.drops(.invalidTopic) == 2)
     }
 
-    @Test("[refusal Q13] wills at an orderly end, where the tenant wants none then")
+    @Test("[refusal Q13] wills are suppressed at a graceful shutdown if the tenant sets that")
     func willSuppressed() throws {
         for isOff in [true, false] {
             let node = try RefusalRig(["NoLWTWhenServerShuttingDown": "\(isOff)"])
@@ -268,7 +280,7 @@ struct DropTests {
         }
     }
 
-    @Test("[refusal A05] a receiver refuses a message: counted, and nobody gets it instead")
+    @Test("[refusal A05] a message that a receiver rejects is counted and goes to no other member")
     func receiverRefuses() throws {
         let node = try RefusalRig()
         let first = try node.open("first")
@@ -297,7 +309,7 @@ struct DropTests {
         }
     }
 
-    @Test("[refusal P18] a stored publisher's outbox is full")
+    @Test("[refusal P18] QoS 2 publishes are rejected when a persistent publisher's outbox is full")
     func outboxFull() throws {
         let node = try RefusalRig(["ReceivingMaximum": "8000"])
         let publisher = try node.open("publisher", change: stored)
@@ -318,7 +330,7 @@ struct DropTests {
         while let packet = older.next() { #expect(packet[0] == 0x50) }
     }
 
-    @Test("a stored publisher that is faster than its outbox is held back, not refused")
+    @Test("a persistent publisher that is faster than its outbox is slowed, not rejected")
     func fastPublisher() throws {
         let node = try RefusalRig(["ReceivingMaximum": "200"])
         let publisher = try node.open("publisher", change: stored)
@@ -334,7 +346,7 @@ struct DropTests {
         #expect(refused == 0)
     }
 
-    @Test("a stored session that takes more than its credit at once is granted more")
+    @Test("a persistent session whose backlog exceeds its credit is granted more")
     func beyondCredit() throws {
         let node = try RefusalRig()
         let receiver = try node.subscriber("receiver", change: stored)
@@ -368,7 +380,7 @@ struct DropTests {
         #expect(got.count == 3_001 && got.last == 2)
     }
 
-    @Test("a client that stands still while more messages are dropped than there are packet ids")
+    @Test("a stalled client recovers after more messages were dropped than there are packet IDs")
     func farBehind() throws {
         let node = try RefusalRig([
             "SlowConsumerPolicy": "dropOldest", "SessionInboxSize": "2", "ReceivingMaximum": "8000",
@@ -402,7 +414,7 @@ struct DropTests {
         #expect(receiver.delivery()?.payload == [9])
     }
 
-    @Test("[refusal Q06] QoS 0 for a stored session whose bandwidth is used up")
+    @Test("[refusal Q06] QoS 0 is dropped for a persistent session whose bandwidth is used up")
     func heldBack() throws {
         let node = try RefusalRig(["OutBoundBandWidth": "1"])
         let receiver = try node.subscriber(change: stored)
@@ -416,7 +428,7 @@ struct DropTests {
         #expect(node.drops(.slowConsumer) == 5_000 - WorkerLimits.pushWaitingMessages)
     }
 
-    @Test("[refusal S13] a shared group has so many members")
+    @Test("[refusal S13] a shared group rejects members above its limit")
     func groupFull() throws {
         let node = try RefusalRig(["MaxSharedGroupMembers": "2"])
         for (number, version) in [ProtocolVersion.v5, .v311, .v5, .v311].enumerated() {
@@ -426,7 +438,7 @@ struct DropTests {
         }
     }
 
-    @Test("a stored session that a full group has refused has no part in it later")
+    @Test("a persistent session that a full group rejected does not become a member later")
     func refusedByFullGroup() throws {
         let node = try RefusalRig(["MaxSharedGroupMembers": "1"])
         let member = try node.open("member")
@@ -448,7 +460,10 @@ struct DropTests {
         refused.hears(.unsuback([0x11]))
     }
 
-    @Test("a stored session names a thousand filters in one packet, with each connection")
+    @Test(
+        """
+        a persistent session can subscribe to a thousand filters in one packet on every connection
+        """)
     func manyFilters() throws {
         let node = try RefusalRig()
         let entries = (0..<1_000).flatMap { ConnectOutcome.text("f/\($0)") + [1] as [UInt8] }
@@ -464,7 +479,11 @@ struct DropTests {
         }
     }
 
-    @Test("[refusal D21] an answer that does not fit the client's packet size even bare")
+    @Test(
+        """
+        [refusal D21] a response that exceeds the client's packet size even without properties \
+        closes the connection
+        """)
     func respondToTooLarge() throws {
         let node = try RefusalRig()
         let wire = try node.open("small") { $0.properties.maximumPacketSize = 60 }

@@ -7,14 +7,14 @@ import Testing
 
 /// Refusals where ranges do not answer: every proposal and question of the rig's hosts is lost,
 /// refused or late from some moment on.
-@Suite("Refusals without an answer of a range")
+@Suite("Rejections when a range does not respond")
 struct OutOfReachTests {
     private func stored(_ packet: inout ConnectPacket) {
         packet.cleanStart = false
         packet.properties.sessionExpiryInterval = 600
     }
 
-    @Test("[refusal C24] nobody says whose the client id is")
+    @Test("[refusal C24] CONNECT is rejected when the client ID claim times out")
     func claim() throws {
         let rig = try RefusalRig { $0.hostFaultPercent = 100 }.rig
         for (version, code) in [(ProtocolVersion.v5, 0x88), (.v311, 3)]
@@ -26,7 +26,7 @@ struct OutOfReachTests {
         }
     }
 
-    @Test("[refusal P14] nobody says who receives a topic")
+    @Test("[refusal P14] a publish is rejected when the route query times out")
     func match() throws {
         let node = try RefusalRig()
         let newer = try node.open("newer")
@@ -42,7 +42,9 @@ struct OutOfReachTests {
         newer.hears(.pingresp)
     }
 
-    @Test("[refusal S15] a subscription's range is out of reach", arguments: [0, 600 as UInt32])
+    @Test(
+        "[refusal S15] a subscription is rejected when its range is unreachable",
+        arguments: [0, 600 as UInt32])
     func subscribe(expiry: UInt32) throws {
         let node = try RefusalRig()
         let newer = try node.open("newer") { $0.properties.sessionExpiryInterval = expiry }
@@ -54,7 +56,7 @@ struct OutOfReachTests {
         older.hears(.suback([0x80]))
     }
 
-    @Test("a subscription that was refused gets nothing by the route of another client's")
+    @Test("a rejected subscription receives nothing through another client's route")
     func refusedSubscription() throws {
         let node = try RefusalRig()
         let publisher = try node.open("publisher")
@@ -71,7 +73,7 @@ struct OutOfReachTests {
         #expect(refused.next()?.first == 0xD0)
     }
 
-    @Test("[refusal U06] an unsubscription's range is out of reach")
+    @Test("[refusal U06] an UNSUBSCRIBE is rejected when its range is unreachable")
     func unsubscribe() throws {
         let node = try RefusalRig()
         let newer = try node.subscriber("newer", change: stored)
@@ -84,7 +86,10 @@ struct OutOfReachTests {
     }
 
     @Test(
-        "[refusal D15] what a stored session acknowledged cannot be kept",
+        """
+        [refusal D15] a persistent session is disconnected when its acknowledgement cannot be \
+        stored
+        """,
         arguments: [ProtocolVersion.v5, .v311])
     func acknowledgement(version: ProtocolVersion) throws {
         let node = try RefusalRig()
@@ -102,7 +107,7 @@ struct OutOfReachTests {
     }
 
     @Test(
-        "[refusal D16] nobody says whether a message was stored: no acknowledgement",
+        "[refusal D16] a message is not acknowledged when it is unknown whether it was stored",
         arguments: [ProtocolVersion.v5, .v311])
     func insert(version: ProtocolVersion) throws {
         let node = try RefusalRig()

@@ -8,7 +8,8 @@ import Testing
 struct ReplayedVersionsTests {
     private static func at(_ seconds: Int) -> Instant { .zero + .seconds(100 + seconds) }
 
-    @Test("a message is had once it was noted, but not with a higher QoS")
+    @Test(
+        "a replayed message makes its live copy a duplicate, unless the live copy has a higher QoS")
     func noted() {
         var versions = ReplayedVersions(generationMax: 8)
         versions.note(1, version: 5, qos: 1, now: Self.at(0))
@@ -18,7 +19,7 @@ struct ReplayedVersionsTests {
         #expect(responses == [true, true, false, false, false])
     }
 
-    @Test("when an older one of the topic comes live, the newer one follows it")
+    @Test("after an older message on the topic is delivered live, the newer one is delivered again")
     func olderBetween() {
         var versions = ReplayedVersions(generationMax: 8)
         versions.note(1, version: 5, qos: 1, now: Self.at(0))
@@ -29,7 +30,7 @@ struct ReplayedVersionsTests {
         #expect(responses == [true, false, false])
     }
 
-    @Test("it is remembered for at least the span, and not for much longer")
+    @Test("a replayed version is remembered for at least the span, and not much longer")
     func forgotten() {
         let span = ReplayedVersions.spanSeconds
         var versions = ReplayedVersions(generationMax: 8)
@@ -43,7 +44,7 @@ struct ReplayedVersionsTests {
         #expect(isEmpty)
     }
 
-    @Test("however many there are, two generations are kept")
+    @Test("at most two generations of versions are kept")
     func bounded() {
         var versions = ReplayedVersions(generationMax: 8)
         for key in 0..<100 { versions.note(UInt64(key), version: 5, qos: 1, now: Self.at(0)) }
@@ -54,7 +55,7 @@ struct ReplayedVersionsTests {
         #expect(kept.last == 99)
     }
 
-    @Test("a copy in the queue is left out if it, or a newer message, has come live since")
+    @Test("a queued copy is skipped if the same or a newer message has since been delivered live")
     func overtakenCopy() {
         var copies = ReplayedCopies()
         for topic in 1...3 as ClosedRange<UInt64> { copies.begin(topic, version: 5) }
@@ -67,7 +68,7 @@ struct ReplayedVersionsTests {
         #expect(copies.isEmpty)
     }
 
-    @Test("until a copy has been sent, the same message is no repeat if it comes live")
+    @Test("a live message is not a duplicate while its replayed copy is still unsent")
     func awaitedCopy() {
         var copies = ReplayedCopies()
         copies.begin(1, version: 5)
@@ -83,7 +84,7 @@ struct ReplayedVersionsTests {
         #expect(copies.isEmpty)
     }
 
-    @Test("a copy of an older version does not stand for the newer one's")
+    @Test("a queued copy of an older version does not count as the copy of the newer version")
     func olderCopy() {
         var copies = ReplayedCopies()
         copies.begin(1, version: 5)
@@ -94,7 +95,8 @@ struct ReplayedVersionsTests {
         #expect(!isNextLeftOut && copies.isEmpty)
     }
 
-    @Test("a message is not lost between its retained copy and its live one if a newer one comes")
+    @Test(
+        "a message is not lost between its retained and live copies when a newer one is published")
     func newerBetween() throws {
         let stage = try RigStage { $0.lateMailPercent = 60 }
         let publisher = stage.client("publisher", to: 1)
@@ -118,7 +120,7 @@ struct ReplayedVersionsTests {
         }
     }
 
-    @Test("what is retained comes before what is newer; what is published meanwhile comes in order")
+    @Test("a retained message precedes newer messages, and concurrent publishes arrive in order")
     func inOrder() throws {
         let stage = try RigStage { $0.lateMailPercent = 60 }
         let publisher = stage.client("publisher", to: 1)

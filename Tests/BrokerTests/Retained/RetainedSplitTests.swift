@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-@Suite("Retained messages while their ranges are cut")
+@Suite("Retained messages during range splits")
 struct RetainedSplitTests {
     private static let topics = (100..<300).map { "kept/\($0)" }
 
@@ -29,7 +29,7 @@ struct RetainedSplitTests {
         stage.settle([]) { client.map[.retain].count > ranges.count }
     }
 
-    @Test("a subscriber gets each once, at whichever worker it is", arguments: 0..<3)
+    @Test("a subscriber on any worker gets each retained message once", arguments: 0..<3)
     func replay(worker: Int) throws {
         let stage = try stage()
         let subscriber = stage.client("subscriber", to: worker) { $0.properties.receiveMaximum = 1 }
@@ -43,7 +43,7 @@ struct RetainedSplitTests {
         #expect(subscriber.received.map(\.topic).sorted() == Self.topics)
     }
 
-    @Test("a list has each once")
+    @Test("a listing contains each retained message once")
     func list() throws {
         let stage = try stage()
         let admin = RigAdminClient(stage.rig)

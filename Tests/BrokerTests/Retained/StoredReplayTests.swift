@@ -2,9 +2,9 @@ import MQTT
 import Simulation
 import Testing
 
-@Suite("Retained messages for stored sessions")
+@Suite("Retained messages for persistent sessions")
 struct StoredReplayTests {
-    @Test("they come all through a small queue that live messages share")
+    @Test("all retained messages pass through a small queue that is shared with live messages")
     func amongLive() throws {
         let stage = try RigStage(settings: ["SessionInboxSize": "40"])
         let publisher = stage.client("publisher", to: 1)

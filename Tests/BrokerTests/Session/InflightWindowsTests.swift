@@ -4,7 +4,7 @@ import MQTT
 import TestKit
 import Testing
 
-@Suite("The protocol of one session")
+@Suite("In-flight windows of one session")
 struct InflightWindowsTests {
     private func machine(
         _ version: ProtocolVersion = .v5, isStored: Bool = false, receiveMaximum: UInt16 = 10
@@ -30,7 +30,7 @@ struct InflightWindowsTests {
         #expect(publish() == .publish(serial: 1, isLast: false))
     }
 
-    @Test("a QoS 2 publish that was refused may be sent anew under its id")
+    @Test("the packet ID of a rejected QoS 2 publish can be reused")
     func refusedQoS2() {
         var machine = machine()
         _ = machine.receivePublish(packetID: 5, qos: .exactlyOnce, limit: 10)
@@ -41,7 +41,7 @@ struct InflightWindowsTests {
         #expect(again == .publish(serial: 1, isLast: false))
     }
 
-    @Test("5.0 is told its receive maximum and refused beyond it [MQTT-3.3.4-7]")
+    @Test("a 5.0 client that exceeds the receive maximum is rejected [MQTT-3.3.4-7]")
     func receiveMaximum() {
         var machine = machine()
         for id in 1...3 as ClosedRange<UInt16> {
@@ -60,7 +60,7 @@ struct InflightWindowsTests {
         #expect(fifth == .publish(serial: 3, isLast: false))
     }
 
-    @Test("3.x cannot know the limit: it is not read on once the window is full")
+    @Test("reading from a 3.x client, which cannot know the limit, pauses when the window is full")
     func holdsBack() {
         var machine = machine(.v311)
         var verdicts: [InflightWindows.PublishVerdict] = []
@@ -75,7 +75,7 @@ struct InflightWindowsTests {
     }
 
     @Test(
-        "the way of a QoS 2 delivery, with PUBREC repeated at each point", arguments: [true, false])
+        "a QoS 2 delivery completes when PUBREC is repeated at each step", arguments: [true, false])
     func qos2Out(isStored: Bool) {
         var machine = machine(isStored: isStored)
         let id = machine.openOutbound(.exactlyOnce)
@@ -111,7 +111,7 @@ struct InflightWindowsTests {
         same(machine.outbound.inFlight, 0)
     }
 
-    @Test("no more is sent than the client takes at once [MQTT-3.3.4-9]")
+    @Test("no more messages are in flight than the client's receive maximum [MQTT-3.3.4-9]")
     func sendQuota() {
         var machine = machine(receiveMaximum: 2)
         let first = machine.openOutbound(.atLeastOnce)
@@ -121,7 +121,7 @@ struct InflightWindowsTests {
         same(machine.hasSendQuota, true)
     }
 
-    @Test("an id that is open under the other QoS is in use")
+    @Test("a packet ID that is in flight with the other QoS is reported as in use")
     func identifierInUse() {
         var machine = machine()
         _ = machine.receivePublish(packetID: 5, qos: .exactlyOnce, limit: 10)
@@ -136,7 +136,7 @@ struct InflightWindowsTests {
         same(machine.inbound.isOpen(7), false)
     }
 
-    @Test("unreleased ids of a resumed session are repeats")
+    @Test("a publish with an unreleased packet ID of a resumed session is a duplicate")
     func restore() {
         var machine = machine(isStored: true)
         machine.inbound.restore(unreleased: 77)
@@ -145,7 +145,9 @@ struct InflightWindowsTests {
         same(machine.receivePubrel(packetID: 77), .success)
     }
 
-    @Test("acknowledgements in any order and number break nothing", arguments: Seed.series(4))
+    @Test(
+        "the window stays within its limit under acknowledgements in any order and number",
+        arguments: Seed.series(4))
     func anyAcknowledgement(seed: Seed) {
         var random = seed.random()
         var machine = machine(isStored: random.chance(percent: 50))

@@ -7,7 +7,7 @@ import Testing
 @Suite("Windows, packet ids and queues of one session")
 struct WindowTests {
     @Test(
-        "packet ids are a set, and an empty set holds no memory of its members",
+        "PacketIDSet behaves like a set and keeps no trace of removed members",
         arguments: Seed.series(5))
     func packetIDSet(seed: Seed) {
         var random = seed.random()
@@ -32,10 +32,12 @@ struct WindowTests {
     @Test("every packet id can be a member at once")
     func allPacketIDs() {
         var set = PacketIDSet()
-        for id in UInt16.min ... .max where !set.insert(id) { Issue.record("\(id) was there") }
+        for id in UInt16.min ... .max where !set.insert(id) {
+            Issue.record("\(id) was already in the set")
+        }
         same(set.count, 65_536)
         for id in (UInt16.min ... .max).reversed() where !set.remove(id) {
-            Issue.record("\(id) was gone")
+            Issue.record("\(id) was missing from the set")
         }
         same(set.count, 0)
     }
@@ -49,7 +51,7 @@ struct WindowTests {
     }
 
     @Test(
-        "acknowledgements leave in the order of arrival, whatever order outcomes come in",
+        "acknowledgements are sent in arrival order, whatever order the outcomes complete in",
         arguments: Seed.series(6))
     func inboundOrder(seed: Seed) {
         var random = seed.random()
@@ -123,7 +125,7 @@ struct WindowTests {
     // MARK: Outbound
 
     @Test(
-        "open messages never share a packet id, and each is found by its own",
+        "in-flight messages never share a packet ID, and each is found by its ID",
         arguments: Seed.series(6))
     func outboundIDs(seed: Seed) {
         var random = seed.random()
@@ -171,7 +173,7 @@ struct WindowTests {
     }
 
     @Test(
-        "acknowledgements that come together do what they would do one by one",
+        "a batch of acknowledgements has the same effect as single acknowledgements",
         arguments: Seed.series(8))
     func acknowledgementsTogether(seed: Seed) {
         var random = seed.random()
@@ -216,7 +218,7 @@ struct WindowTests {
 
     // MARK: Queue
 
-    @Test("a queue counts its bytes and gives up each record's reference once")
+    @Test("a queue counts its bytes and releases each record's reference once")
     func queueReferences() {
         let record = SharedBlock.copy(of: UnsafeRawBufferPointer(start: nil, count: 0))
         let identifiers: [UInt32] = [1, 2, 300]
@@ -238,7 +240,7 @@ struct WindowTests {
         record.release()
     }
 
-    @Test("subscription identifiers come out as they went in, up to their limit")
+    @Test("subscription identifiers round-trip, up to their limit")
     func subscriptionIDs() {
         for count in [0, 1, 2, 5, SubscriptionIDs.countMax, SubscriptionIDs.countMax + 7] {
             let all = (0..<count).map { UInt32($0 + 1) }

@@ -7,7 +7,10 @@ import Testing
 @Suite("Shared groups that span nodes")
 struct ClusterWideGroupTests {
     @Test(
-        "[setting ClusterWideSharedGroups] turns go round all nodes in the groups that are named",
+        """
+        [setting ClusterWideSharedGroups] the named groups distribute messages round-robin across \
+        all nodes
+        """,
         arguments: [QoS.atMostOnce, .atLeastOnce])
     func turns(qos: QoS) throws {
         var options = RigOptions()

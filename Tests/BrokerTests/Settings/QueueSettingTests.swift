@@ -6,7 +6,7 @@ import Simulation
 import Testing
 
 /// Bounds and policies of queues, changed while clients that do not read are connected.
-@Suite("Settings of queues and windows")
+@Suite("Queue and window settings")
 struct QueueSettingTests {
     /// A client that takes one message at a time and acknowledges none.
     private func slowReader(_ rig: SettingRig, expiry: UInt32 = 0) -> RigClient {
@@ -39,7 +39,10 @@ struct QueueSettingTests {
     }
 
     @Test(
-        "[setting SessionInboxSize] [refusal Q01] as many messages wait as the tenant allows",
+        """
+        [setting SessionInboxSize] [refusal Q01] a queue holds as many messages as the tenant \
+        allows
+        """,
         arguments: [0, 100] as [UInt32])
     func inboxSize(expiry: UInt32) throws {
         let rig = try SettingRig(["SlowConsumerPolicy": "dropNewest"])
@@ -55,7 +58,8 @@ struct QueueSettingTests {
         #expect(drain(rig, reader, expiry: expiry) == ["1", "2", "3", "4"])
     }
 
-    @Test("[refusal Q10] a group whose members are away holds as much as a session may")
+    @Test(
+        "[refusal Q10] a group whose members are offline queues as many messages as a session may")
     func groupInbox() throws {
         let rig = try SettingRig(["SessionInboxSize": "3", "SlowConsumerPolicy": "dropNewest"])
         let member = rig.connect("member", to: 1, expiry: 100)
@@ -71,7 +75,7 @@ struct QueueSettingTests {
     }
 
     @Test(
-        "what a group's member left unacknowledged waits for room in the group's inbox",
+        "a lost member's unacknowledged messages wait for room in the group's inbox",
         arguments: ["dropNewest", "dropOldest"])
     func returnedToFullGroup(policy: String) throws {
         let rig = try SettingRig(["SessionInboxSize": "4", "SlowConsumerPolicy": policy])
@@ -108,7 +112,11 @@ struct QueueSettingTests {
         return (away, busy)
     }
 
-    @Test("a node that drains waits until a full group has what its members left unacknowledged")
+    @Test(
+        """
+        a draining node waits until a full group has taken back its members' unacknowledged \
+        messages
+        """)
     func drainWithFullGroup() throws {
         let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig)
@@ -121,7 +129,7 @@ struct QueueSettingTests {
         #expect(rig.settle { Set(busy.payloads).isSubset(of: away.payloads) })
     }
 
-    @Test("[refusal Q10] what waits for room in groups' inboxes has its bound")
+    @Test("[refusal Q10] the bytes that wait for room in group inboxes are limited")
     func returnedBytes() throws {
         let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig, payloadSize: 1_000)
@@ -137,7 +145,7 @@ struct QueueSettingTests {
         #expect(rig.settle(8_000) { away.received.count == busy.received.count - dropped })
     }
 
-    @Test("a message that a group's inbox never takes does not hold up what comes back after it")
+    @Test("a returned message that can never fit in the group's inbox does not block later ones")
     func returnedBehindLarge() throws {
         let rig = try SettingRig(["SessionQueueBytes": "4096"])
         let members = (0..<3).map { rig.connect("member-\($0)") }
@@ -162,7 +170,10 @@ struct QueueSettingTests {
     }
 
     @Test(
-        "QoS 2 that a group's member has no room for waits for it, and others get what comes next",
+        """
+        QoS 2 for a member with a full queue waits for that member, and later messages go to \
+        others
+        """,
         arguments: [false, true])
     func fullMember(comesBack: Bool) throws {
         let rig = try SettingRig(["SessionInboxSize": "4"])
@@ -193,7 +204,7 @@ struct QueueSettingTests {
         #expect(free.received.count == 12 && rig.drops(.overflow) == 0)
     }
 
-    @Test("[refusal Q01] a group's message that never fits into its member's own queue is dropped")
+    @Test("[refusal Q01] a group message that can never fit in its member's queue is dropped")
     func neverFitsMember() throws {
         let rig = try SettingRig()
         let member = rig.connect("member", to: 1, expiry: 600)
@@ -208,7 +219,7 @@ struct QueueSettingTests {
         #expect(rig.settle { member.payloads == ["small"] && rig.drops(.overflow) == 1 })
     }
 
-    @Test("a group's member that has acknowledged everything but one message gets what comes next")
+    @Test("a group member with one unacknowledged message keeps receiving messages")
     func oneUnacknowledged() throws {
         let rig = try SettingRig(["SessionQueueBytes": "4096"])
         let member = rig.connect("member")
@@ -224,7 +235,7 @@ struct QueueSettingTests {
         #expect(rig.settle { member.received.count == 41 })
     }
 
-    @Test("a group's member that acknowledges nothing has as many bytes as a queue may, not more")
+    @Test("a group member that acknowledges nothing holds at most one queue's worth of bytes")
     func unacknowledgedBytes() throws {
         let rig = try SettingRig(["SessionQueueBytes": "4096"])
         let members = (0..<2).map { rig.connect("member-\($0)") }
@@ -248,7 +259,7 @@ struct QueueSettingTests {
         #expect(members[0].received.count > held + 5)
     }
 
-    @Test("a page of a replay leaves out what came live since the first one")
+    @Test("a replay page omits messages that were delivered live since the first page")
     func pagedReplay() throws {
         let rig = try SettingRig(["SessionInboxSize": "20"])
         let publisher = rig.connect("publisher")
@@ -297,7 +308,7 @@ struct QueueSettingTests {
     }
 
     @Test(
-        "retained messages wait until a client that returns has taken of its full queue",
+        "retained messages wait until a reconnected client has made room in its full queue",
         arguments: ["dropNewest", "dropOldest"])
     func replayBehindFullQueue(policy: String) throws {
         let rig = try SettingRig(["SessionInboxSize": "20", "SlowConsumerPolicy": policy])
@@ -329,7 +340,7 @@ struct QueueSettingTests {
         #expect(rig.settle { Set(reader.payloads).count == 30 })
     }
 
-    @Test("no retained messages are sent if none may be, wherever they are kept")
+    @Test("no retained messages are sent with a match limit of 0, whichever worker holds them")
     func noMatches() throws {
         let rig = try SettingRig(["RetainMessageMatchLimit": "0"])
         retain(rig, 12)
@@ -343,7 +354,9 @@ struct QueueSettingTests {
     }
 
     @Test(
-        "[setting SessionQueueBytes] [refusal Q01] as many bytes wait as the tenant allows",
+        """
+        [setting SessionQueueBytes] [refusal Q01] a queue holds as many bytes as the tenant allows
+        """,
         arguments: [0, 100] as [UInt32])
     func queueBytes(expiry: UInt32) throws {
         let rig = try SettingRig(["SlowConsumerPolicy": "dropNewest"])
@@ -379,7 +392,7 @@ struct QueueSettingTests {
         #expect(rest == (expiry > 0 ? ["1", "2", "3", "5"] : ["1", "3", "5"]))
     }
 
-    @Test("[setting SessionQueueBytes] a large message drives out as many old ones as it needs")
+    @Test("[setting SessionQueueBytes] a large message evicts as many old messages as needed")
     func largeBehindSmall() throws {
         let rig = try SettingRig(["SlowConsumerPolicy": "dropOldest", "SessionQueueBytes": "4096"])
         let reader = slowReader(rig)
@@ -397,7 +410,10 @@ struct QueueSettingTests {
     }
 
     @Test(
-        "[setting SlowConsumerPolicy] [refusal D12] or ends the connection",
+        """
+        [setting SlowConsumerPolicy] [refusal D12] the disconnect policy closes the connection \
+        when the queue is full
+        """,
         arguments: [0, 100] as [UInt32])
     func endPolicy(expiry: UInt32) throws {
         let rig = try SettingRig(["SessionInboxSize": "1", "SlowConsumerPolicy": "dropNewest"])
@@ -410,7 +426,11 @@ struct QueueSettingTests {
         #expect(rig.end(of: reader) == "DISCONNECT 0x97")
     }
 
-    @Test("[setting QueueQoS0Offline] [refusal Q05] QoS 0 for a session that is offline")
+    @Test(
+        """
+        [setting QueueQoS0Offline] [refusal Q05] QoS 0 for an offline session is queued only if \
+        the setting is on
+        """)
     func offlineQoS0() throws {
         let rig = try SettingRig()
         let reader = rig.connect("reader", to: 1, expiry: 100)
@@ -453,7 +473,11 @@ struct QueueSettingTests {
         #expect(rest.filter { Int($0) != nil } == ["1", "2"])
     }
 
-    @Test("[setting MaxSendWindow] as many unacknowledged messages as the tenant allows")
+    @Test(
+        """
+        [setting MaxSendWindow] a client has at most as many unacknowledged messages as the tenant \
+        allows
+        """)
     func sendWindow() throws {
         let rig = try SettingRig(["MaxSendWindow": "8"])
         let reader = rig.connect("reader", to: 1)
@@ -470,7 +494,7 @@ struct QueueSettingTests {
         #expect(reader.received.count == 10)
     }
 
-    @Test("[setting MinSendPerSec] a client that reads slowly gets the tenant's least")
+    @Test("[setting MinSendPerSec] a client that reads slowly is still sent the tenant's minimum")
     func leastWindow() throws {
         let rig = try SettingRig(["MinSendPerSec": "1", "MaxUserPayloadBytes": "4MiB"])
         // With a receive maximum of its own, only the socket limits what it is sent.

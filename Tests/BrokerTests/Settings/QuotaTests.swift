@@ -7,7 +7,7 @@ import TestKit
 import Testing
 
 /// Totals of a tenant: what is taken is given back, by whatever way it goes.
-@Suite("Quotas of a tenant")
+@Suite("Tenant quotas")
 struct QuotaTests {
     private static let totals = ResourceType.allCases.filter { !$0.isRate }
 
@@ -34,7 +34,7 @@ struct QuotaTests {
     ]
 
     @Test(
-        "sessions that end by every way, and the range hosts that lose and split, leave nothing",
+        "no quota leaks however sessions end, even when range hosts lose messages and split",
         arguments: Seed.series(3))
     func nothingLeaks(seed: Seed) throws {
         let rig = try SettingRig(Self.limits, seed: seed.value) {
@@ -95,7 +95,7 @@ struct QuotaTests {
         expectNothingUsed(rig)
     }
 
-    @Test("CONNECTs that are refused, and subscriptions that are, take nothing")
+    @Test("rejected CONNECTs and subscriptions use no quota")
     func refusedTakeNothing() throws {
         let rig = try SettingRig()
         let client = rig.connect("one", expiry: 30)
@@ -132,7 +132,7 @@ struct QuotaTests {
         #expect(rig.used(.totalPersistentSessions) == 1)
     }
 
-    @Test("a filter that is named twice can be the last subscription, and does not wait for itself")
+    @Test("a filter listed twice can take the last subscription slot and does not wait for itself")
     func namedTwice() throws {
         let rig = try SettingRig(["TotalPersistentSubscriptions": "1"])
         let client = rig.connect("one", expiry: 30)
@@ -143,7 +143,7 @@ struct QuotaTests {
         #expect(rig.used(.totalPersistentSubscriptions) == 1)
     }
 
-    @Test("a burst of commands cannot pass a limit together")
+    @Test("concurrent commands cannot exceed a limit together")
     func batches() throws {
         let rig = try SettingRig([
             "TotalRetainTopics": "3", "TotalPersistentSubscriptions": "3",

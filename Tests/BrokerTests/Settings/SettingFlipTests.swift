@@ -7,7 +7,7 @@ import Testing
 
 /// Each setting that decides the answer to a packet: the same thing done before and after it is
 /// changed, by clients that stay connected (or by the next CONNECT, where only that is concerned).
-@Suite("Settings that decide an answer")
+@Suite("Settings that determine a response")
 struct SettingFlipTests {
     /// One setting, what is done, and what is answered before and after.
     struct Flip: CustomTestStringConvertible, Sendable {
@@ -76,7 +76,7 @@ struct SettingFlipTests {
             "true", "as asked", "0"
         ) { rig, _ in connack(rig, expiry: 100) { $0.sessionExpiryInterval } },
         Flip(
-            "[setting MaxSessionExpirySeconds] a long expiry is cut", "MaxSessionExpirySeconds",
+            "[setting MaxSessionExpirySeconds] a long expiry is capped", "MaxSessionExpirySeconds",
             "50", "as asked", "50"
         ) { rig, _ in connack(rig, expiry: 100) { $0.sessionExpiryInterval } },
         Flip(
@@ -144,7 +144,7 @@ struct SettingFlipTests {
             "TotalConnectPerSecond", "1", "0x0", "0x9F"
         ) { rig, _ in twice { connects(rig) } },
         Flip(
-            "[setting TotalPersistentSessions] [refusal C20] the tenant's stored sessions",
+            "[setting TotalPersistentSessions] [refusal C20] too many persistent sessions",
             "TotalPersistentSessions", "1", "0x0", "0x97"
         ) { rig, _ in connects(rig, expiry: 100) },
         Flip(
@@ -152,7 +152,7 @@ struct SettingFlipTests {
             "TotalPersistentSessions", "1", "0x0", "0x88"
         ) { rig, _ in connects(rig, nil, .v311, expiry: 100) },
         Flip(
-            "[setting TotalPersistentSessionSpaceBytes] [refusal C20] the space of stored sessions",
+            "[setting TotalPersistentSessionSpaceBytes] [refusal C20] the session space is used up",
             "TotalPersistentSessionSpaceBytes", "100", "0x0", "0x97"
         ) { rig, _ in connects(rig, expiry: 100) },
     ]
@@ -189,7 +189,7 @@ struct SettingFlipTests {
             "DISCONNECT 0x97"
         ) { rig, live in rig.publish(live.newer, forwarding: [38, 0, 1, 97, 0, 1, 98], [1]) },
         Flip(
-            "[setting TotalRetainTopics] [refusal P17] a topic more that retains",
+            "[setting TotalRetainTopics] [refusal P17] one more retained topic",
             "TotalRetainTopics", "1", "0x10", "0x97"
         ) { rig, live in rig.publish(live.newer, "r/\(rig.next())", retain: true) },
         Flip(
@@ -197,7 +197,7 @@ struct SettingFlipTests {
             "1", "0x0", "closed"
         ) { rig, live in rig.publish(live.older, "r/\(rig.next())", retain: true) },
         Flip(
-            "[setting TotalRetainMessageSpaceBytes] [refusal P17] a larger message that retains",
+            "[setting TotalRetainMessageSpaceBytes] [refusal P17] a larger retained message",
             "TotalRetainMessageSpaceBytes", "100", "0x10", "0x97"
         ) { rig, live in
             let filler = String(repeating: "x", count: 60 + 10 * rig.next())
@@ -247,7 +247,7 @@ struct SettingFlipTests {
             "1", "0x2,0x2", "DISCONNECT 0x97"
         ) { rig, live in rig.subscribe(live.newer, "a", "b") },
         Flip(
-            "[setting TotalTransientSubscriptions] [refusal S11] one more, of those that end",
+            "[setting TotalTransientSubscriptions] [refusal S11] one more of a clean session",
             "TotalTransientSubscriptions", "3", "0x2,0x2", "0x2,0x97"
         ) { rig, live in
             rig.subscribe(live.newer, "a/\(rig.next())", "b/\(rig.next())")
@@ -257,7 +257,7 @@ struct SettingFlipTests {
             "TotalTransientSubscriptions", "1", "0x2", "0x80"
         ) { rig, live in rig.subscribe(live.older, "a/\(rig.next())") },
         Flip(
-            "[setting TotalSharedSubscriptions] [refusal S11] one more that is shared",
+            "[setting TotalSharedSubscriptions] [refusal S11] one more shared subscription",
             "TotalSharedSubscriptions", "1", "0x2", "0x97"
         ) { rig, live in rig.subscribe(live.newer, "$share/g/a/\(rig.next())") },
         Flip(
@@ -273,17 +273,17 @@ struct SettingFlipTests {
             "TotalTransientUnsubscribePerSecond", "1", "", "closed"
         ) { rig, live in twice { rig.unsubscribe(live.older, "a") } },
         Flip(
-            "[setting TotalPersistentSubscriptions] [refusal S11] one more of a stored session",
+            "[setting TotalPersistentSubscriptions] [refusal S11] one more persistent filter",
             "TotalPersistentSubscriptions", "3", "0x2,0x2", "0x2,0x97", isStored: true
         ) { rig, live in
             rig.subscribe(live.newer, "a/\(rig.next())", "b/\(rig.next())")
         },
         Flip(
-            "[setting TotalPersistentSubscriptions] one that only replaces is no new one",
+            "[setting TotalPersistentSubscriptions] a replacement does not count as new",
             "TotalPersistentSubscriptions", "1", "0x2,0x2", "0x2,0x2", isStored: true
         ) { rig, live in rig.subscribe(live.newer, "a", "b") },
         Flip(
-            "[setting TotalSharedSubscriptions] [refusal S11] a stored session's that is shared",
+            "[setting TotalSharedSubscriptions] [refusal S11] shared, of a persistent session",
             "TotalSharedSubscriptions", "1", "0x2", "0x97", isStored: true
         ) { rig, live in rig.subscribe(live.newer, "$share/g/a/\(rig.next())") },
         Flip(
@@ -299,7 +299,7 @@ struct SettingFlipTests {
             "TotalRetainMatchPerSeconds", "1", "0x2", "0x97"
         ) { rig, live in readsRetained(rig, live) },
         Flip(
-            "[setting TotalRetainMatchBytesPerSecond] [refusal S14] bytes of those read",
+            "[setting TotalRetainMatchBytesPerSecond] [refusal S14] retained bytes read",
             "TotalRetainMatchBytesPerSecond", "20", "0x2", "0x97"
         ) { rig, live in readsRetained(rig, live) },
     ]
@@ -314,7 +314,7 @@ struct SettingFlipTests {
         }
     }
 
-    @Test("a changed setting is heard", arguments: connections + publishes + subscriptions)
+    @Test("a changed setting takes effect", arguments: connections + publishes + subscriptions)
     func flips(flip: Flip) throws {
         let rig = try SettingRig()
         let pair = Pair(

@@ -7,12 +7,12 @@ import TestKit
 import Testing
 
 /// Settings that change what happens to clients that are connected, without a packet of theirs.
-@Suite("Settings under live connections")
+@Suite("Settings changed under open connections")
 struct SettingLiveTests {
     @Test(
         """
-        [setting MQTT3Enabled, MQTT4Enabled, MQTT5Enabled] [refusal D08] a version that is \
-        turned off: who speaks it is sent away, and refused when it comes again
+        [setting MQTT3Enabled, MQTT4Enabled, MQTT5Enabled] [refusal D08] disabling a protocol \
+        version disconnects its clients and rejects their reconnects
         """,
         arguments: [
             ("MQTT3Enabled", ProtocolVersion.v31, "closed", "0x84"),
@@ -36,7 +36,7 @@ struct SettingLiveTests {
         #expect(client.isConnected)
     }
 
-    @Test("what CONNACK said holds as long as the connection")
+    @Test("the limits announced in CONNACK apply for the whole connection")
     func announced() throws {
         let rig = try SettingRig()
         let client = rig.connect("one")
@@ -57,7 +57,10 @@ struct SettingLiveTests {
     }
 
     @Test(
-        "[setting NoLWTWhenServerShuttingDown] [refusal Q13] wills when a worker drains",
+        """
+        [setting NoLWTWhenServerShuttingDown] [refusal Q13] wills are published when a worker \
+        drains, unless the setting suppresses them
+        """,
         arguments: [true, false])
     func wills(isSilent: Bool) throws {
         let rig = try SettingRig()
@@ -76,7 +79,7 @@ struct SettingLiveTests {
         #expect(rig.drops(.willSuppressed) == (isSilent ? 3 : 0))
     }
 
-    @Test("[setting DebugModeEnabled] events of every single message")
+    @Test("[setting DebugModeEnabled] debug mode records an event for every packet")
     func debugMode() throws {
         let rig = try SettingRig()
         let client = rig.connect("one")
@@ -94,7 +97,10 @@ struct SettingLiveTests {
     }
 
     @Test(
-        "[setting ByPassPermCheckError] [refusal P02, S04] a check that fails to answer"
+        """
+        [setting ByPassPermCheckError] [refusal P02, S04] a failed permission check rejects the \
+        action, unless the bypass is on
+        """
     )
     func failingCheck() throws {
         let authoriser = ScriptedAuthoriser { action in
@@ -111,7 +117,11 @@ struct SettingLiveTests {
         #expect(rig.subscribe(client, "x") == "0x2")
     }
 
-    @Test("[setting RetainMessageMatchLimit] as many retained messages per filter")
+    @Test(
+        """
+        [setting RetainMessageMatchLimit] a filter receives at most the configured number of \
+        retained messages
+        """)
     func matchLimit() throws {
         let rig = try SettingRig()
         let client = rig.connect("one")
@@ -128,7 +138,10 @@ struct SettingLiveTests {
     }
 
     @Test(
-        "[setting MaxResendTimes, ResendTimeoutSeconds] accepted, warned about, without effect"
+        """
+        [setting MaxResendTimes, ResendTimeoutSeconds] the resend settings are accepted with a \
+        warning and have no effect
+        """
     )
     func resend() throws {
         var overrides = TenantOverrides()
@@ -149,7 +162,7 @@ struct SettingLiveTests {
         #expect(reader.payloads == ["once"])
     }
 
-    @Test("a configuration that is read again changes live connections")
+    @Test("a configuration reload applies to open connections")
     func reload() throws {
         var configuration = Configuration()
         let access = try AccessControl(configuration, wallTime: { .zero }) {

@@ -6,13 +6,17 @@ import Simulation
 import Testing
 
 /// How far one message spreads, and how many bytes a second.
-@Suite("Settings of fan-out and bandwidth")
+@Suite("Fan-out and bandwidth settings")
 struct SpreadSettingTests {
     private func text(_ count: Int) -> String { String(repeating: "x", count: count) }
 
     // MARK: Fan-out
 
-    @Test("[setting MaxGroupFanout] [refusal Q09] as many shared groups get a message")
+    @Test(
+        """
+        [setting MaxGroupFanout] [refusal Q09] a message goes to at most the configured number of \
+        shared groups
+        """)
     func groupFanout() throws {
         let rig = try SettingRig()
         let members = (0..<3).map { rig.connect("member-\($0)", to: $0) }
@@ -32,7 +36,10 @@ struct SpreadSettingTests {
     }
 
     @Test(
-        "[setting MaxPersistentFanout, MaxPersistentFanoutBytes] [refusal Q09] stored receivers",
+        """
+        [setting MaxPersistentFanout, MaxPersistentFanoutBytes] [refusal Q09] fan-out to \
+        persistent sessions is limited by count and by bytes
+        """,
         arguments: [("MaxPersistentFanout", "2"), ("MaxPersistentFanoutBytes", "300")])
     func storedFanout(name: String, value: String) throws {
         let rig = try SettingRig()
@@ -58,7 +65,7 @@ struct SpreadSettingTests {
     @Test(
         """
         [setting TotalTransientFanOutBytesPerSeconds, TotalPersistentFanOutBytesPerSeconds] \
-        [refusal Q14] bytes a second to all sessions of a kind
+        [refusal Q14] fan-out bytes per second are limited for each kind of session
         """,
         arguments: [
             ("TotalTransientFanOutBytesPerSeconds", 0),
@@ -86,7 +93,10 @@ struct SpreadSettingTests {
     }
 
     @Test(
-        "[setting TotalTransientFanOutBytesPerSeconds] members of shared groups count as well",
+        """
+        [setting TotalTransientFanOutBytesPerSeconds] members of shared groups count towards the \
+        fan-out byte rate
+        """,
         arguments: [QoS.atMostOnce, .atLeastOnce])
     func sharedFanoutBytes(qos: QoS) throws {
         let rig = try SettingRig()
@@ -117,7 +127,7 @@ struct SpreadSettingTests {
         return Double((rig.rig.now - start).nanoseconds) / 1e9
     }
 
-    @Test("[setting InBoundBandWidth] bytes a second that are read from a connection")
+    @Test("[setting InBoundBandWidth] the bytes per second read from a connection are limited")
     func inbound() throws {
         let rig = try SettingRig()
         let publisher = rig.connect("publisher")
@@ -142,7 +152,7 @@ struct SpreadSettingTests {
     }
 
     @Test(
-        "[setting OutBoundBandWidth] bytes a second of messages to a connection",
+        "[setting OutBoundBandWidth] the message bytes per second sent to a connection are limited",
         arguments: [
             0, 100,
         ] as [UInt32])
@@ -184,7 +194,7 @@ struct SpreadSettingTests {
     @Test(
         """
         [setting TotalInboundBytesPerSecond] [refusal D14] reading slows down for the tenant's \
-        clients; who is held too long is sent away
+        clients, and a client paused for too long is disconnected
         """,
         arguments: [ProtocolVersion.v5, .v311])
     func tenantInbound(version: ProtocolVersion) throws {

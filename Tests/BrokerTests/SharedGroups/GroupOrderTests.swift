@@ -6,7 +6,7 @@ import Testing
 @Suite("Order of a publisher's messages at the members of a shared group")
 struct GroupOrderTests {
     @Test(
-        "each member gets them in order while members fall behind and catch up",
+        "each member gets the messages in order while members fall behind and catch up",
         arguments: [QoS.atMostOnce, .atLeastOnce, .exactlyOnce], 1...4 as ClosedRange<UInt64>)
     func ordered(qos: QoS, seed: UInt64) throws {
         // Odd seeds have a persistent member; seeds 1 and 2 have small windows.
@@ -62,7 +62,7 @@ struct GroupOrderTests {
         }
     }
 
-    @Test("a member of another worker whose window is full is passed over, and returns nothing")
+    @Test("a member on another worker whose window is full is skipped and returns no messages")
     func busyMember() throws {
         let rig = try SettingRig(["MaxSendWindow": "1024"])
         let members = (1...2).map { rig.connect("member-\($0)", to: $0) }

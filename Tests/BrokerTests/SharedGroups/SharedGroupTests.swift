@@ -30,7 +30,10 @@ struct SharedGroupTests {
     }
 
     @Test(
-        "what nobody has room for waits in the group's inbox and goes to who comes next",
+        """
+        a message that no member has room for waits in the group's inbox and goes to the next \
+        member
+        """,
         arguments: [QoS.atLeastOnce, .exactlyOnce])
     func nobodyHasRoom(qos: QoS) {
         let rig = Rig(seed: 21)
@@ -75,7 +78,11 @@ struct SharedGroupTests {
         #expect(second.received.allSatisfy { !$0.isDuplicate })
     }
 
-    @Test("stored members that are away find what was published once they come, each message once")
+    @Test(
+        """
+        messages published while all persistent members are offline are delivered once on \
+        reconnect
+        """)
     func storedMembersAway() {
         let rig = Rig(seed: 23)
         let members = (0..<2).map { RigClient(rig, "member-\($0)") }
@@ -97,7 +104,7 @@ struct SharedGroupTests {
         #expect(members.flatMap(\.complaints) == [])
     }
 
-    @Test("a member that is online gets what a stored member that is away would have waited for")
+    @Test("messages go to an online member instead of waiting for an offline persistent member")
     func onlineBeforeAway() {
         let rig = Rig(seed: 24)
         let away = RigClient(rig, "away")
@@ -130,7 +137,7 @@ struct SharedGroupTests {
         #expect(members.allSatisfy { $0.received.count == 10 })
     }
 
-    @Test("QoS 2 of a stored session reaches a member that has a will and no stored session")
+    @Test("QoS 2 from a persistent session reaches a member that has a will and a clean session")
     func memberWithWill() {
         var options = RigOptions()
         options.nodes = 2
@@ -151,7 +158,8 @@ struct SharedGroupTests {
         #expect(all.flatMap(\.complaints) == [])
     }
 
-    @Test("QoS 2 that may be fanned out again goes through the group's inbox, also on a node alone")
+    @Test(
+        "QoS 2 that may be fanned out again goes through the group's inbox, also on a single node")
     func storedPublisher() {
         let rig = Rig(seed: 34)
         let member = RigClient(rig, "member")
@@ -179,7 +187,11 @@ struct SharedGroupTests {
         return writer.array
     }
 
-    @Test("members of one worker share what comes in one read, and what one leaves goes to others")
+    @Test(
+        """
+        members on one worker share one read, and a lost member's unacknowledged messages go to \
+        the others
+        """)
     func oneRead() {
         let rig = Rig(seed: 28)
         let members = (0..<4).map { RigClient(rig, "member-\($0)") }
@@ -217,7 +229,7 @@ struct SharedGroupTests {
         #expect(all.flatMap { $0 === publisher ? [] : $0.complaints } == [])
     }
 
-    @Test("members of one worker share each of the topics that take turns in one read")
+    @Test("members on one worker share each of the topics that alternate in one read")
     func alternatingTopics() {
         let rig = Rig(seed: 31)
         let members = (0..<2).map { RigClient(rig, "member-\($0)") }
@@ -241,7 +253,7 @@ struct SharedGroupTests {
         }
     }
 
-    @Test("a worker has one timer for its members, however often the only one comes and goes")
+    @Test("a worker keeps one group timer, however often its only member reconnects")
     func oneTimer() {
         let rig = Rig(seed: 32)
         let member = RigClient(rig, "member")
@@ -257,7 +269,7 @@ struct SharedGroupTests {
         #expect(rig.settle([member]) { worker.timerCount <= before })
     }
 
-    @Test("a stored session gets a copy by itself and one as a member of each ordered group")
+    @Test("a persistent session gets one copy for its own subscription and one per ordered group")
     func orderedCopies() {
         var options = RigOptions()
         options.nodes = 2
@@ -278,7 +290,11 @@ struct SharedGroupTests {
         #expect(all.flatMap(\.complaints) == [])
     }
 
-    @Test("a stored member of many groups gets all that waits, more than there are packet ids for")
+    @Test(
+        """
+        a persistent member of many groups gets all queued messages, even more than there are \
+        packet IDs
+        """)
     func manyGroups() {
         let rig = Rig(seed: 30)
         let member = RigClient(rig, "member")
@@ -310,7 +326,11 @@ struct SharedGroupTests {
         #expect(member.complaints + publisher.complaints == [])
     }
 
-    @Test("an ordered group keeps a publisher's order at one member, also while that one is busy")
+    @Test(
+        """
+        an ordered group sends a publisher's messages to one member in order, even if that member \
+        is busy
+        """)
     func ordered() {
         let rig = Rig(seed: 26)
         let members = (0..<3).map { RigClient(rig, "member-\($0)") }
@@ -360,7 +380,11 @@ struct SharedGroupTests {
             })
     }
 
-    @Test("QoS 2 of a group waits for a member whose queue is full, which drops nothing for it")
+    @Test(
+        """
+        a group's QoS 2 message waits for a member with a full queue and displaces no queued \
+        message
+        """)
     func fullMember() throws {
         let stage = try RigStage(
             settings: ["SessionInboxSize": "4", "SlowConsumerPolicy": "dropOldest"])
@@ -384,7 +408,7 @@ struct SharedGroupTests {
         #expect(stage.drops(.overflow) == 0)
     }
 
-    @Test("what waits in the queue of a member that leaves its group reaches nobody else")
+    @Test("messages queued for a member that unsubscribes are not delivered to another member")
     func leavesWithQueue() {
         let rig = Rig(seed: 35)
         let busy = RigClient(rig, "busy")
@@ -414,7 +438,7 @@ struct SharedGroupTests {
         #expect(Set(all.flatMap(\.received).map(\.payload)).count == 20)
     }
 
-    @Test("a stored member may hold as much as it has just finished, and one that is slow no more")
+    @Test("a persistent member's credit follows the number of messages it has recently finished")
     func pace() {
         let rig = Rig(seed: 36)
         let member = RigClient(rig, "member")
@@ -439,7 +463,7 @@ struct SharedGroupTests {
         #expect(member.received.count <= 400)
     }
 
-    @Test("the group's messages go with its last member, and a new group begins empty")
+    @Test("a group's messages are deleted with its last member, and a new group starts empty")
     func lastMember() {
         let rig = Rig(seed: 27)
         let member = RigClient(rig, "member")
@@ -458,7 +482,10 @@ struct SharedGroupTests {
     }
 
     @Test(
-        "who leaves a group and comes back at once is its member, whatever it was just taking",
+        """
+        a client that leaves a group and rejoins at once is a member, even while taking a leased \
+        message
+        """,
         arguments: 0..<12)
     func comesBack(turns: Int) {
         let rig = Rig(seed: 30)
@@ -485,7 +512,8 @@ struct SharedGroupTests {
         #expect(member.complaints == [])
     }
 
-    @Test("members that end while their range is out of reach for long make room all the same")
+    @Test(
+        "members that disconnect during a long outage of their range still free their group slots")
     func endDuringOutage() throws {
         let stage = try RigStage(
             settings: ["MaxSharedGroupMembers": "2"], change: { $0.rangesPerStore = 1 })
@@ -513,7 +541,7 @@ struct SharedGroupTests {
 
     /// Members that come and go while messages flow, on hosts that lose, delay and split.
     @Test(
-        "nothing that was acknowledged is lost while one member stays, and QoS 2 comes once",
+        "no acknowledged message is lost while one member stays, and QoS 2 is delivered once",
         arguments: Seed.series(6))
     func churn(seed: Seed) {
         var options = RigOptions()

@@ -49,7 +49,7 @@ struct RigTests {
         #expect(all.flatMap(\.complaints) == [])
     }
 
-    @Test("small and large messages reach all stored sessions of a worker whole and in order")
+    @Test("small and large messages reach all persistent sessions of a worker intact and in order")
     func storedSessionsTogether() throws {
         let stage = try RigStage()
         let publisher = stage.client("publisher")
@@ -65,7 +65,11 @@ struct RigTests {
         #expect(subscribers.allSatisfy { $0.received.map(\.payload) == sent })
     }
 
-    @Test("a stored session finds on another worker what came while it was away")
+    @Test(
+        """
+        a persistent session that reconnects to another worker receives the messages queued while \
+        offline
+        """)
     func storedSession() {
         let rig = Rig(seed: 11)
         let publisher = RigClient(rig, "publisher")

@@ -2,9 +2,9 @@ import Simulation
 import TestKit
 import Testing
 
-@Suite("One node under clients that come and go")
+@Suite("Simulation of one node with reconnecting clients")
 struct SimulationTests {
-    @Test("promises hold while everything goes wrong", arguments: Seed.series(3))
+    @Test("the guarantees hold with all faults injected", arguments: Seed.series(3))
     func underFaults(seed: Seed) {
         var options = SimulationOptions()
         options.steps = 500
@@ -12,7 +12,7 @@ struct SimulationTests {
         #expect(report.failures == [], "\(report.text)")
     }
 
-    @Test("promises hold while nothing goes wrong", arguments: Seed.series(1))
+    @Test("the guarantees hold without faults", arguments: Seed.series(1))
     func calm(seed: Seed) {
         var options = SimulationOptions.calm
         options.steps = 300
@@ -32,7 +32,7 @@ struct SimulationTests {
         #expect(report.failures == [], "\(report.text)")
     }
 
-    @Test("the same seed does the same again")
+    @Test("the same seed gives the same run")
     func repeats() {
         var options = SimulationOptions()
         options.steps = 120

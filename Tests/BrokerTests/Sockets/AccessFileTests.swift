@@ -6,7 +6,7 @@ import TestKit
 import Testing
 
 /// Files of users, rules and bans that change, or are broken, while clients are connected.
-@Suite("Files about access", .serialized)
+@Suite("Access control files", .serialized)
 struct AccessFileTests {
     private let directory: TemporaryDirectory
 
@@ -35,7 +35,7 @@ struct AccessFileTests {
         { $0.username = Array(user.utf8) }
     }
 
-    @Test("[refusal C13, D07] clients, users and networks are banned, and let in again")
+    @Test("[refusal C13, D07] clients, users and networks can be banned and unbanned")
     func bans() throws {
         let (control, configuration) = try control {
             $0.authentication.banFile = try directory.write(
@@ -71,7 +71,7 @@ struct AccessFileTests {
         #expect(node.open(.v5, "local").connack == .connack(0x8A))
     }
 
-    @Test("[attack 16] permission withdrawn: live, retained and queued messages")
+    @Test("[attack 16] a revoked permission applies to live, retained and queued messages")
     func withdrawn() throws {
         let (control, configuration) = try control {
             $0.authorisation.file = try directory.write("default allow", to: "acl")
@@ -124,7 +124,7 @@ struct AccessFileTests {
         ("bans", "user a until=tomorrow"), ("bans", "client \"a"),
     ]
 
-    @Test("[attack 17] broken files: an error at start, without effect at a reload")
+    @Test("[attack 17] an invalid file is an error at startup and has no effect on reload")
     func brokenFiles() throws {
         let hash = "$7$1$c2FsdA==$AAAAAAAAAAAAAAAAAAAAAA=="
         let (control, configuration) = try control {
@@ -187,7 +187,7 @@ struct AccessFileTests {
         }
     }
 
-    @Test("[attack 27] every number about retained messages at 0 is a meaning or an error")
+    @Test("[attack 27] a value of 0 for each retained-message setting either works or is rejected")
     func retainedKnobs() throws {
         let names = [
             "TotalRetainTopics", "TotalRetainMessageSpaceBytes", "TotalRetainedMessagesPerSeconds",

@@ -6,7 +6,7 @@ import Policy
 import TestKit
 import Testing
 
-@Suite("The query door of a node", .serialized)
+@Suite("The admin gateway of a node", .serialized)
 struct AdminGatewayTests {
     private let patience = Double(Patience.seconds)
 
@@ -25,7 +25,7 @@ struct AdminGatewayTests {
         return responses.withLock { $0.first }
     }
 
-    @Test("a request from another thread is answered, and leaves nothing open")
+    @Test("a request from another thread gets a response and leaves nothing pending")
     func responses() throws {
         let node = try ServingNode()
         let client = WireClient(port: node.port)
@@ -53,7 +53,7 @@ struct AdminGatewayTests {
             case .snapshot(let snapshot) = ask(
                 node.adminGateway, .snapshot, .address(owner.address))
         else {
-            Issue.record("no figures")
+            Issue.record("no metrics")
             return
         }
         #expect(snapshot[.sessionsLive] >= 1)
@@ -64,7 +64,7 @@ struct AdminGatewayTests {
         #expect(node.adminGateway.openCount == 0)
     }
 
-    @Test("what is too large, for another node or beyond the limit is refused at once")
+    @Test("a request that is too large, misaddressed or above the limit is rejected immediately")
     func limits() throws {
         let node = try ServingNode()
         var message = AdminMessage(topic: [0x61])
@@ -94,7 +94,7 @@ struct AdminGatewayTests {
         #expect(node.adminGateway.openCount == 0)
     }
 
-    @Test("a node that has ended refuses what is asked")
+    @Test("a stopped node rejects requests")
     func stopped() throws {
         let node = try ServingNode()
         let adminGateway = node.adminGateway

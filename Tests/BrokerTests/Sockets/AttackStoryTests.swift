@@ -20,7 +20,10 @@ struct AttackStoryTests {
         HostileRow.respond(client, .v5)
     }
 
-    @Test("[attack 02] many that announce a large CONNECT and fall silent hold nobody up")
+    @Test(
+        """
+        [attack 02] many clients that announce a large CONNECT and go silent block no other client
+        """)
     func halfConnects() throws {
         let node = try ServingNode()
         let silent = (0..<200).map { _ in WireClient(port: node.port) }
@@ -33,7 +36,7 @@ struct AttackStoryTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[attack 05] refused CONNECTs with wills, hundreds of them, leave nothing open")
+    @Test("[attack 05] hundreds of rejected CONNECTs with wills leak no connections")
     func refusedWills() throws {
         let node = try ServingNode()
         for number in 0..<300 {
@@ -67,7 +70,7 @@ struct AttackStoryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[attack 11] a client has so many filters and no more")
+    @Test("[attack 11] a client's number of filters is limited")
     func manyFilters() throws {
         let node = try ServingNode(["MaxTopicFiltersPerInbox": "20"])
         let (client, _) = connect(node, "hostile")
@@ -95,7 +98,7 @@ struct AttackStoryTests {
         return try ServingNode { $0.authoriser = FileAuthoriser(table) }
     }
 
-    @Test("[attack 13] a share name does not open what the filter behind it may not see")
+    @Test("[attack 13] a shared subscription does not bypass the rules for its filter")
     func sharedSecret() throws {
         let node = try guarded()
         let (client, _) = connect(node, "hostile")
@@ -161,7 +164,7 @@ struct AttackStoryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[attack 28] [refusal P17] distinct retained topics without end: some, then no more")
+    @Test("[attack 28] [refusal P17] the number of distinct retained topics is limited")
     func retainedTopics() throws {
         let node = try ServingNode(["TotalRetainTopics": "8"])
         let (client, _) = connect(node, "hostile")
@@ -179,7 +182,7 @@ struct AttackStoryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[attack 32] correlation data of 60,000 bytes, again and again")
+    @Test("[attack 32] repeated publishes with 60,000 bytes of correlation data are handled")
     func correlationData() throws {
         let node = try ServingNode()
         let (client, _) = connect(node, "hostile")
@@ -193,7 +196,11 @@ struct AttackStoryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[attack 33] sessions that never expire: the server's bound counts, and their number")
+    @Test(
+        """
+        [attack 33] sessions that ask never to expire get the server's maximum expiry and are \
+        limited in number
+        """)
     func eternalSessions() throws {
         let node = try ServingNode([
             "TotalPersistentSessions": "3", "MaxSessionExpirySeconds": "1000",
@@ -215,12 +222,12 @@ struct AttackStoryTests {
             client.close()
         }
         // The count is kept per range, of which there are four.
-        #expect(refused > 0, "all twelve were taken")
+        #expect(refused > 0, "all twelve were accepted")
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[attack 34] wills as large as they may be, to be published in a hundred years")
+    @Test("[attack 34] wills with the maximum delay are accepted up to the size limit")
     func largeWills() throws {
         let node = try ServingNode(["MaxLastWillBytes": "30000"])
         func will(_ size: Int) -> WillMessage {
@@ -242,7 +249,7 @@ struct AttackStoryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("a burst of connections that go as soon as they have come leaves nothing behind")
+    @Test("a burst of connections that close immediately leaks nothing")
     func batch() throws {
         let node = try ServingNode()
         for round in 0..<200 {

@@ -26,7 +26,7 @@ private func publish5(_ topic: [UInt8], _ properties: [UInt8], qos: UInt8 = 0) -
 
 private let userProperty: [UInt8] = [38, 0, 0, 0, 0]
 
-@Suite("Bad input that brokers have fallen to", .serialized)
+@Suite("Bad input that has broken other brokers", .serialized)
 struct AttackTests {
     static let framing: [HostileRow] = [
         .init(
@@ -129,7 +129,7 @@ struct AttackTests {
                     (0..<32_767).flatMap { $0 == 0 ? [0x2B] : [0x2F, 0x2B] as [UInt8] }) + [0]),
             .suback([0x8F])),
         .init(
-            "[attack 12] shared filters without what they need", .v5,
+            "[attack 12] malformed shared filters", .v5,
             subscribe5(
                 [],
                 [
@@ -138,16 +138,16 @@ struct AttackTests {
                 ].flatMap { ConnectOutcome.text($0) + [0] }),
             .disconnect(0x81), .closed),
         .init(
-            "[attack 14] names that are the server's, QoS 1", .v5,
+            "[attack 14] reserved topics, QoS 1", .v5,
             ["$SYS/a", "$SYS", "$share/g/a", "$oshare/g/a", "$SYS/broker/connection/x/state"]
                 .flatMap {
                     ConnectOutcome.publish($0, qos: .atLeastOnce)
                 }, .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90)),
         .init(
-            "[attack 14] a name that is the server's, QoS 0", .v5,
+            "[attack 14] a reserved topic, QoS 0", .v5,
             ConnectOutcome.publish("$SYS/a") + [0xC0, 0], .pingresp),
         .init(
-            "[attack 14] a name that is the server's, 3.1.1", .v311,
+            "[attack 14] a reserved topic, 3.1.1", .v311,
             ConnectOutcome.publish("$SYS/a", qos: .atLeastOnce, version: .v311), .puback(0)),
     ]
 
@@ -221,7 +221,9 @@ struct AttackTests {
         }
     }()
 
-    @Test("one packet", arguments: framing + properties + topics + values + texts)
+    @Test(
+        "a hostile packet gets the expected response and affects no other client",
+        arguments: framing + properties + topics + values + texts)
     func onePacket(row: HostileRow) throws {
         row.check(try ServingNode())
     }

@@ -87,7 +87,7 @@ struct ClusterNodeTests {
             last = ask(node, request)
             return last == response
         }
-        #expect(isAnswered, "\(request) is answered \(String(describing: last))")
+        #expect(isAnswered, "\(request) got the response \(String(describing: last))")
     }
 
     /// A stored session with a message that waits.
@@ -102,7 +102,7 @@ struct ClusterNodeTests {
         #expect(publisher.next()?.first == 0x40)
     }
 
-    @Test("a node that others may join publishes its $SYS topics below its own name")
+    @Test("a node that others may join publishes its $SYS topics under its own ID")
     func sysTopics() throws {
         let node = try serve("a") { options in
             options.sysTopics = SysTopicOptions(
@@ -117,7 +117,7 @@ struct ClusterNodeTests {
         #expect(packet[0] >> 4 == 3 && Array(packet.suffix(4)) == Array("test".utf8))
     }
 
-    @Test("who subscribes at one node hears who publishes at another")
+    @Test("a subscriber on one node receives messages published on another")
     func publishAcrossNodes() throws {
         let nodes = try found(["a", "b", "c"])
         try #require(nodes.count == 3)
@@ -162,7 +162,7 @@ struct ClusterNodeTests {
         for node in [second, third] { node.handle.stop() }
     }
 
-    @Test("a dead node is removed, and a new one has taken its place")
+    @Test("a dead node is removed after a new node has replaced it")
     func replace() throws {
         var nodes = try found(["a", "b", "c"])
         try #require(nodes.count == 3)
@@ -176,7 +176,7 @@ struct ClusterNodeTests {
         for node in nodes + [new] { node.handle.stop() }
     }
 
-    @Test("a dead node that a range cannot do without is removed by force alone")
+    @Test("a dead node that a range needs for its quorum can only be removed by force")
     func removeNeeded() throws {
         // Each of the two votes alone in half of the ranges, and one in that of the members.
         var nodes = try found(["a", "b"])
@@ -190,7 +190,7 @@ struct ClusterNodeTests {
         nodes[0].handle.stop()
     }
 
-    @Test("a founder that has lost its data is refused, and comes back as another node")
+    @Test("an initial member that lost its data is rejected and rejoins as a new node")
     func lostData() throws {
         let names = ["a", "b", "c"]
         var nodes = try found(names)
@@ -205,7 +205,7 @@ struct ClusterNodeTests {
         for node in nodes + [new] { node.handle.stop() }
     }
 
-    @Test("a node that comes back at another address is the same node")
+    @Test("a node that restarts at another address keeps its identity")
     func move() throws {
         let first = try serve("first")
         // What holds the data directory must be gone before it is opened again.
@@ -236,7 +236,7 @@ struct ClusterNodeTests {
         for node in cluster { node.handle.stop() }
     }
 
-    @Test("founders that disagree on nodes or voters do not belong to one cluster")
+    @Test("initial members that disagree on nodes or voters get different cluster IDs")
     func initialMembersAgree() {
         let nodes = ["10.0.0.1:7947", "10.0.0.2:7947"].compactMap { SeedAddress($0) }
         let usual = NodeOptions.clusterID(nodes, votersMax: 3)
@@ -247,7 +247,7 @@ struct ClusterNodeTests {
         #expect(NodeOptions.clusterID(Array(nodes.prefix(1)), votersMax: 3) != usual)
     }
 
-    @Test("[event serverRedirected] the clients of a node that ends are sent to another")
+    @Test("[event serverRedirected] the clients of a stopping node are redirected to another node")
     func redirect() throws {
         let notes = EventNotes()
         let first = try serve("first") { $0.sinks = [notes] }
@@ -276,7 +276,7 @@ struct ClusterNodeTests {
         second.handle.stop()
     }
 
-    @Test("a node alone whose links were taken away goes on with every range that it has")
+    @Test("a single node whose links listener was removed keeps running all its ranges")
     func withoutLinks() throws {
         var linked: ServingNode? = try serve("first")
         if let linked { store(5, for: "client", linked) }
@@ -298,7 +298,7 @@ struct ClusterNodeTests {
         alone.stop()
     }
 
-    @Test("data of another cluster is refused, and stays")
+    @Test("a node with another cluster's data is rejected and keeps its data")
     func foreignData() throws {
         let first = try serve("first")
         try serve("other").stop()

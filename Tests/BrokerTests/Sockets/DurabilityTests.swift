@@ -85,7 +85,7 @@ struct DurabilityTests {
         node.stop()
     }
 
-    @Test("what others may lack of the log has an eighth of the memory")
+    @Test("log entries kept for lagging followers may use an eighth of the memory")
     func logMemory() throws {
         let directory = try TemporaryDirectory()
         var configuration = Configuration()
@@ -96,7 +96,7 @@ struct DurabilityTests {
         options.store?.stop()
     }
 
-    @Test("a stored session finds its queue, and a topic its message, after the process ended")
+    @Test("a persistent session's queue and a retained message survive a restart")
     func restart() throws {
         let directory = try TemporaryDirectory("restart")
         try Self.serving(directory) { node in
@@ -130,7 +130,7 @@ struct DurabilityTests {
         }
     }
 
-    @Test("a message for thousands of stored sessions is acknowledged once all of them have it")
+    @Test("a message for thousands of persistent sessions is acknowledged once all of them have it")
     func manySessions() throws {
         let directory = try TemporaryDirectory("many")
         let count = 2_000
@@ -159,7 +159,7 @@ struct DurabilityTests {
         }
     }
 
-    @Test("no worker of a node begins its work before the ranges of all are loaded")
+    @Test("no worker starts running before all workers have loaded their ranges")
     func beginTogether() throws {
         let start = SlowStart()
         let node = try ServingNode { options in
@@ -175,7 +175,7 @@ struct DurabilityTests {
         #expect(start.madeBeforeWork == 4)
     }
 
-    @Test("a packet id whose PUBCOMP has come is free, also if the process ends right after it")
+    @Test("a packet ID is free after PUBCOMP, even if the process stops right afterwards")
     func releasedPacketID() throws {
         let directory = try TemporaryDirectory("released")
         try Self.serving(directory) { node in

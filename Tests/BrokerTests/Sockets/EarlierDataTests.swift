@@ -26,7 +26,7 @@ struct EarlierDataTests {
         DurabilityTests.resume(node, clientID, expirySeconds: .max).client
     }
 
-    @Test("what earlier versions have stored is there", arguments: versions)
+    @Test("data written by earlier versions is readable", arguments: versions)
     func opens(_ archive: String) throws {
         let directory = try TemporaryDirectory("earlier")
         let file = Self.archives.appendingPathComponent(archive).path
@@ -37,7 +37,7 @@ struct EarlierDataTests {
     /// What is kept for years must not expire.
     private static let settings = ["MaxSessionExpirySeconds": String(UInt32.max)]
 
-    @Test("what this version stores is there, and can be kept for later ones")
+    @Test("data written by this version is readable and can be archived for later versions")
     func keeps() throws {
         #expect(!Self.versions.isEmpty)
         let directory = try TemporaryDirectory("later")

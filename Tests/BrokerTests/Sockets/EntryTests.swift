@@ -6,7 +6,7 @@ import TestKit
 import Testing
 
 /// Who is let in: authenticators and client ids, over real sockets.
-@Suite("Entry", .serialized)
+@Suite("Connection authentication", .serialized)
 struct EntryTests {
     private func gate() throws -> ServingNode {
         try ServingNode { $0.authenticator = GateAuthenticator() }
@@ -30,7 +30,11 @@ struct EntryTests {
         return ConnectOutcome.packet(0xF0, [code] + ConnectOutcome.measured(properties))
     }
 
-    @Test("[refusal C11] a wrong password; [refusal C14] an authenticator that fails")
+    @Test(
+        """
+        [refusal C11] a wrong password and [refusal C14] an authenticator failure reject the \
+        CONNECT
+        """)
     func refusals() throws {
         let node = try gate()
         let rows: [(String, UInt8, UInt8)] = [("wrong", 0x86, 4), ("broken", 0x88, 3)]
@@ -46,7 +50,7 @@ struct EntryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[refusal C14] an authenticator that does not answer in time")
+    @Test("[refusal C14] CONNECT is rejected if the authenticator does not respond in time")
     func silentAuthenticator() throws {
         let node = try ServingNode {
             $0.authenticator = GateAuthenticator()
@@ -62,7 +66,11 @@ struct EntryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[refusal C16, C17] an enhanced authentication that fails, and one that is disturbed")
+    @Test(
+        """
+        [refusal C16, C17] enhanced authentication is rejected if it fails or is interrupted by \
+        another packet
+        """)
     func enhanced() throws {
         let node = try gate()
         let (refused, response) = node.open(.v5, "client", change: stepping("no"))
@@ -83,7 +91,11 @@ struct EntryTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal D18] [attack 36] AUTH again with another method, another user, a wrong word")
+    @Test(
+        """
+        [refusal D18] [attack 36] re-authentication with another method, another user or wrong \
+        data disconnects the client
+        """)
     func reauthentication() throws {
         let node = try gate()
         let rows: [([UInt8], UInt8)] = [
@@ -102,7 +114,7 @@ struct EntryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[refusal C10] a client id that belongs to another user")
+    @Test("[refusal C10] a client ID that belongs to another user is rejected")
     func boundClientID() throws {
         let node = try ServingNode()
         func open(_ version: ProtocolVersion, _ user: String) -> HostileRow.Response? {

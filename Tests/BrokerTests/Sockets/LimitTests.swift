@@ -6,7 +6,7 @@ import TestKit
 import Testing
 
 /// Limits of listeners and of the whole node, over real sockets.
-@Suite("Limits of the node", .serialized)
+@Suite("Node limits", .serialized)
 struct LimitTests {
     /// A node whose memory is what the test says.
     private func poor(_ sinks: [any EventSink] = []) throws -> ServingNode {
@@ -22,7 +22,7 @@ struct LimitTests {
         _ = node.handle.load.measured(bytes, limits)
     }
 
-    @Test("what the kernel holds for connections is memory that the node uses")
+    @Test("kernel memory for connections counts towards the node's memory usage")
     func kernelMemory() throws {
         let node = try ServingNode { $0.measureMemory = { 1_000 } }
         let (client, _) = node.open()
@@ -34,7 +34,11 @@ struct LimitTests {
 
     // MARK: Listeners
 
-    @Test("[refusal W02] a listener has so many connections, and room again once one has gone")
+    @Test(
+        """
+        [refusal W02] a listener rejects connections above its limit and accepts again once one \
+        closes
+        """)
     func listenerConnections() throws {
         let node = try ServingNode { $0.listeners[0].limits.connections = 2 }
         let second = node.open()
@@ -48,7 +52,7 @@ struct LimitTests {
         #expect(node.open().connack == .connack(0))
     }
 
-    @Test("[refusal W02] an address has so many connections, whichever loop has them")
+    @Test("[refusal W02] the connection limit per address applies across all loops")
     func addressConnections() throws {
         let node = try ServingNode { $0.listeners[0].limits.connectionsPerAddress = 4 }
         let few = (0..<3).map { node.open(.v311, "few-\($0)") }
@@ -60,7 +64,7 @@ struct LimitTests {
         #expect(node.open().connack == .connack(0))
     }
 
-    @Test("[refusal C19] an address connects too often, and later again")
+    @Test("[refusal C19] an address that connects too often is rejected")
     func addressRate() throws {
         // One of the two is the bystander's.
         let node = try ServingNode { $0.listeners[0].limits.connectRatePerAddress = 2 }
@@ -75,7 +79,7 @@ struct LimitTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("a listener, and a node, above its connect rate lets connections wait, and takes all")
+    @Test("connections above the connect rate of a listener or node wait and are all accepted")
     func connectRate() throws {
         let byListener = try ServingNode { $0.listeners[0].limits.connectRate = 40 }
         let byNode = try ServingNode {
@@ -96,7 +100,10 @@ struct LimitTests {
     // MARK: The node
 
     @Test(
-        "[refusal C21] the node has as many clients as it may; the limit is changed while it runs")
+        """
+        [refusal C21] clients above the node's connection limit are rejected, and the limit can \
+        change at run time
+        """)
     func nodeConnections() throws {
         var limits = NodeLimits()
         limits.connections = 2
@@ -120,7 +127,10 @@ struct LimitTests {
         #expect(node.handle.load.clients == 1)
     }
 
-    @Test("[refusal W01] who would take a descriptor that the node keeps for itself is closed")
+    @Test(
+        """
+        [refusal W01] a connection that would use one of the node's reserved descriptors is closed
+        """)
     func descriptors() throws {
         var limits = NodeLimits()
         limits.descriptors = 2
@@ -139,7 +149,7 @@ struct LimitTests {
         Patience.waits { node.open(.v5, clientID).connack == .connack(0) }
     }
 
-    @Test("[refusal C21] the node is short of memory: nobody new, and publishers are slowed")
+    @Test("[refusal C21] high memory usage rejects new clients and slows publishers")
     func memoryHigh() throws {
         let node = try poor()
         let (before, _) = node.open(.v5, "before")
@@ -153,12 +163,14 @@ struct LimitTests {
                 + ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 2) + [0xC0, 0])
         before.mustHear(.puback(0x10), .puback(0x10), .pingresp)
         use(770, of: node)
-        #expect(node.open(.v5, "newer").connack == .connack(0x89), "it ends further below")
+        #expect(
+            node.open(.v5, "newer").connack == .connack(0x89),
+            "the pressure ends only at a lower usage")
         use(700, of: node)
         #expect(node.open(.v5, "newer").connack == .connack(0))
     }
 
-    @Test("[refusal P16] the memory is used up: publishes are refused, and dropped with a reason")
+    @Test("[refusal P16] exhausted memory rejects publishes and reports the drop reason")
     func memoryOver() throws {
         let notes = EventNotes()
         let node = try poor([notes])
@@ -184,7 +196,7 @@ struct LimitTests {
             ])
     }
 
-    @Test("[refusal C21, P21] a late loop lets nobody in and drops QoS 0, for a while")
+    @Test("[refusal C21, P21] a lagging loop temporarily rejects new clients and drops QoS 0")
     func loopLag() throws {
         let notes = EventNotes()
         let node = try ServingNode { $0.sinks = [notes] }
@@ -198,14 +210,14 @@ struct LimitTests {
         client.send(ConnectOutcome.subscribe("a"))
         client.mustHear(.suback([0]))
         client.send(ConnectOutcome.publish("a", [1]) + [0xC0, 0])
-        #expect(client.next() == [0xD0, 0], "QoS 0 was to be dropped")
+        #expect(client.next() == [0xD0, 0], "QoS 0 must be dropped")
         client.send(ConnectOutcome.publish("a", [2], qos: .atLeastOnce))
         client.mustHear(.puback(0))
         node.checkThatOthersAreServed()
         #expect(notes.drops(for: .loopLate) == [.qos0DistError])
     }
 
-    @Test("[refusal C07] the largest CONNECT is what the configuration says now")
+    @Test("[refusal C07] the CONNECT size limit follows the current configuration")
     func bytesBeforeConnect() throws {
         let node = try ServingNode()
         let password = [UInt8](repeating: 1, count: 2_000)

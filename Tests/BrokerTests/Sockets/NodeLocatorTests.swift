@@ -67,7 +67,10 @@ struct NodeLocatorTests {
     }
 
     @Test(
-        "of several addresses, the route to a seed chooses; without one the error names the option")
+        """
+        with several addresses, the route to a seed decides; without a seed the error names the \
+        option
+        """)
     func severalAddresses() throws {
         let network = network(interfaces: ["172.17.0.1", "10.0.0.2"])
         let joining = try locator("listeners.links=:7 cluster.join=one:7", network).locate()

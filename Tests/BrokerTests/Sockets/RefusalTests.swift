@@ -63,7 +63,7 @@ struct RefusalTests {
     static let connects: [Row] = [
         row("[refusal C02] not CONNECT first", nil, [0xC0, 0], .closed),
         row(
-            "[refusal C03] CONNECT cut short, 5.0", nil,
+            "[refusal C03] truncated CONNECT, 5.0", nil,
             ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0]), .closed),
         row(
             "[refusal C03] a reserved flag in CONNECT, 5.0", nil,
@@ -71,7 +71,7 @@ struct RefusalTests {
                 0x10, ConnectOutcome.text("MQTT") + [5, 3, 0, 0, 0] + ConnectOutcome.text("c")),
             .connack(0x81), .closed),
         row(
-            "[refusal C03] CONNECT cut short, 3.1.1", nil,
+            "[refusal C03] truncated CONNECT, 3.1.1", nil,
             ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [4, 2, 0]), .closed),
         row(
             "[refusal C04] receive maximum 0", nil,
@@ -118,7 +118,7 @@ struct RefusalTests {
             "[refusal C09] no client id, 3.1.1 with CleanSession 0", nil,
             connect(.v311, "") { $0.cleanStart = false }, .connack(0x02), .closed),
         row("[refusal C09] no client id, 3.1", nil, connect(.v31, ""), .connack(0x02), .closed),
-        row("[refusal C09] no client id, 5.0, is no refusal", nil, connect(.v5, ""), .connack(0)),
+        row("[refusal C09] no client id, 5.0, is accepted", nil, connect(.v5, ""), .connack(0)),
         row(
             "[refusal C15] unknown authentication method", nil,
             connect(.v5) { $0.properties.authenticationMethod = Array("X".utf8) },
@@ -175,8 +175,8 @@ struct RefusalTests {
     static let live: [Row] = [
         row("[refusal D01] malformed, 5.0", .v5, [0x00, 0], .disconnect(0x81), .closed),
         row("[refusal D01] malformed, 3.1.1", .v311, [0x00, 0], .closed),
-        row("[refusal D02] a packet of servers, 5.0", .v5, [0xD0, 0], .disconnect(0x82), .closed),
-        row("[refusal D02] a packet of servers, 3.1.1", .v311, [0xD0, 0], .closed),
+        row("[refusal D02] a server packet, 5.0", .v5, [0xD0, 0], .disconnect(0x82), .closed),
+        row("[refusal D02] a server packet, 3.1.1", .v311, [0xD0, 0], .closed),
         row(
             "[refusal D03] too large, 5.0", .v5, [0x30, 0x80, 0x80, 0x80, 0x04], .disconnect(0x95),
             .closed),
@@ -269,10 +269,10 @@ struct RefusalTests {
             ConnectOutcome.publish("a", [0xFF], qos: .atLeastOnce, forwarded: [1, 1]), .puback(0x99)
         ),
         row(
-            "[refusal P13] publish rate passed, 5.0", ["MsgPubPerSec": "1"], .v5,
+            "[refusal P13] publish rate exceeded, 5.0", ["MsgPubPerSec": "1"], .v5,
             ConnectOutcome.publish("a") + ConnectOutcome.publish("a"), .disconnect(0x96), .closed),
         row(
-            "[refusal P13] publish rate passed, 3.1.1", ["MsgPubPerSec": "1"], .v311,
+            "[refusal P13] publish rate exceeded, 3.1.1", ["MsgPubPerSec": "1"], .v311,
             ConnectOutcome.publish("a", version: .v311)
                 + ConnectOutcome.publish("a", version: .v311),
             .closed),
@@ -365,13 +365,13 @@ struct RefusalTests {
     ]
 
     static let acknowledgements: [Row] = [
-        row("[refusal A01] PUBREL of the unknown, 5.0", .v5, ack(0x62, 9), .pubcomp(0x92)),
-        row("[refusal A01] PUBREL of the unknown, 3.1.1", .v311, ack(0x62, 9), .pubcomp(0)),
-        row("[refusal A02] PUBREC of the unknown, 5.0", .v5, ack(0x50, 9), .pubrel(0x92)),
+        row("[refusal A01] PUBREL with unknown ID, 5.0", .v5, ack(0x62, 9), .pubcomp(0x92)),
+        row("[refusal A01] PUBREL with unknown ID, 3.1.1", .v311, ack(0x62, 9), .pubcomp(0)),
+        row("[refusal A02] PUBREC with unknown ID, 5.0", .v5, ack(0x50, 9), .pubrel(0x92)),
         row(
-            "[refusal A02] a failing PUBREC of the unknown gets no PUBREL", .v5,
+            "[refusal A02] a failing PUBREC with unknown ID gets no PUBREL", .v5,
             [0x50, 3, 0, 1, 0x80]),
-        row("[refusal A02] PUBREC of the unknown, 3.1.1", .v311, ack(0x50, 9), .pubrel(0)),
+        row("[refusal A02] PUBREC with unknown ID, 3.1.1", .v311, ack(0x50, 9), .pubrel(0)),
         row(
             "[refusal S16] SUBSCRIBE with an identifier in use", .v5,
             ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1)
@@ -390,12 +390,12 @@ struct RefusalTests {
             ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311, packetID: 1)
                 + ConnectOutcome.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1),
             .closed),
-        row("[refusal A03] PUBACK of the unknown", .v5, ack(0x40, 9)),
-        row("[refusal A03] PUBCOMP of the unknown, 3.1.1", .v311, ack(0x70, 9)),
+        row("[refusal A03] PUBACK with unknown ID", .v5, ack(0x40, 9)),
+        row("[refusal A03] PUBCOMP with unknown ID, 3.1.1", .v311, ack(0x70, 9)),
     ]
 
     @Test(
-        "one packet",
+        "an invalid packet gets the documented response",
         arguments: connects + live + publishes + subscribes + acknowledgements)
     func onePacket(row: Row) throws {
         row.row.check(try ServingNode(row.settings))
@@ -421,7 +421,7 @@ struct RefusalTests {
         }
     }
 
-    @Test("[refusal C18] a tenant's connections are used up, and free again once one has gone")
+    @Test("[refusal C18] a tenant at its connection quota rejects clients until one disconnects")
     func connectionQuota() throws {
         let node = try ServingNode(["TotalConnections": "1"])
         let first = open(node, .v5, "first")
@@ -445,7 +445,7 @@ struct RefusalTests {
         return try ServingNode { $0.authoriser = FileAuthoriser(table) }
     }
 
-    @Test("[refusal C12] authenticated, but not allowed to connect")
+    @Test("[refusal C12] an authenticated client without permission to connect is rejected")
     func connectDenied() throws {
         let node = try ruled()
         for (version, code) in [(ProtocolVersion.v5, 0x87), (.v311, 5)]
@@ -458,7 +458,11 @@ struct RefusalTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal C33] a tenant that is not configured, where such are refused")
+    @Test(
+        """
+        [refusal C33] a client of an unconfigured tenant is rejected if unknown tenants are not \
+        accepted
+        """)
     func unknownTenant() throws {
         let other = try #require(TenantName("other"))
         let node = try ServingNode { options in
@@ -479,7 +483,7 @@ struct RefusalTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal P01] a PUBLISH without permission")
+    @Test("[refusal P01] a PUBLISH without permission is rejected")
     func publishDenied() throws {
         let node = try ruled()
         let (patient, _) = open(node, .v5, "patient")
@@ -497,7 +501,7 @@ struct RefusalTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal S03] a SUBSCRIBE without permission, per filter")
+    @Test("[refusal S03] a SUBSCRIBE without permission is rejected per filter")
     func subscribeDenied() throws {
         let node = try ruled()
         let filters = ["closed/a", "open/a", "#", "$share/g/closed/#"]
@@ -512,7 +516,7 @@ struct RefusalTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal D05] the client id connected elsewhere")
+    @Test("[refusal D05] a client is disconnected when another connection takes over its client ID")
     func takenOver() throws {
         let node = try ServingNode()
         for version in [ProtocolVersion.v5, .v311, .v31] {
@@ -525,7 +529,7 @@ struct RefusalTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal D09] the node shuts down")
+    @Test("[refusal D09] clients are disconnected when the node shuts down")
     func shutDown() throws {
         let node = try ServingNode()
         let (newer, _) = open(node, .v5, "newer")
@@ -536,7 +540,7 @@ struct RefusalTests {
     }
 
     @Test(
-        "[refusal A04] an acknowledgement of the wrong kind",
+        "[refusal A04] an acknowledgement of the wrong kind closes the connection",
         arguments: [
             (QoS.exactlyOnce, 0x40 as UInt8), (.exactlyOnce, 0x70), (.atLeastOnce, 0x50),
             (.atLeastOnce, 0x70),
@@ -567,7 +571,11 @@ struct RefusalTests {
         node.checkThatOthersAreServed()
     }
 
-    @Test("[refusal Q03] a message larger than its receiver takes is dropped, the next is not")
+    @Test(
+        """
+        [refusal Q03] a message above the receiver's packet size is dropped, and the next one is \
+        delivered
+        """)
     func oversize() throws {
         let node = try ServingNode()
         let (client, _) = open(node) { $0.properties.maximumPacketSize = 60 }

@@ -148,7 +148,7 @@ final class ServingNode {
     /// Every connection but the bystander's has given its descriptor back.
     func checkThatDescriptorsReturn(at location: SourceLocation = #_sourceLocation) {
         let areGone = Patience.waits { connectionCount <= 1 }
-        #expect(areGone, "connections are left", sourceLocation: location)
+        #expect(areGone, "connections are still open", sourceLocation: location)
     }
 }
 

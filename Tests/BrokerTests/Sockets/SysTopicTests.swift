@@ -76,7 +76,7 @@ struct SysTopicTests {
         #expect(known["load/messages/sent/1min"]?.contains(".") == true)
     }
 
-    @Test("who subscribes later gets the values at once, retained")
+    @Test("a later subscriber gets the values immediately as retained messages")
     func retained() throws {
         let node = try node()
         let (first, _) = node.open(.v5, "first")
@@ -91,7 +91,8 @@ struct SysTopicTests {
         #expect(version.isRetained)
     }
 
-    @Test("neither # nor another tenant sees them, and no client may publish there")
+    @Test(
+        "$SYS topics are hidden from # and from other tenants, and clients cannot publish to them")
     func hidden() throws {
         let node = try node()
         let (watcher, _) = node.open(.v5, "watcher")

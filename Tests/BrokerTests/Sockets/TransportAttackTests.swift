@@ -63,7 +63,11 @@ struct TransportAttackTests {
     private static let mqtt: [UInt8] = [4] + Array("mqtt".utf8)
     private static let good = hello(name: Array("localhost".utf8), protocols: mqtt)
 
-    @Test("[attack 25] [refusal W03] handshakes half done are bounded, and end at their deadline")
+    @Test(
+        """
+        [attack 25] [refusal W03] incomplete handshakes are limited in number and closed at their \
+        deadline
+        """)
     func halfOpen() throws {
         let store = try context()
         let node = try node {
@@ -86,7 +90,7 @@ struct TransportAttackTests {
     }
 
     @Test(
-        "[attack 25] [refusal W05] garbage for a handshake is answered by an alert or the end"
+        "[attack 25] [refusal W05] an invalid handshake gets an alert or a closed connection"
     )
     func garbage() throws {
         let store = try context()
@@ -130,7 +134,11 @@ struct TransportAttackTests {
         return try node { $0.socket.proxy = ProxyOptions(trusted: [network]) }
     }
 
-    @Test("[attack 26] [refusal W06, W07] PROXY headers: not trusted, truncated, LOCAL, garbage")
+    @Test(
+        """
+        [attack 26] [refusal W06, W07] untrusted, truncated and invalid PROXY headers are \
+        rejected, and LOCAL is accepted
+        """)
     func proxy() throws {
         let node = try proxied("127.0.0.0/8")
         let connect = ConnectOutcome.connect(.v5, "behind")

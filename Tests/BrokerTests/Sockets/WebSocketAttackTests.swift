@@ -51,8 +51,7 @@ struct WebSocketAttackTests {
         return (head[0] & 15, client.read(length))
     }
 
-    @Test(
-        "[attack 21] a packet comes in as many frames, or a frame with as many packets, as may be")
+    @Test("[attack 21] a packet may span many frames, and a frame may hold many packets")
     func reassembly() throws {
         let node = try ServingNode()
         let client = open(node)
@@ -99,7 +98,7 @@ struct WebSocketAttackTests {
         ("[attack 22] [refusal W16] a continuation of nothing", frame([1], .continuation), 1002),
     ]
 
-    @Test("a wrong frame", arguments: frames)
+    @Test("an invalid frame closes the connection with the expected code", arguments: frames)
     func wrongFrame(title: String, bytes: [UInt8], code: UInt16) throws {
         let node = try ServingNode()
         let client = open(node)
@@ -115,7 +114,7 @@ struct WebSocketAttackTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("[attack 22] a flood of pings ends the connection, and no other")
+    @Test("[attack 22] a flood of pings closes only the offending connection")
     func pingFlood() throws {
         let node = try ServingNode()
         let client = open(node)
@@ -129,7 +128,7 @@ struct WebSocketAttackTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("pings of a client that does not read are not answered")
+    @Test("a client that does not read gets no pongs")
     func deafPings() throws {
         let notes = EventNotes()
         let node = try ServingNode(["MaxUserPayloadBytes": "20000000"]) { $0.sinks = [notes] }
@@ -159,7 +158,7 @@ struct WebSocketAttackTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("who pings or pongs now and then may do so for ever")
+    @Test("occasional pings and pongs never reach the limit")
     func pacedPings() {
         var stage = WebSocketStage(options: UpgradeOptions())
         func hear(_ opcode: Opcode) {
@@ -187,7 +186,7 @@ struct WebSocketAttackTests {
         #expect(!isWithin)
     }
 
-    @Test("packets before a close frame count, although CONNECT takes its time")
+    @Test("packets before a close frame are processed, even while CONNECT is pending")
     func closeBehindPackets() throws {
         let node = try ServingNode()
         let (receiver, _) = node.open()
@@ -215,7 +214,7 @@ struct WebSocketAttackTests {
         node.checkThatDescriptorsReturn()
     }
 
-    @Test("what the MQTT side refuses ends with one DISCONNECT and one close frame")
+    @Test("a rejected MQTT packet results in one DISCONNECT and one close frame")
     func refusedPacket() throws {
         let node = try ServingNode()
         let client = open(node)
@@ -260,7 +259,7 @@ struct WebSocketAttackTests {
         ),
     ]
 
-    @Test("a wrong upgrade", arguments: requests)
+    @Test("an invalid upgrade request gets the expected HTTP status", arguments: requests)
     func wrongUpgrade(title: String, bytes: [UInt8], status: String) throws {
         let node = try ServingNode()
         let client = WireClient(port: node.webSocketPort)

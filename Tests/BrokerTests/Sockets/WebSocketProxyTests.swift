@@ -37,7 +37,7 @@ struct WebSocketProxyTests {
     }
 
     @Test(
-        "a forwarded request or a foreign page is no local anonymous client",
+        "a forwarded request or a foreign origin does not count as a local anonymous client",
         arguments: [
             ("X-Forwarded-For: 127.0.0.1", 5), ("Forwarded: for=203.0.113.9", 5),
             ("X-Forwarded-Proto: https", 5), ("Origin: https://other.example", 5),
