@@ -180,3 +180,9 @@ power-cuts: deps ## apus loses its power under random clients [ROUNDS=n]
 	$(SWIFT) build -c release --product apus
 	$(SWIFT) build -c release --product check-history
 	Tests/PowerCut/run.sh $(ROUNDS)
+
+.PHONY: examples
+examples: ## as root: runs the shell examples of README.md and the manual; skipped otherwise
+	Packaging/install-deps.sh --examples
+	$(SWIFT) build -c release --product apus
+	Tests/Examples/run_examples.py .build/release/apus

@@ -5,6 +5,7 @@
 #   Packaging/install-deps.sh --clients  also the MQTT clients that `make clients` runs
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
+#   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
 # Says nothing and changes nothing when everything is there.
@@ -39,6 +40,11 @@ fi
 
 if [ "${1:-}" = "--mosquitto" ]; then
     PATH="$PATH:/usr/sbin" need_command mosquitto mosquitto
+fi
+
+if [ "${1:-}" = "--examples" ]; then
+    need_command curl curl
+    need_command openssl openssl
 fi
 
 if [ "${1:-}" = "--clients" ]; then
