@@ -6,6 +6,7 @@
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
+#   Packaging/install-deps.sh --bench    also valgrind, with which `make bench-check` counts instructions
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
 # Says nothing and changes nothing when everything is there.
@@ -46,6 +47,7 @@ if [ "${1:-}" = "--examples" ]; then
     need_command curl curl
     need_command openssl openssl
 fi
+[ "${1:-}" != "--bench" ] || need_command valgrind valgrind
 
 if [ "${1:-}" = "--clients" ]; then
     need_command mosquitto mosquitto

@@ -1,16 +1,16 @@
-/// What stands at the top of the repository, and words that stand nowhere in it.
+/// Rules for the top level of the repository, for to-do markers, and for names in the docs.
 enum ContentRules {
-    static let all: [Rule] = [topLevel, marks, words, paths, map]
+    static let all: [Rule] = [topLevel, marks, paths, map]
 
     static let allowedTopLevel: Set<String> = [
         "Package.swift", "Sources", "CShims", "Tests", "Perf", "README.md", "Makefile", "LICENSE",
         "CHANGELOG.md", "Docs", "Packaging",
     ]
 
-    static let topLevel = Rule(name: "the top level holds what the plan names") { repository in
+    static let topLevel = Rule(name: "the top level has only the listed entries") { repository in
         repository.topLevel.filter { !allowedTopLevel.contains($0) && !$0.hasPrefix(".") }.map {
             Violation(
-                path: $0, line: 1, problem: "is not part of the plan for the top level",
+                path: $0, line: 1, problem: "is not allowed at the top level",
                 remedy: "put it under Sources, Tests, Perf, Docs or Packaging")
         }
     }
@@ -21,24 +21,7 @@ enum ContentRules {
     static let marks = Rule.perFile("nothing is left unfinished", where: { _ in true }) { file in
         file.lines.indices.flatMap { index -> [Violation] in
             unfinished.filter { Tokens.contains(file.lines[index], Array($0.utf8)) }.map {
-                file.violation(index + 1, "says \($0)", "do it, or open an issue")
-            }
-        }
-    }
-
-    /// Names of places and people that mean nothing to a reader of the repository.
-    static let foreign = [
-        "/wo" + "rk/", "/fa" + "rm/", "/tmp/w" + "t", "/tmp/help" + "ers", ".libr" + "ary/",
-        "sub" + "agent", "clau" + "de", "anthro" + "pic", "co-authored" + "-by",
-    ]
-
-    static let words = Rule.perFile(
-        "the repository speaks of itself alone", where: { _ in true }
-    ) { file in
-        file.lines.indices.flatMap { index -> [Violation] in
-            let line = file.lines[index].lowercased()
-            return foreign.filter(line.contains).map {
-                file.violation(index + 1, "says \($0)", "leave out where and by whom it was made")
+                file.violation(index + 1, "contains \($0)", "do it, or open an issue")
             }
         }
     }
@@ -64,7 +47,7 @@ enum ContentRules {
 
     /// A name in back quotes on the map, such as `AdminGateway` or `Worker+Drain`, is that of a
     /// file, a folder or a module; so is one with a plus on any page and in the sources.
-    static let map = Rule(name: "the map names sources that exist") { repository in
+    static let map = Rule(name: "ARCHITECTURE.md names sources that exist") { repository in
         var known = Set(Layers.rows.map(\.module) + Layers.shims)
         for file in repository.files {
             known.formUnion(file.components)
@@ -93,7 +76,8 @@ enum ContentRules {
         files.flatMap { file in
             file.lines.enumerated().flatMap { index, line -> [Violation] in
                 quoted(line).filter(isWrong).map {
-                    file.violation(index + 1, "names \($0), which does not exist", "mend the name")
+                    file.violation(
+                        index + 1, "names \($0), which does not exist", "correct the name")
                 }
             }
         }

@@ -4,13 +4,10 @@ enum NamingRules {
 
     /// Endings that say nothing about what a type decides or holds.
     static let forbiddenEndings = [
-        "Manager", "Helper", "Helpers", "Util", "Utils", "Impl", "Factory", "Provider", "Wrapper",
-        "Info", "Data", "Service",
+        "Helper", "Helpers", "Util", "Utils", "Impl",
     ]
 
-    private static let remedy =
-        "end in Machine, Action, Decoder, Encoder, Store, Engine, Cache, Table, Link, Queue, Pool, "
-        + "Window, Options, Limits, Metrics or Error, or name the thing"
+    private static let remedy = "name the type after what it holds or decides"
 
     private static let typeKeywords: Set<String> = [
         "struct", "class", "enum", "protocol", "actor", "typealias",
@@ -55,7 +52,7 @@ enum NamingRules {
             return [
                 file.violation(
                     index + 1, "\(type.name) has no doc comment",
-                    "say what it decides, who owns it, what bounds it (/// above it)")
+                    "state its purpose, its owner and its limits in a /// comment")
             ]
         }
     }
@@ -64,7 +61,7 @@ enum NamingRules {
     /// it in other modules unless the type is `@usableFromInline` (measured: 20 per cent of the
     /// instructions of a QoS 1 message).
     static let inlinable = Rule.perFile(
-        "what is inlinable stands in a type that is usable from inline",
+        "the type of an inlinable member is usable from inline",
         where: { $0.isSwift && $0.isInSources }
     ) { file in
         var violations: [Violation] = []

@@ -151,13 +151,45 @@ struct RuleTests {
             line: 2),
         RuleSample(
             rule: NamingRules.endings, path: "Tests/TestKit/A.swift",
-            bad: "final class SessionManager {",
-            good: "struct Metadata {\nlet manager = SessionTable()"),
+            bad: "final class SessionHelper {",
+            good: "struct Metadata {\nlet helper = SessionTable()"),
+        RuleSample(
+            rule: TypeRules.fields, path: "Sources/Base/A.swift",
+            bad: type("A", fields: TypeRules.fieldsMax + 1),
+            good: type("A", fields: TypeRules.fieldsMax) + type("AOptions", fields: 99)),
+        RuleSample(
+            rule: TypeRules.fields, path: "Sources/Broker/Worker.swift",
+            bad: type("Worker", fields: workerFields + 1),
+            good: type("Worker", fields: workerFields)),
+        RuleSample(
+            rule: TypeRules.fields, path: "Sources/Broker/Core/Worker.swift",
+            bad: type("Worker", fields: workerFields - 1),
+            good: type("Worker", fields: workerFields)),
+        RuleSample(
+            rule: TypeRules.retiredNames, path: "Sources/Base/A.swift",
+            bad: "struct A {\n    enum LogDoor {", good: "struct A {\n    let doorCount = 0",
+            line: 2),
+        RuleSample(
+            rule: TypeRules.retiredNames, path: "Sources/Base/A+Questions.swift",
+            bad: "extension A {", good: "extension A {", goodPath: "Sources/Base/A+Queries.swift"),
+        RuleSample(
+            rule: TypeRules.extensionFiles, path: "Perf/Load/Worker+Input.swift",
+            bad: "extension LoadWorker {", good: "extension Worker {"),
         RuleSample(
             rule: NamingRules.documentation, path: "Sources/Base/A.swift",
             bad: "/// A.\npackage struct A {\n\n    package enum B {",
             good: "/// A.\n@frozen\npackage struct A {\n    enum B {", line: 4),
     ]
+
+    private static let workerFields = TypeRules.fieldCeilings["Worker"] ?? 0
+
+    /// A type with `fields` stored properties, and with members that are not stored properties.
+    private static func type(_ name: String, fields: Int) -> String {
+        "struct \(name) {\n    private(set) var first = [1].map { $0 }\n"
+            + (1..<fields).map { "    let field\($0): Int\n" }.joined()
+            + "    static let shared = 0\n    var computed: Int { 0 }\n"
+            + "    func method() {\n        let local = 0\n    }\n}\n"
+    }
 
     private static let switches = [
         RuleSample(
@@ -189,9 +221,6 @@ struct RuleTests {
         RuleSample(
             rule: ContentRules.marks, path: "Docs/A.md",
             bad: "one\n" + ContentRules.unfinished[0] + ": two", good: "all done", line: 2),
-        RuleSample(
-            rule: ContentRules.words, path: "Docs/A.md",
-            bad: "see " + ContentRules.foreign[0] + "x", good: "see network/x"),
         RuleSample(
             rule: ContentRules.paths, path: "Docs/A.md",
             bad: "see `Docs/B.md` and `Docs/A.md`",

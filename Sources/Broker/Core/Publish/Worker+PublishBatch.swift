@@ -231,7 +231,7 @@ extension Worker {
     }
 
     /// ```
-    ///  delivery:  as for single messages, with flag `batch`; a `EncodedPublishBatch` instead of the record
+    ///  delivery:  as for one message, with flag `batch` and an EncodedPublishBatch as the record
     /// ```
     /// It is acknowledged as so many messages.
     private func send(

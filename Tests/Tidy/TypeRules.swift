@@ -1,0 +1,92 @@
+/// Rules that keep types small and their names standard.
+enum TypeRules {
+    static let all: [Rule] = [fields, retiredNames, extensionFiles]
+
+    // MARK: Stored properties
+
+    static let fieldsMax = 25
+
+    /// The larger types, each with its exact number of stored properties. A number may only fall.
+    static let fieldCeilings = [
+        "Worker": 64, "RangeReplica": 38, "RangeHost": 36, "InboxMachine": 32, "WorkerShell": 29,
+        "ConsensusMachine": 29, "StoredState": 28, "LoopState": 28, "SessionColdState": 27,
+        "MembershipMachine": 26, "LinkMachine": 26,
+    ]
+
+    /// Flat records of options or counters have one field per entry, and no invariant to protect.
+    private static let recordEndings = [
+        "Settings", "Options", "Configuration", "Metrics", "Counters",
+    ]
+
+    static let fields = Rule.perFile(
+        "a type has few stored properties", where: { $0.isSwift && $0.isInSources }
+    ) { file in
+        file.code.indices.compactMap { index in
+            guard let name = NamingRules.declaredType(file.code[index])?.name,
+                !recordEndings.contains(where: name.hasSuffix)
+            else { return nil }
+            let count = storedPropertyCount(ofTypeAt: index, in: file.code)
+            let problem = "\(name) has \(count) stored properties"
+            if count > fieldCeilings[name] ?? fieldsMax {
+                return file.violation(
+                    index + 1, problem, "give the new state a type of its own with private fields")
+            }
+            guard let ceiling = fieldCeilings[name], count < ceiling else { return nil }
+            return file.violation(index + 1, problem, "lower its entry in TypeRules.fieldCeilings")
+        }
+    }
+
+    /// Relies on the formatter: members are indented by four spaces more than their type.
+    private static func storedPropertyCount(ofTypeAt start: Int, in code: [String]) -> Int {
+        guard code[start].last != "}", !Tokens.words(code[start]).contains("typealias") else {
+            return 0
+        }
+        let indent = code[start].prefix { $0 == " " }
+        let members = code[(start + 1)...].prefix { $0 != indent + "}" }
+        return members.count { line in
+            line.prefix { $0 == " " }.count == indent.count + 4 && isStoredProperty(line)
+        }
+    }
+
+    private static func isStoredProperty(_ line: String) -> Bool {
+        let words = Tokens.words(line.prefix { $0 != ":" && $0 != "=" }.description)
+        guard words.contains("var") || words.contains("let"), !words.contains("static") else {
+            return false
+        }
+        let isComputed = line.prefix { $0 != "=" }.contains("{")
+        return !isComputed || Tokens.words(line).contains { $0 == "didSet" || $0 == "willSet" }
+    }
+
+    // MARK: Names
+
+    /// Words that the project once used in a private sense, and their standard replacements.
+    static let retiredWords = [
+        "Door": "Port, Gateway or Admin", "Desk": "Endpoint or Mailbox", "Roster": "NodeRegistry",
+        "Figure": "Metric", "Question": "Query", "Answer": "Response", "Wish": "Request",
+        "News": "Update or Status", "Rebirth": "SelfRestart", "Founding": "Bootstrap",
+        "RollCall": "OwnerResync",
+    ]
+
+    static let retiredNames = Rule.perFile(
+        "no type or file has a retired name", where: { $0.isSwift && $0.isInSources }
+    ) { file in
+        let types = file.code.enumerated().compactMap { index, line in
+            NamingRules.declaredType(line).map { (line: index + 1, name: $0.name) }
+        }
+        return ([(line: 1, name: file.components.last ?? "")] + types).flatMap { line, name in
+            retiredWords.filter { name.contains($0.key) }.map {
+                file.violation(line, "\(name) contains \($0.key)", "use \($0.value)")
+            }
+        }
+    }
+
+    static let extensionFiles = Rule.perFile(
+        "a file named Type+Topic extends that type", where: \.isSwift
+    ) { file in
+        let parts = (file.components.last ?? "").split(separator: "+")
+        guard parts.count == 2, file.linesWithToken("extension \(parts[0])").isEmpty else {
+            return []
+        }
+        return [file.violation(1, "has no extension of \(parts[0])", "name it after its type")]
+    }
+}
