@@ -11,9 +11,9 @@ import Base
 /// ```
 /// A pause is sized so that two events are expected during it. Up to four connections never make
 /// the loop pause, however often they send, because they may be waiting for its responses. The loop
-/// also skips the pause if one more poll finds work. A loop with at least `largeLoopConnectionsMin` connections
-/// pauses longer: each event is for a different client and finds the CPU caches cold, and the
-/// network latency to such clients far exceeds any pause.
+/// also skips the pause if one more poll finds work. A loop with at least `largeLoopConnectionsMin`
+/// connections pauses longer: each event is for a different client and finds the CPU caches cold,
+/// and the network latency to such clients far exceeds any pause.
 ///
 /// Owned by one loop. The longest pause is `LoopOptions.gatherMax`, or `largeLoopPauseFactor` times
 /// that.
