@@ -17,10 +17,10 @@ enum BrokenCases {
 
     private static let causes = [
         Case(
-            name: "nobody published it", history: pair + "2 deliver m1 topic=t",
+            name: "a message that was never published", history: pair + "2 deliver m1 topic=t",
             broken: .cause, story: [7]),
         Case(
-            name: "published when the subscription was over",
+            name: "published after UNSUBACK",
             history: pair + """
                 2 unsubscribe u1 filter=t
                 2 ok u1
@@ -28,7 +28,7 @@ enum BrokenCases {
                 2 deliver m1 topic=t qos=1
                 """, broken: .cause, story: [5, 8, 9, 10]),
         Case(
-            name: "subscribed when the publish was over",
+            name: "subscribed after the publish was acknowledged",
             history: """
                 1 connect client=a
                 1 connected
@@ -38,7 +38,7 @@ enum BrokenCases {
                 1 deliver m1 topic=t qos=1
                 """, broken: .cause, story: [3, 4, 5, 6]),
         Case(
-            name: "another topic",
+            name: "delivered with the wrong topic",
             history: pair + """
                 1 publish m1 topic=t
                 2 deliver m1 topic=u
@@ -106,7 +106,7 @@ enum BrokenCases {
                 0 settled
                 """, broken: .storedDelivery, story: [4, 8, 9]),
         Case(
-            name: "lost while a CONNECT that wanted the same session had no answer",
+            name: "lost while a CONNECT that requested the same session had no response",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -125,7 +125,7 @@ enum BrokenCases {
                 0 settled
                 """, broken: .storedDelivery, story: [4, 10, 11]),
         Case(
-            name: "a session that was to last is gone, whichever CONNECT came through",
+            name: "a non-expiring session is lost, whichever CONNECT took effect",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -136,7 +136,7 @@ enum BrokenCases {
                 3 connected resumed=0
                 """, broken: .sessionExpiry, story: [1, 2, 6, 7]),
         Case(
-            name: "dropped for a reason that is ours",
+            name: "dropped because of a broker error",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -148,7 +148,7 @@ enum BrokenCases {
                 0 settled
                 """, broken: .storedDelivery, story: [4, 5, 6, 7]),
         Case(
-            name: "overtaken and never seen, in a session that ended before all was settled",
+            name: "overtaken and never delivered, in a history that is not settled",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -270,7 +270,7 @@ enum BrokenCases {
                 0 settled
                 """, broken: .retained, story: [3, 4, 5, 6]),
         Case(
-            name: "retained although nobody asked for it",
+            name: "delivered as retained but not published as retained",
             history: pair + """
                 1 publish m1 topic=t
                 2 deliver m1 topic=t retain=1
@@ -289,7 +289,7 @@ enum BrokenCases {
 
     private static let connections = [
         Case(
-            name: "the old connection lives on behind a takeover",
+            name: "the old connection stays alive after a takeover",
             history: """
                 1 connect client=a
                 1 connected
@@ -299,7 +299,7 @@ enum BrokenCases {
                 1 ok m1
                 """, broken: .oneConnection, story: [2, 4, 5, 6]),
         Case(
-            name: "two at once, both live",
+            name: "two concurrent connections are both alive",
             history: """
                 1 connect client=a
                 2 connect client=a
@@ -311,7 +311,7 @@ enum BrokenCases {
                 2 ok m2
                 """, broken: .oneConnection, story: [3, 4, 5, 6, 8]),
         Case(
-            name: "gone before its time",
+            name: "a session is lost before it expires",
             history: """
                 1 connect client=a clean=0 expiry=60
                 1 connected
@@ -320,7 +320,7 @@ enum BrokenCases {
                 2 connected
                 """, broken: .sessionExpiry, story: [1, 2, 4, 5]),
         Case(
-            name: "resumed long after its time",
+            name: "a session is resumed long after it expired",
             history: """
                 1 connect client=a clean=0 expiry=60
                 1 connected
@@ -340,7 +340,7 @@ enum BrokenCases {
                 2 connected resumed=1
                 """, broken: .sessionExpiry, story: [4, 5]),
         Case(
-            name: "a session from nowhere",
+            name: "a session that never existed is resumed",
             history: """
                 1 connect client=a clean=0 expiry=60
                 1 connected resumed=1
@@ -373,7 +373,7 @@ enum BrokenCases {
                 1 deliver w1 topic=will qos=1
                 """, broken: .will, story: [5, 7, 9]),
         Case(
-            name: "a will of a client that is still there",
+            name: "a will of a client that is still connected",
             history: will + """
                 1 deliver w1 topic=will qos=1
                 2 publish m1 topic=t qos=1
@@ -387,7 +387,7 @@ enum BrokenCases {
                 1 deliver w1 topic=will qos=1
                 """, broken: .will, story: [5, 8, 9]),
         Case(
-            name: "a delayed will although the client came back",
+            name: "a delayed will although the client reconnected",
             history: will.replacing("will-qos=1", with: "will-qos=1 will-delay=30") + """
                 2 closed
                 3 connect client=a clean=0 expiry=99
@@ -425,7 +425,7 @@ enum BrokenCases {
                 2 deliver m1 topic=t
                 """, broken: .tenants, story: [7, 8]),
         Case(
-            name: "both members, and the first is still there",
+            name: "delivered to two members while the first is still connected",
             history: group + """
                 1 deliver m1 topic=t qos=1
                 2 deliver m1 topic=t qos=1
@@ -435,7 +435,7 @@ enum BrokenCases {
                 2 ok m3
                 """, broken: .sharedOnce, story: [11, 12, 13, 14]),
         Case(
-            name: "again although the first member had acknowledged",
+            name: "redelivered although the first member had acknowledged",
             history: group + """
                 1 deliver m1 topic=t qos=1
                 1 ack m1
@@ -447,7 +447,7 @@ enum BrokenCases {
                 2 ok m3
                 """, broken: .sharedOnce, story: [11, 12, 13, 16, 17]),
         Case(
-            name: "both members, with QoS 0",
+            name: "delivered to two members with QoS 0",
             history: group + """
                 2 publish m2 topic=t
                 1 deliver m2 topic=t
@@ -455,10 +455,10 @@ enum BrokenCases {
                 2 deliver m2 topic=t
                 """, broken: .sharedOnce, story: [12, 14]),
         Case(
-            name: "no member", history: group + "0 settled",
+            name: "delivered to no member", history: group + "0 settled",
             broken: .sharedOnce, story: [6, 9, 10]),
         Case(
-            name: "read without the right to",
+            name: "delivered after the permission was revoked",
             history: pair + """
                 0 revoke r1 client=b filter=#
                 0 ok r1

@@ -33,7 +33,7 @@ struct Case: Sendable, CustomStringConvertible {
 enum AllowedCases {
     static let all = [
         Case(
-            name: "I0: a message that was on its way comes after UNSUBACK",
+            name: "I0: a message in flight arrives after UNSUBACK",
             history: """
                 1 connect client=a
                 1 connected
@@ -46,7 +46,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I0: a publish without an answer may have happened",
+            name: "I0: a publish without a response may have taken effect",
             history: """
                 1 connect client=a
                 1 connected
@@ -60,7 +60,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I1: the ledger says that the queue was full",
+            name: "I1: the broker reports a drop for a full queue",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -72,7 +72,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I1: the message expired, the session was offline at the end, or had left",
+            name: "I1: the message expired, the session was offline at the end, or unsubscribed",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -113,7 +113,7 @@ enum AllowedCases {
                 3 ack m1
                 """),
         Case(
-            name: "I2: QoS 2 comes again with DUP, since PUBREC was lost with the connection",
+            name: "I2: QoS 2 is resent with DUP after PUBREC was lost with the connection",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -146,7 +146,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I0: an older retained message that comes late brings the newer one again",
+            name: "I0: a late older retained message makes the newer one arrive again",
             history: """
                 1 connect client=a
                 1 connected
@@ -160,7 +160,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I7: a node that was given up serves its clients until it knows",
+            name: "I7: a fenced node serves its clients until it learns of the fence",
             history: """
                 0 bounds fence=9
                 1 connect client=a will=w1 will-topic=t will-qos=1
@@ -178,7 +178,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I10: what was leased with QoS 1 is leased again by the next leader",
+            name: "I10: a leased QoS 1 message is leased again by the next leader",
             history: """
                 0 bounds fence=9
                 1 connect client=a
@@ -241,7 +241,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I4: a reader beside a writer may find the old value or the new one",
+            name: "I4: a reader concurrent with a writer may see the old or the new value",
             history: """
                 1 connect client=a
                 1 connected
@@ -289,7 +289,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I5: the subscription with QoS 2 was left, and QoS 1 was faster",
+            name: "I5: the QoS 2 subscription was removed, and QoS 1 was faster",
             history: """
                 1 connect client=a
                 1 connected
@@ -326,7 +326,7 @@ enum AllowedCases {
                 1 closed
                 """),
         Case(
-            name: "I6: the old connection is answered for what it asked before the takeover",
+            name: "I6: the old connection gets a response to a request from before the takeover",
             history: """
                 1 connect client=a
                 1 connected
@@ -355,7 +355,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I7: the client came back before the delay was over, or nobody knows of its end",
+            name: "I7: the client reconnected within the delay, or its close cannot be detected",
             history: """
                 1 connect client=w
                 1 connected
@@ -389,7 +389,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I9: a new session behind the expiry, an old one shortly before",
+            name: "I9: a session is new after its expiry, and resumed shortly before it",
             history: """
                 1 connect client=a clean=0 expiry=10 keepalive=4
                 1 connected
@@ -402,7 +402,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I9: a CONNECT that nobody answered may have begun a new session",
+            name: "I9: a CONNECT without a response may have started a new session",
             history: """
                 1 connect client=a clean=0 expiry=never
                 1 connected
@@ -414,7 +414,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I10: the first member went without acknowledging",
+            name: "I10: the first member disconnected without acknowledging",
             history: """
                 1 connect client=a
                 1 connected
@@ -433,7 +433,7 @@ enum AllowedCases {
                 0 settled
                 """),
         Case(
-            name: "I11: on its way when the right was lost, and again when it was given back",
+            name: "I11: a message in flight at a revocation, and one after a new grant",
             history: """
                 1 connect client=a
                 1 connected

@@ -1,7 +1,7 @@
 import Checker
 import Testing
 
-@Suite("Checker, the format")
+@Suite("History format")
 struct FormatTests {
     /// Every verb with every key.
     static let all = """
@@ -29,7 +29,7 @@ struct FormatTests {
 
         """
 
-    @Test("what is read is written the same")
+    @Test("a parsed history is written back unchanged")
     func roundTrip() throws {
         let events = try HistoryReader.events(Self.all)
         #expect(events.count == 19)
@@ -42,7 +42,7 @@ struct FormatTests {
         #expect(connect.expiry == Connect.forever)
     }
 
-    @Test("a text may come in pieces of any size")
+    @Test("a history is parsed from chunks of any size")
     func pieces() throws {
         let events = try HistoryReader.events(Self.all)
         let bytes = Array(Self.all.utf8)
@@ -60,7 +60,7 @@ struct FormatTests {
     }
 
     @Test(
-        "a wrong line is refused with its number",
+        "an invalid line is rejected with its line number",
         arguments: [
             ("1 1 connect", "no client"),
             ("1 1 connect client=", "no client"),
@@ -87,7 +87,7 @@ struct FormatTests {
         #expect(error?.description == "line 3: \(problem)")
     }
 
-    @Test("another header, an empty text and a time that goes back are refused")
+    @Test("a wrong header, empty input and a decreasing time are rejected")
     func refusesTexts() {
         for text in ["", "apus-history 2\n", "apus-history 1\n2 0 bounds\n1 0 bounds\n"] {
             #expect(throws: HistoryError.self) { try HistoryReader.events(text) }
@@ -95,7 +95,7 @@ struct FormatTests {
     }
 
     @Test(
-        "a history that contradicts itself is refused",
+        "a history that contradicts itself is rejected",
         arguments: [
             "1 connected", "1 connect client=a\n1 publish m1 topic=t",
             "1 connect client=a\n1 connect client=a",
@@ -111,7 +111,7 @@ struct FormatTests {
         #expect(throws: HistoryError.self) { try HistoryChecker.check(events) }
     }
 
-    @Test("a person can read what happened")
+    @Test("an event is formatted as readable text")
     func narrates() throws {
         var narrator = Narrator()
         let events = try HistoryReader.events(Self.all)

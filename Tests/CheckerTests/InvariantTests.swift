@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Checker, by invariant")
 struct InvariantTests {
-    @Test("what looks wrong and is allowed is not reported", arguments: AllowedCases.all)
+    @Test("allowed edge cases are not reported", arguments: AllowedCases.all)
     func allows(allowed: Case) throws {
         let report = try HistoryChecker.check(HistoryReader.events(allowed.text))
         #expect(report.violations.isEmpty)
@@ -16,7 +16,7 @@ struct InvariantTests {
         #expect(report.violations.first?.events.map { $0 + 1 } == broken.story)
     }
 
-    @Test("every invariant has a case on both sides")
+    @Test("every invariant has an allowed and a violating case")
     func everyInvariantIsTried() {
         for invariant in Invariant.allCases {
             #expect(BrokenCases.all.contains { $0.broken == invariant })
@@ -24,7 +24,7 @@ struct InvariantTests {
         }
     }
 
-    @Test("each line of a proof is needed: without it nothing is proven, or it cannot be read")
+    @Test("removing any delivery from a proof invalidates the proof or the history")
     func proofsAreMinimal() throws {
         // Operations and their answers make sense in pairs: only lines that stand alone are tried.
         for broken in BrokenCases.all {
@@ -40,7 +40,7 @@ struct InvariantTests {
         }
     }
 
-    @Test("without a settled end nothing is called lost, and the report says so")
+    @Test("an unsettled history reports no losses and is marked as unsettled")
     func unsettled() throws {
         let text = """
             1 connect client=a clean=0 expiry=never

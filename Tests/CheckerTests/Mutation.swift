@@ -10,7 +10,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     let apply: @Sendable (ModelRun) -> [Event]?
 
     static let all = [
-        lose("a stored session misses a message", by: 2, .storedDelivery),
+        lose("a persistent session misses a message", by: 2, .storedDelivery),
         lose("a session that is online misses a message", by: 0, .subscribed),
         repeats, swap, otherTenant, loseWill, inventWill, oldValue, loseValue, secondConnection,
         loseSession, secondMember, revoked, otherTopic,
@@ -67,7 +67,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let repeats = Mutation(
-        description: "QoS 2 comes twice", invariant: .exactlyOnce
+        description: "a QoS 2 message is delivered twice", invariant: .exactlyOnce
     ) { run in
         deliveries(run) { $0.qos == 2 }.first.map {
             inserting(
@@ -76,7 +76,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let swap = Mutation(
-        description: "two messages change places", invariant: .order
+        description: "two messages are swapped", invariant: .order
     ) { run in
         // Each client publishes twice to one topic in the last round.
         let row = deliveries(run, on: run.current[0], from: run.lastRound) { $0.topic == "a/1" }
@@ -137,7 +137,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let inventWill = Mutation(
-        description: "a will comes from a client that is connected", invariant: .will
+        description: "the will of a connected client is published", invariant: .will
     ) { run in
         for event in run.events {
             guard case .connect(let connect) = event.action, let will = connect.will,
@@ -150,13 +150,13 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let oldValue = Mutation(
-        description: "a reader finds an old value", invariant: .retained
+        description: "a subscriber gets a stale retained message", invariant: .retained
     ) { run in
         renaming([run.newValue: run.oldValue], run.events, on: run.current[4])
     }
 
     private static let loseValue = Mutation(
-        description: "a reader finds nothing", invariant: .retained
+        description: "a subscriber gets no retained message", invariant: .retained
     ) { run in
         without(run.newValue, run.events, on: run.current[4])
     }
@@ -178,7 +178,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let secondConnection = Mutation(
-        description: "a connection lives on behind a takeover", invariant: .oneConnection
+        description: "a connection stays alive after a takeover", invariant: .oneConnection
     ) { run in
         var clients: [Int: String] = [:]
         var live: [String: Int] = [:]
@@ -200,7 +200,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let loseSession = Mutation(
-        description: "a stored session is gone", invariant: .sessionExpiry,
+        description: "a persistent session is lost", invariant: .sessionExpiry,
         consequences: [.cause]
     ) { run in
         var events = run.events
@@ -228,7 +228,7 @@ struct Mutation: Sendable, CustomStringConvertible {
     }
 
     private static let revoked = Mutation(
-        description: "a client reads what it may no longer read", invariant: .revoked
+        description: "a client gets messages after its permission is revoked", invariant: .revoked
     ) { run in
         let permission = Permission(id: "r", tenant: "x", client: "client-0", filter: "a/#")
         return inserting(

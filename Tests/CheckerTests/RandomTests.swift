@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Checker, random histories")
 struct RandomTests {
-    @Test("what a right broker does is never reported", arguments: Seed.series(40))
+    @Test("histories of a correct broker have no violations", arguments: Seed.series(40))
     func acceptsTheModel(seed: Seed) throws {
         let run = ModelRun(seed: seed, steps: 3000)
         let report = try HistoryChecker.check(run.events)
@@ -34,6 +34,6 @@ struct RandomTests {
                     == [mutation.invariant],
                 "\(seed): \(report.violations.map(\.summary))")
         }
-        #expect(tried > 0, "no history has a place for it")
+        #expect(tried > 0, "the mutation applies to no history")
     }
 }

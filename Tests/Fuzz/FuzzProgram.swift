@@ -28,12 +28,12 @@ enum FuzzProgram {
         while now() < end {
             if let found = target.feed(seed: seed, first: number, count: slice) {
                 line("input \(found.number): \(found.failure)")
-                line("again: swift run -c release fuzz \(target.name) \(seed)")
+                line("replay with: swift run -c release fuzz \(target.name) \(seed)")
                 exit(1)
             }
             number += slice
         }
-        line("\(number) inputs, nothing found")
+        line("\(number) inputs, no failures")
     }
 
     private static func freshSeed() -> UInt64 {

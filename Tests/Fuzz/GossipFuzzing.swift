@@ -83,6 +83,6 @@ enum GossipFuzzing {
         let isAnswered = machine.takeActions().contains { action in
             if case .send(_, let address) = action { address == from } else { false }
         }
-        return isAnswered ? nil : "a sound ping is not answered any more"
+        return isAnswered ? nil : "a valid ping no longer gets a response"
     }
 }

@@ -5,7 +5,7 @@ import Cluster
 /// stop a loop, a block is delivered once, and an answer never grows beyond what was asked.
 enum LinkFuzzing {
     static var target: FuzzTarget {
-        FuzzTarget(name: "links", what: "greetings and frames of links", corpus: corpus, run: run)
+        FuzzTarget(name: "links", what: "link handshakes and frames", corpus: corpus, run: run)
     }
 
     private static let own = LinkIdentity(
@@ -78,7 +78,7 @@ enum LinkFuzzing {
             let result = [1, 2, 3].withUnsafeBytes {
                 machine.send($0, to: other.address, .reliable)
             }
-            if result != .taken { return "a block is not taken: \(result)" }
+            if result != .taken { return "a block was rejected: \(result)" }
         } else {
             machine.accepted(LinkKey(1))
             LinkFormat.encode(LinkHello(other, to: own.address.node), into: &bytes)
@@ -117,14 +117,14 @@ enum LinkFuzzing {
         while end < bytes.count, !port.isClosed {
             end = min(end + 1 + random.below(bytes.count), bytes.count)
             let consumed = bytes[start..<end].withUnsafeBytes { machine.received(port.slot, $0) }
-            if consumed > end - start { return "more was consumed than there was" }
+            if consumed > end - start { return "more bytes were consumed than were supplied" }
             start += consumed
             machine.endTurn()
         }
         machine.now = machine.now + .seconds(1)
         machine.endTurn()
         if port.delivered > frames { return "\(port.delivered) blocks of \(frames) frames" }
-        if port.answered > 400 + 100 * frames { return "\(port.answered) bytes of answers" }
+        if port.answered > 400 + 100 * frames { return "\(port.answered) bytes of responses" }
         return nil
     }
 }

@@ -5,7 +5,7 @@ import MQTT
 enum PacketFuzzing {
     static let target = FuzzTarget(
         name: "mqtt-decoder",
-        what: "a stream of packets: no crash, one meaning, canonical form stays",
+        what: "a stream of packets: no crash, offset-independent decoding, stable canonical form",
         corpus: corpus, run: run)
 
     /// Packets of every kind, small, so that changes meet something that matters.
@@ -139,11 +139,11 @@ enum PacketFuzzing {
             let packet = Array(input[offset..<(offset + header.totalSize)])
             let here = meaning(input, offset, options)
             if here != meaning(packet, 0, options) {
-                return "another meaning at offset \(offset), \(options)"
+                return "a packet decodes differently at offset \(offset), \(options)"
             }
             guard case .canonical(let canonical) = here else { return nil }
             if meaning(canonical, 0, options) != here {
-                return "canonical form changes, \(options): \(canonical)"
+                return "the canonical form is not stable, \(options): \(canonical)"
             }
             offset += header.totalSize
         }

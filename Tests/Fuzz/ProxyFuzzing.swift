@@ -35,11 +35,11 @@ enum ProxyFuzzing {
     private static func run(_ input: [UInt8], _ random: inout SeededRandom) -> String? {
         let response = decode(input)
         if case .complete(let consumed, _) = response, consumed > input.count {
-            return "a header consumed more than there was"
+            return "a header consumed more bytes than were supplied"
         }
         for count in 0..<input.count {
             let early = decode(Array(input[..<count]))
-            if early != .needMore, early != response { return "more bytes change the answer" }
+            if early != .needMore, early != response { return "further bytes change the result" }
         }
         return nil
     }

@@ -9,7 +9,7 @@ import TestKit
 enum SessionFuzzing {
     static let target = FuzzTarget(
         name: "session",
-        what: "bytes of a client on a worker: no crash, others are served, everything given back",
+        what: "client bytes on a worker: no crash, other clients are served, nothing leaks",
         corpus: PacketFuzzing.target.corpus + streams, run: run)
 
     private static let stepsMax = 3_000
@@ -113,7 +113,7 @@ enum SessionFuzzing {
         let isFree = settle(rig, all) {
             rig.rigWorkers.allSatisfy { $0.worker.load == WorkerLoad() }
         }
-        return isFree ? nil : "left: \(rig.rigWorkers.map(\.worker.load))"
+        return isFree ? nil : "resources not released: \(rig.rigWorkers.map(\.worker.load))"
     }
 
     private static func settle(

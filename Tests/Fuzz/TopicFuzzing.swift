@@ -23,9 +23,9 @@ enum TopicFuzzing {
         if !name.isEmpty, !matches(first, name), name.first != 0x24 {
             return "\(text(first)) does not match \(text(name))"
         }
-        if !isSubset(first, first) { return "\(text(first)) is not within itself" }
+        if !isSubset(first, first) { return "\(text(first)) is not a subset of itself" }
         if isSubset(first, other), matches(first, name), !matches(other, name) {
-            return "\(text(first)) within \(text(other)), but for \(text(name))"
+            return "\(text(first)) within \(text(other)), but only the first matches \(text(name))"
         }
         return nil
     }

@@ -45,8 +45,8 @@ enum WebSocketFuzzing {
             offset += size
         }
         let cut = receive(input, pieces: pieces)
-        if whole.events != cut.events { return "frames cut in pieces give other events" }
-        if whole.plain != cut.plain { return "frames cut in pieces give other bytes" }
+        if whole.events != cut.events { return "fragmented input gives different events" }
+        if whole.plain != cut.plain { return "fragmented input gives different bytes" }
         return upgrade(input)
     }
 
@@ -54,13 +54,13 @@ enum WebSocketFuzzing {
         var whole = UpgradeDecoder()
         let expected = input.withRawSpan { whole.decode($0, UpgradeOptions()) }
         if case .complete(let request) = expected, request.consumed > input.count {
-            return "an upgrade consumed more than there was"
+            return "an upgrade consumed more bytes than were supplied"
         }
         var cut = UpgradeDecoder()
         for count in stride(from: 0, through: input.count, by: 7) {
             let result = Array(input[..<count]).withRawSpan { cut.decode($0, UpgradeOptions()) }
             if result == .needMore { continue }
-            return result == expected ? nil : "an upgrade cut in pieces gives another answer"
+            return result == expected ? nil : "a fragmented upgrade gives a different result"
         }
         return nil
     }

@@ -1,7 +1,7 @@
 import Testing
 import apus_bench
 
-@Suite("Ceilings of the micro-benchmarks")
+@Suite("Micro-benchmark ceilings")
 struct BaselineTests {
     private static let ceiling = Cost(
         instructions: 1_000, mallocs: 2, bytes: 200, retains: 4, releases: 5)
@@ -12,7 +12,7 @@ struct BaselineTests {
         return cost
     }
 
-    @Test("what stands at its ceiling, and a little above it, is held")
+    @Test("a cost at or slightly above its ceiling passes")
     func holds() {
         let baseline = Baseline([("a", Self.ceiling)])
         #expect(baseline.exceeded(by: Self.ceiling, of: "a") == [])
@@ -28,7 +28,7 @@ struct BaselineTests {
     }
 
     @Test(
-        "each count above its ceiling is a finding of its own",
+        "each counter above its ceiling is reported separately",
         arguments: [
             (measured { $0.instructions = 1_040 }, "instructions"),
             (measured { $0.mallocs = 2.1 }, "mallocs"),
@@ -43,7 +43,7 @@ struct BaselineTests {
         #expect(try #require(findings.first).contains(what))
     }
 
-    @Test("one reference or allocation more than none is found")
+    @Test("a single retain or allocation exceeds a ceiling of zero")
     func findsTheFirst() {
         let none = Cost(instructions: 30, mallocs: 0, bytes: 0, retains: 0, releases: 0)
         let baseline = Baseline([("a", none)])
@@ -56,7 +56,7 @@ struct BaselineTests {
         #expect(baseline.exceeded(by: cost, of: "a").count == 1)
     }
 
-    @Test("without a counter the other ceilings are still held")
+    @Test("without an instruction counter, the other ceilings are still enforced")
     func holdsWithoutInstructions() {
         let baseline = Baseline([("a", Self.ceiling)])
         let plain = Self.measured { $0.instructions = nil }
@@ -68,7 +68,7 @@ struct BaselineTests {
         #expect(baseline.exceeded(by: more, of: "a").count == 1)
     }
 
-    @Test("a ceiling that has become far too high is named, and no fault")
+    @Test("a ceiling that is far too high is reported but does not fail the check")
     func namesGenerous() {
         let better = Self.measured { $0.instructions = 500 }
         let findings = Check.findings(Baseline([("a", Self.ceiling)]), [("a", better)])
@@ -76,13 +76,13 @@ struct BaselineTests {
         #expect(findings.generous == ["a"])
     }
 
-    @Test("a scenario without a ceiling, and a ceiling without a scenario, are faults")
+    @Test("a scenario without a ceiling, and a ceiling without a scenario, both fail the check")
     func findsLost() {
         let findings = Check.findings(Baseline([("a", Self.ceiling)]), [("b", Self.ceiling)])
         #expect(findings.above.count == 2)
     }
 
-    @Test("the table is read as it was written")
+    @Test("the baseline table round-trips through text")
     func readsBack() {
         let other = Cost(instructions: nil, mallocs: 0.125, bytes: 8, retains: 0, releases: 0.5)
         let rows = [("worker-qos0", Self.ceiling), ("ring", other)]
@@ -92,7 +92,7 @@ struct BaselineTests {
     }
 
     @Test(
-        "a line that cannot be read is a fault",
+        "a malformed baseline line is reported",
         arguments: ["a 1 2 3 4", "a 1 2 3 4 5 6", "a x - 3 4 5", "a 1 2 3 4 5\na 1 2 3 4 5"])
     func refuses(text: String) {
         #expect(!Baseline.read(text).faults.isEmpty)

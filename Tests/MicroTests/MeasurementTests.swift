@@ -2,7 +2,7 @@ import CMallocCount
 import Testing
 import apus_bench
 
-@Suite("What a benchmark counts")
+@Suite("Benchmark counters")
 struct MeasurementTests {
     private final class Box {
         var number = 0
@@ -10,7 +10,7 @@ struct MeasurementTests {
     }
 
     @Test(
-        "an operation that allocates is counted with its bytes",
+        "allocations and their bytes are counted per operation",
         .enabled(if: CMallocCount_countsAllocations()))
     func countsAllocations() {
         let cost = Measurement.counts(
@@ -29,7 +29,7 @@ struct MeasurementTests {
     }
 
     @Test(
-        "what a run allocates once is no operation's",
+        "a one-time allocation is not attributed to operations",
         .enabled(if: CMallocCount_countsAllocations()))
     func leavesPreparationOut() {
         let cost = Measurement.counts(
@@ -45,7 +45,7 @@ struct MeasurementTests {
         #expect(cost.bytes == 0)
     }
 
-    @Test("references taken and given back are counted")
+    @Test("retains and releases are counted")
     func countsReferences() {
         let box = Unmanaged.passRetained(Box(3))
         defer { box.release() }
@@ -62,7 +62,7 @@ struct MeasurementTests {
         #expect(cost.retains == cost.releases)
     }
 
-    @Test("an operation on plain memory costs neither")
+    @Test("an operation on plain memory counts no allocations, retains or releases")
     func countsNothing() {
         let word = UnsafeMutablePointer<UInt64>.allocate(capacity: 1)
         word.initialize(to: 1)
@@ -87,7 +87,7 @@ struct MeasurementTests {
         #expect(CMallocCount_countReferences(false) == false)
     }
 
-    @Test("the mark and the total of a dump of callgrind are found")
+    @Test("the marker and the total are parsed from a callgrind dump")
     func readsDump() throws {
         let dump = """
             # callgrind format

@@ -9,7 +9,7 @@ import Testing
         return root.appendingPathComponent("Perf/Examples/compare.json").path
     }()
 
-    @Test func `the example names mosquitto and apus`() throws {
+    @Test func `the example file lists mosquitto and apus`() throws {
         let file = try ComparisonFile.read(path: Self.examplePath)
         #expect(file.brokers.map(\.name) == ["mosquitto", "apus"])
         #expect(file.brokers[0].files["mosquitto.conf"]?.contains("listener {port}") == true)
@@ -62,7 +62,7 @@ import Testing
         ),
         ("{\"brokers\":[BROKER,\"loops\":\"2\"]}", "f: brokers[0].loops has the wrong type"),
     ])
-    func `a slip in the file is told`(text: String, words: String) {
+    func `a mistake in the file is reported`(text: String, words: String) {
         // Fields after BROKER are fields of it.
         var text = text
         if let position = text.range(of: "BROKER,\"") {
@@ -78,7 +78,7 @@ import Testing
         #expect(error?.description == words)
     }
 
-    @Test func `a file that is not there is told`() {
+    @Test func `a missing file is reported`() {
         let error = #expect(throws: ComparisonError.self) {
             try ComparisonFile.read(path: "/nowhere/f")
         }

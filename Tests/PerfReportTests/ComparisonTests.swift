@@ -55,7 +55,7 @@ struct ComparisonTests {
         #expect(comparison.turns == turns)
     }
 
-    @Test func `each run has a broker of its own, ready, and nothing is left of it`() throws {
+    @Test func `each run gets a fresh, ready broker that is cleaned up afterwards`() throws {
         let directory = try TemporaryDirectory()
         var second = Self.listener("second")
         second.files = ["conf": "port {port}\nname {name}\n"]
@@ -104,7 +104,7 @@ struct ComparisonTests {
 
     struct Trouble: Error {}
 
-    @Test func `a run that fails leaves no broker`() throws {
+    @Test func `a failed run leaves no broker running`() throws {
         let directory = try TemporaryDirectory()
         var pid: Int32 = 0
         #expect(throws: Trouble.self) {
@@ -117,7 +117,7 @@ struct ComparisonTests {
         #expect(pid > 0 && Self.isGone(pid) && Self.contents(directory) == [])
     }
 
-    @Test func `a broker that ends during its run is told with what it said`() throws {
+    @Test func `a broker that exits during its run is reported with its output`() throws {
         let directory = try TemporaryDirectory()
         let error = #expect(throws: ComparisonError.self) {
             try Self.comparison([Self.listener("a", before: "print STDERR 'ouch';")], directory)
@@ -145,7 +145,7 @@ struct ComparisonTests {
             "a: cannot start /nowhere/broker: No such file or directory"
         ),
     ])
-    func `a broker that is never ready is told with what it said`(
+    func `a broker that never becomes ready is reported with its output`(
         start: [String], seconds: Double, words: String
     ) throws {
         let directory = try TemporaryDirectory()
@@ -158,7 +158,7 @@ struct ComparisonTests {
         #expect(Self.contents(directory) == [])
     }
 
-    @Test func `a broker that does not want to end, and what it started, is killed`() throws {
+    @Test func `a broker that ignores SIGTERM is killed with its children`() throws {
         let directory = try TemporaryDirectory()
         var spec = Self.listener(
             "a", before: "$SIG{TERM} = 'IGNORE'; $| = 1; print fork() || do { sleep 1000; 0 };")
@@ -172,7 +172,7 @@ struct ComparisonTests {
         #expect(Self.contents(directory) == [])
     }
 
-    @Test func `a signal ends the brokers before it ends the program`() throws {
+    @Test func `a signal stops the brokers before it stops the program`() throws {
         let directory = try TemporaryDirectory()
         let heard = Mutex<(signal: Int32, left: [String])?>(nil)
         var pid: Int32 = 0
@@ -199,7 +199,7 @@ struct ComparisonTests {
     }
 
     @Test(.enabled(if: FileManager.default.fileExists(atPath: "/usr/sbin/mosquitto")))
-    func `mosquitto starts as the example says`() throws {
+    func `mosquitto starts from the example file`() throws {
         let file = try ComparisonFile.read(path: ComparisonFileTests.examplePath)
         let spec = try #require(file.brokers.first { $0.name == "mosquitto" })
         let directory = try TemporaryDirectory()
@@ -222,7 +222,7 @@ struct ComparisonTests {
     }
 
     @Test(.enabled(if: CommandOutput.text(of: ["git", "--version"]) != nil))
-    func `the commit of a checkout is found, and whether it was changed`() throws {
+    func `the commit of a checkout is found, and marked if the tree is dirty`() throws {
         let directory = try TemporaryDirectory()
         #expect(SourceCommit.find(in: directory.path) == nil)
         let git = ["git", "-C", directory.path, "-c", "user.name=n", "-c", "user.email=e@e"]

@@ -7,7 +7,7 @@ import Testing
         (99.96, "100"), (1_234.5, "1,235"), (-3.25, "−3.25"), (0.000_000_1, "0"),
         (1e15, "–"), (Double.nan, "–"), (-Double.infinity, "–"), (9.999, "10"),
     ])
-    func `numbers have three digits that count`(value: Double, text: String) {
+    func `numbers have three significant digits`(value: Double, text: String) {
         #expect(NumberText.number(value) == text)
     }
 
@@ -15,14 +15,14 @@ import Testing
         (0.0, "0 µs"), (85.31, "85.3 µs"), (999.4, "999 µs"), (999.6, "1 ms"), (1_234, "1.23 ms"),
         (999_600, "1 s"), (2_500_000, "2.5 s"),
     ])
-    func `latency has the unit that suits it`(value: Double, text: String) {
+    func `latency is formatted in a suitable unit`(value: Double, text: String) {
         #expect(NumberText.latency(value) == text)
     }
 
     @Test(arguments: [
         (0.0, "0%"), (50, "50%"), (99.9, "99.9%"), (99.999_9, "99.9999%"), (100, "max"),
     ])
-    func `a percentile is never rounded up to all`(value: Double, text: String) {
+    func `a percentile is never rounded up to 100`(value: Double, text: String) {
         #expect(NumberText.percentile(value) == text)
     }
 
@@ -34,7 +34,7 @@ import Testing
         #expect(NumberText.bytes(value) == text)
     }
 
-    @Test func `counts, rates and times`() {
+    @Test func `counts, rates and times are formatted`() {
         #expect(NumberText.count(1_234_567) == "1,234,567" && NumberText.count(-12) == "−12")
         #expect(NumberText.count(.min) == "−9,223,372,036,854,775,808")
         #expect(NumberText.rate(12_345.6) == "12,346/s" && NumberText.rate(0.5) == "0.5/s")

@@ -33,7 +33,7 @@ import Testing
         #expect(!block.rows.contains { $0.metric == .memory })
     }
 
-    @Test func `the table is lines for a terminal`() {
+    @Test func `the table is formatted as aligned text`() {
         let table = RatioTable([
             Self.run("mosquitto", 100_000, 8), Self.run("apus", 250_000, 1),
             Self.run("apus", 200_000, 0.5), Self.run("mosquitto", 100_000, 8),
@@ -58,7 +58,7 @@ import Testing
             ])
     }
 
-    @Test func `runs without messages have no results of messages`() {
+    @Test func `runs without messages have no message metrics`() {
         let runs = ["a", "b"].map { broker in
             var run = Self.run(broker, 0, 5)
             run.end?.received = 0
@@ -68,7 +68,7 @@ import Testing
         #expect(RatioTable(runs).blocks.first?.rows.map(\.metric) == [.bytesPerConnection])
     }
 
-    @Test func `one broker alone, no runs, runs without an end and equal runs have no ratios`() {
+    @Test func `a single broker, no runs, incomplete runs and equal runs show no difference`() {
         #expect(RatioTable([]).blocks.isEmpty)
         #expect(RatioTable([Self.run("a", 1, 1)]).blocks.isEmpty)
         var cut = Self.run("b", 1, 1)
@@ -82,7 +82,7 @@ import Testing
         (0, 0, 1.0), (1, 0, 1), (5, 0, 0.0625), (6, 0, 0.03125), (0, 10, 0.001_953_125),
         (9, 1, 0.021_484_375), (3, 3, 1),
     ])
-    func `the sign test counts how uneven a split is`(above: Int, below: Int, chance: Double) {
+    func `the sign test gives a split's probability`(above: Int, below: Int, chance: Double) {
         let found = Statistics.signTest(above: above, below: below)
         #expect((found - chance).magnitude < 1e-9)
     }

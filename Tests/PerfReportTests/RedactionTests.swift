@@ -4,7 +4,7 @@ import Testing
 @Suite("Passwords in run records")
 struct RedactionTests {
     @Test(
-        "every spelling of the password option loses its value",
+        "the password is redacted in every spelling of the option",
         arguments: [
             ("pair -P secret -p 1883", "pair -P REDACTED -p 1883"),
             ("--password secret", "--password REDACTED"), ("-SP secret -q 1", "-SP REDACTED -q 1"),

@@ -44,8 +44,7 @@ import Testing
     }
 
     @Test(arguments: names)
-    func `a page is whole, says nothing that is no metric, and fetches nothing`(name: String) throws
-    {
+    func `a page is well-formed and self-contained, and shows no NaN`(name: String) throws {
         let html = ReportPage(runs: Self.runs(name), writtenAt: "2026-01-02T03:04:05Z").html()
         if let folder = ProcessInfo.processInfo.environment["APUS_WRITE_PAGES"] {
             try html.write(toFile: "\(folder)/\(name).html", atomically: true, encoding: .utf8)
@@ -69,7 +68,7 @@ import Testing
         (0, 0, 0, "0 lost, 0 duplicates, 0 out of order of 300,000", true),
         (12, 1, 3, "12 lost, 1 duplicate, 3 out of order of 300,000", false),
     ])
-    func `loss and duplicates stand on the page`(
+    func `losses and duplicates appear on the page`(
         lost: Int, duplicates: Int, disorder: Int, words: String, isGood: Bool
     ) {
         var run = SampleRuns.run("apus")
@@ -81,7 +80,7 @@ import Testing
         #expect(html.contains("class=\"bad\"") != isGood)
     }
 
-    @Test func `a run without messages and a run without an end are told as such`() {
+    @Test func `a run without messages and an incomplete run are labelled as such`() {
         let idle = ReportPage(runs: [SampleRuns.idle("apus", bytesEach: 600)]).html()
         #expect(idle.contains("no messages were sent") && !idle.contains("class=\"bad\""))
         #expect(!idle.contains("Throughput over time"))
@@ -104,7 +103,7 @@ import Testing
         }
     }
 
-    @Test func `memory before and after is a slope, but not of a run with messages`() {
+    @Test func `memory before and after gives a slope only for a run without messages`() {
         var run = SampleRuns.idle("apus", bytesEach: 500)
         run.samples = []
         let section = ReportPage(runs: [run]).html().components(
@@ -127,7 +126,7 @@ import Testing
         #expect(!two.contains("Latency against offered load"))
     }
 
-    @Test func `labels hold what differs, and repetitions share one`() {
+    @Test func `labels show how runs differ, and repetitions share a label`() {
         let html = ReportPage(runs: [
             SampleRuns.run("apus"), SampleRuns.run("mosquitto"), SampleRuns.run("apus"),
         ]).html()
@@ -136,7 +135,7 @@ import Testing
         #expect(html.contains("<bdi>mosquitto</bdi>"))
     }
 
-    @Test func `what differs between runs is told apart from what they share`() throws {
+    @Test func `differing and common settings of runs are listed separately`() throws {
         let html = ReportPage(runs: [SampleRuns.run("a"), SampleRuns.run("b")]).html()
         let setup = html.components(separatedBy: "<h3>")
         let differs = try #require(setup.first { $0.hasPrefix("Differences") })
@@ -158,7 +157,7 @@ import Testing
         }
     }
 
-    @Test func `where a run has nothing to say the table has a dash`() {
+    @Test func `a missing value is shown as a dash`() {
         let html = ReportPage(runs: [
             SampleRuns.run("a", seconds: 4), SampleRuns.run("b", seconds: 8),
         ]).html()
@@ -167,7 +166,7 @@ import Testing
         #expect(row.hasPrefix("<td>–</td><td>1"))
     }
 
-    @Test func `what no measurement can give is left out`() {
+    @Test func `impossible values are omitted`() {
         let html = ReportPage(runs: [SampleRuns.absurd()]).html()
         #expect(html.contains("<td>no limit</td>"))
         #expect(!html.contains(">–</text>") && !html.contains("1e300"))
@@ -176,7 +175,7 @@ import Testing
         #expect(section.components(separatedBy: "</svg>")[1].contains("1 ms</text>"))
     }
 
-    @Test func `brokers that took turns have ratios, and nothing else has`() throws {
+    @Test func `ratios are shown only for brokers that took turns`() throws {
         let html = ReportPage(runs: Self.runs("repeated")).html()
         let section = html.components(separatedBy: "<h2>")[2]
         #expect(section.hasPrefix("Ratios"))
@@ -187,7 +186,7 @@ import Testing
         }
     }
 
-    @Test func `repetitions are told once, with what each had of its own`() throws {
+    @Test func `repetitions are described once, with their individual values`() throws {
         var runs = Self.runs("repeated")
         for index in runs.indices { runs[index].head.broker.pid = Int32(index + 1) }
         let html = ReportPage(runs: runs).html()

@@ -71,11 +71,11 @@ import Testing
 
         """
 
-    @Test func `a run is written as these lines`() throws {
+    @Test func `a run is written as the golden text`() throws {
         #expect(try Self.sampleRun().text() == Self.golden)
     }
 
-    @Test func `what was written is read`() throws {
+    @Test func `the golden text is read back as the same run`() throws {
         #expect(try RunRecordReader.read(Self.golden, file: "f") == [Self.sampleRun()])
     }
 
@@ -89,13 +89,13 @@ import Testing
         #expect(runs == [Self.sampleRun(), Self.sampleRun()])
     }
 
-    @Test func `a run that was cut short is read without its end`() throws {
+    @Test func `a truncated run is read without its end record`() throws {
         let lines = Self.golden.split(separator: "\n").prefix(2).joined(separator: "\n")
         let run = try #require(try RunRecordReader.read(lines, file: "f").first)
         #expect(run.end == nil && run.samples.count == 1)
     }
 
-    @Test func `a newer form is refused by its number, whatever else it holds`() {
+    @Test func `a newer format is rejected by its version, regardless of its content`() {
         let text = "\n{\"line\":\"run\",\"format\":2,\"broker\":[]}\n"
         let error = #expect(throws: RunRecordError.self) {
             try RunRecordReader.read(text, file: "runs.jsonl")
@@ -116,14 +116,14 @@ import Testing
             "f:1: a line of kind \"run\" must come before this line"
         ),
     ])
-    func `a damaged file is refused with its line`(text: String, words: String) {
+    func `a corrupt file is rejected with the line number`(text: String, words: String) {
         let error = #expect(throws: RunRecordError.self) {
             try RunRecordReader.read(text, file: "f")
         }
         #expect(error?.description == words)
     }
 
-    @Test func `a file is read, and one that is not there is told`() throws {
+    @Test func `a file is read, and a missing file is reported`() throws {
         let directory = try TemporaryDirectory()
         let path = try directory.write(Self.golden, to: "runs.jsonl")
         #expect(try RunRecordReader.read(path: path) == [Self.sampleRun()])
@@ -133,7 +133,7 @@ import Testing
         #expect(error?.description == "/nowhere/f cannot be read")
     }
 
-    @Test func `results that are no numbers survive`() throws {
+    @Test func `infinity and NaN survive a round trip`() throws {
         var run = Self.sampleRun()
         run.end?.bytesPerConnection = .infinity
         run.samples[0].brokerCPUCores = .nan
@@ -156,7 +156,7 @@ import Testing
         #expect(none.points.isEmpty && none.value(at: 50) == nil)
     }
 
-    @Test func `the description of this machine are found`() {
+    @Test func `the description of this machine is gathered`() {
         let description = MachineDescription.gather()
         #expect(description.kernel.hasPrefix("Linux "))
         #expect(description.cpuCount >= 1)
@@ -165,8 +165,7 @@ import Testing
             description.sysctls["net.ipv4.ip_local_port_range"]?.split(separator: " ").count == 2)
     }
 
-    @Test func `a broker that somebody else started is described by what the system knows`() throws
-    {
+    @Test func `an externally started broker is described from its process`() throws {
         let process = try ChildProcess(path: "/bin/sleep", arguments: ["1000"])
         defer { process.terminate() }
         // Until it is sleep it is a copy of this program, and for a moment neither.
@@ -184,7 +183,7 @@ import Testing
         #expect(description.name == "a" && description.configuration == "b")
     }
 
-    @Test func `description that cannot be read are left out`() throws {
+    @Test func `unreadable machine properties are omitted`() throws {
         let directory = try TemporaryDirectory()
         let description = MachineDescription.gather(root: directory.path)
         #expect(
@@ -192,7 +191,7 @@ import Testing
                 && description.memoryBytes == nil)
     }
 
-    @Test func `a control group's quota is told in cores`() throws {
+    @Test func `a control group's quota is reported in cores`() throws {
         let directory = try TemporaryDirectory()
         let folder = directory.path + "/sys/fs/cgroup"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)

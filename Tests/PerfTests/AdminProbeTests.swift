@@ -2,9 +2,9 @@ import PerfLoad
 import PerfReport
 import Testing
 
-@Suite("Memory that a broker tells of itself")
+@Suite("Memory metrics from the admin port")
 struct AdminProbeTests {
-    @Test("bytes by owner are found among the other metrics, those of several lines as a sum")
+    @Test("bytes per owner are parsed from the metrics page and summed across lines")
     func parse() {
         let page = """
             # TYPE apus_memory_bytes gauge
@@ -18,7 +18,7 @@ struct AdminProbeTests {
         #expect(AdminProbe.parse(page) == ["sessions": 4096, "timers": 72])
     }
 
-    @Test("what no owner has is told, if the process's growth is known")
+    @Test("unaccounted memory is reported if the growth of the process is known")
     func growth() {
         let before = ["sessions": 1_000, "timers": 10]
         let after = ["sessions": 1_500, "timers": 20, "routes": 300]
@@ -28,7 +28,7 @@ struct AdminProbeTests {
         #expect(AdminProbe.growth(from: before, to: after, ofProcess: nil).count == 3)
     }
 
-    @Test("an admin port is an IPv4 address and a port")
+    @Test("an admin address must be an IPv4 address with a port")
     func address() {
         #expect(AdminProbe("127.0.0.1:8091")?.port == 8_091)
         for text in ["127.0.0.1", "localhost:8091", "[::1]:8091", "127.0.0.1:80910", ""] {

@@ -36,9 +36,9 @@ private final class Interruption: RunObserver {
     func end(_ end: RunEnd, _ outcome: LoadOutcome) { self.outcome = outcome }
 }
 
-@Suite("A broker's faults are found")
+@Suite("Detection of broker faults")
 struct CheckingTests {
-    @Test("each fault shows in its own figure, and in no other", arguments: MessageFault.allCases)
+    @Test("each fault shows only in its own counter", arguments: MessageFault.allCases)
     func faults(fault: MessageFault) throws {
         let broker = try FaultyBroker(fault)
         var options = LoadOptions.brief(broker.address)
@@ -77,7 +77,7 @@ struct CheckingTests {
         #expect(memory.outcome?.acknowledgement.count ?? 0 > 0)
     }
 
-    @Test("messages that are never acknowledged are a fault, and told")
+    @Test("unacknowledged messages fail the run and produce a warning")
     func unacknowledged() throws {
         let broker = try FaultyBroker(.none)
         var options = LoadOptions.brief(broker.address)
@@ -95,7 +95,7 @@ struct CheckingTests {
         #expect(end.warnings?.contains { $0.contains("never acknowledged") } == true)
     }
 
-    @Test("a WebSocket server that pings is answered")
+    @Test("a WebSocket ping gets a pong")
     func pinged() throws {
         let broker = try FaultyBroker { PingingHandler($0) }
         var options = LoadOptions.brief(broker.address)
@@ -106,7 +106,7 @@ struct CheckingTests {
         #expect(memory.outcome?.counters.protocolErrors == 0)
     }
 
-    @Test("with a lag no more is on its way, across loops too", arguments: [1, 2])
+    @Test("a lag window advances without loss, also across loops", arguments: [1, 2])
     func lag(loops: Int) throws {
         let broker = try FaultyBroker(.none)
         var options = LoadOptions.brief(broker.address)
@@ -119,7 +119,7 @@ struct CheckingTests {
         #expect(end.sent > 60, "the windows move: \(end.sent)")
     }
 
-    @Test("a lag window that lost its messages is freed, and told")
+    @Test("a lag window whose messages were lost is reset with a warning")
     func lagWithLoss() throws {
         let broker = try FaultyBroker(.loss)
         var options = LoadOptions.brief(broker.address)
@@ -135,7 +135,7 @@ struct CheckingTests {
         #expect(end.lost > 1)
     }
 
-    @Test("equal seeds send equal messages; those of another seed are nobody's")
+    @Test("equal seeds send equal messages, and messages of another seed are ignored")
     func seeds() throws {
         let broker = try FaultyBroker(.none)
         var options = LoadOptions.brief(broker.address)
@@ -154,7 +154,7 @@ struct CheckingTests {
     }
 
     @Test(
-        "of publishers elsewhere each message is whole, gaps are losses, and so is a silent one",
+        "with external publishers, messages are intact, and gaps and silent streams are losses",
         arguments: [MessageFault.none, .loss])
     func elsewhere(fault: MessageFault) throws {
         let broker = try FaultyBroker(fault)
@@ -181,7 +181,7 @@ struct CheckingTests {
         }
     }
 
-    @Test("what was due and never went counts with the time that it waited")
+    @Test("a message that was due but never sent counts its wait as latency")
     func unsent() throws {
         let broker = try FaultyBroker(.loss)
         var options = LoadOptions.brief(broker.address)
@@ -196,7 +196,7 @@ struct CheckingTests {
         #expect(end.warnings?.contains { $0.contains("never sent") } == true)
     }
 
-    @Test("a limited number of messages is measured from the first one")
+    @Test("a run with a message limit measures from the first message")
     func limit() throws {
         let broker = try FaultyBroker(.none)
         var options = LoadOptions.brief(broker.address)
@@ -208,7 +208,7 @@ struct CheckingTests {
         #expect(end.latency?.count == 60)
     }
 
-    @Test("loss is a fault where both sides asked for QoS 1, whatever the options say")
+    @Test("loss fails the run if both sides use QoS 1, regardless of the global options")
     func promises() throws {
         let broker = try FaultyBroker(.loss)
         var options = LoadOptions.brief(broker.address)
@@ -230,7 +230,7 @@ struct CheckingTests {
         #expect(promised > 0 && promised < mixedEnd.lost)
     }
 
-    @Test("a broker that ends during a run is a fault")
+    @Test("a broker that stops during a run fails the run")
     func ended() throws {
         var broker: FaultyBroker? = try FaultyBroker(.none)
         var options = LoadOptions.brief(try #require(broker?.address))
@@ -241,7 +241,7 @@ struct CheckingTests {
         #expect(observer.outcome?.isFaulty(end) == true)
     }
 
-    @Test("what a process used that is gone is not known")
+    @Test("no CPU usage is reported for a process that does not exist")
     func gone() throws {
         let broker = try FaultyBroker(.none)
         var options = LoadOptions.brief(broker.address)
@@ -251,7 +251,7 @@ struct CheckingTests {
         #expect(end.cpuPerMessage == nil && end.brokerCPUCores == nil)
     }
 
-    @Test("nobody there, and a broker that goes, are told with a reason")
+    @Test("connecting to a stopped broker fails with a reason")
     func refused() throws {
         let gone = try FaultyBroker(.none).address
         let error = #expect(throws: ScenarioError.self) {

@@ -6,7 +6,7 @@ import PerfReport
 import TestKit
 import Testing
 
-@Suite("One tenant beside another")
+@Suite("Fairness between tenants")
 struct FairnessTests {
     private func options(_ aggression: Fairness.Aggression) -> Fairness.Options {
         var options = Fairness.Options()
@@ -25,7 +25,7 @@ struct FairnessTests {
     }
 
     @Test(
-        "quiet and noisy phases alternate in mirrored pairs, and nothing of the victim is lost",
+        "quiet and noisy phases alternate in mirrored pairs, and the victim loses no messages",
         arguments: Fairness.Aggression.allCases)
     func phases(aggression: Fairness.Aggression) throws {
         var load = try #require(LiveNode.shared).options(prefix: "phases\(aggression)")
@@ -50,7 +50,7 @@ struct FairnessTests {
         #expect(RatioTable(found.phases).blocks.map(\.rounds) == [2])
     }
 
-    @Test("an aggressor may have a broker of its own, and no broker is an error")
+    @Test("an aggressor may use a separate broker, and an unreachable one is an error")
     func elsewhere() throws {
         let other = try FaultyBroker(.none)
         var load = try #require(LiveNode.shared).options()
@@ -65,7 +65,7 @@ struct FairnessTests {
         #expect(throws: ScenarioError.self) { try Fairness(options, load).run(RunMemory()) }
     }
 
-    @Test("what a broker does wrong to the victim shows in the last phase")
+    @Test("faults in the victim's deliveries are reported in the last phase")
     func faults() throws {
         let broker = try FaultyBroker(.duplicate)
         var load = LoadOptions.brief(broker.address)

@@ -6,9 +6,9 @@ import TestKit
 import Testing
 import PerfLoad
 
-@Suite("What a command line says")
+@Suite("Load plans from the command line")
 struct PlanTests {
-    @Test("places in a pattern are filled in, everything else stands for itself")
+    @Test("placeholders in a pattern are substituted, and other text is literal")
     func patterns() {
         var random = SeededRandom(seed: 1)
         var values = PatternValues(number: 42)
@@ -58,7 +58,7 @@ struct PlanTests {
         }
     }
 
-    @Test("a plan that cannot be carried out is refused with a reason")
+    @Test("an impossible plan is rejected with an error")
     func refused() {
         let options = LoadOptions(target: TargetOptions(addresses: []))
         #expect(throws: LoadRun.PlanError.self) {
@@ -73,7 +73,7 @@ struct PlanTests {
     }
 
     @Test(
-        "the search doubles until a rate fails, then halves the span",
+        "the rate search doubles until a rate fails, then bisects",
         arguments: [
             700.0, 5_000, 37_123, 1_000_000,
         ])
@@ -86,7 +86,7 @@ struct PlanTests {
         #expect(search.runs < 30)
     }
 
-    @Test("a rate holds if it was reached in time without loss")
+    @Test("a rate passes if it is reached within the latency limit and without faults")
     func holds() {
         let search = RateSearch(start: 1000, rateMax: 1e6, latencyMax: .milliseconds(5))
         func end(p99: Double, lost: Int = 0, rate: Double = 1000) -> RunEnd {
@@ -116,7 +116,7 @@ struct PlanTests {
         }
     }
 
-    @Test("an interval is that of each publisher, however many a shape has by itself")
+    @Test("the publish interval applies per publisher, for any shape's default count")
     func interval() {
         var options = LoadOptions(target: TargetOptions(addresses: []))
         for (shape, rate) in [TrafficShape.pair: 2.0, .fanIn: 200] {
@@ -128,9 +128,9 @@ struct PlanTests {
     }
 }
 
-@Suite("Reading what the system says")
+@Suite("System probes")
 struct ProbeTests {
-    @Test("system calls are counted, or the reason why not is told")
+    @Test("the system call probe returns a count or the reason for its failure")
     func systemCalls() {
         #expect(
             SystemCallProbe.parse("\n1234,,raw_syscalls:sys_enter,1000,100.00,,\n")
@@ -181,7 +181,7 @@ struct ProbeTests {
         #expect(!ProcessProbe([0x3FFF_FFFF]).isReadable)
     }
 
-    @Test("one loop without time left is the limit, however idle the others are")
+    @Test("one saturated loop is the bottleneck, even if the others are idle")
     func busiestThread() {
         let span = ThreadSpan(["1": 100, "2": 40])
         let uneven = span.busiest(seconds: 10, ["1": 150, "2": 1_000, "3": 20])
@@ -193,7 +193,7 @@ struct ProbeTests {
         #expect(!ThreadSpan.ticksNow().isEmpty)
     }
 
-    @Test("a latency keeps three digits")
+    @Test("the latency histogram keeps three significant digits")
     func histogram() {
         var histogram = LatencyHistogram()
         for micros in 1...100_000 as ClosedRange<UInt64> { histogram.record(micros * 1000) }
@@ -254,7 +254,7 @@ struct ServerFrameTests {
         return (read, pings, last)
     }
 
-    @Test("plain bytes come out, however the stream is cut", arguments: Seed.series(30))
+    @Test("payloads are decoded from any fragmentation of the stream", arguments: Seed.series(30))
     func pieces(seed: Seed) {
         var random = seed.random()
         var stream: [UInt8] = []
@@ -282,7 +282,7 @@ struct ServerFrameTests {
     }
 
     @Test(
-        "an end and what no server may send are told",
+        "close frames and invalid server frames are reported",
         arguments: [
             ([0x88, 0], ServerFrameWindow.Event.close), ([0x82, 0x80], .fault),
             ([0xC2, 1], .fault), ([0x89, 126, 0, 126], .fault),

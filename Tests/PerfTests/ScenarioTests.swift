@@ -88,7 +88,7 @@ struct ScenarioTests {
     }
 
     @Test(
-        "messages pass whole over every transport, in both versions",
+        "messages arrive intact over every transport, in both versions",
         arguments: LiveNode.Transport.allCases, [ProtocolVersion.v311, .v5])
     func transports(transport: LiveNode.Transport, version: ProtocolVersion) throws {
         var options = node.options(transport, prefix: "transports\(version.rawValue)")
@@ -117,7 +117,7 @@ struct ScenarioTests {
         }
     }
 
-    @Test("topics that differ by message are written for each")
+    @Test("a topic pattern that varies per message is expanded for each message")
     func manyTopics() throws {
         let options = node.options()
         var groups = TrafficShape.pair.groups(options)
@@ -127,7 +127,7 @@ struct ScenarioTests {
         expectFlawless(try Throughput(name: "topics", groups: groups, options).run(RunMemory()))
     }
 
-    @Test("what an earlier run of the same seed left in the broker is not taken for ours")
+    @Test("retained messages from an earlier run of the same seed count as foreign")
     func leftOver() throws {
         var options = node.options()
         options.qos = .atLeastOnce
@@ -138,7 +138,7 @@ struct ScenarioTests {
         #expect(memory.outcome?.counters.foreign == 3)
     }
 
-    @Test("clients come from the addresses they were given")
+    @Test("clients connect from the configured source addresses")
     func sources() throws {
         var options = node.options()
         options.target.sources = ["127.0.0.5", "127.0.0.6"].compactMap { IPAddress($0) }
@@ -150,7 +150,7 @@ struct ScenarioTests {
     }
 
     @Test(
-        "connections are opened at their pace, and held",
+        "connections are opened at the configured rate and stay open",
         arguments: [
             ConnectionKind.open, .idle,
         ])
@@ -170,7 +170,7 @@ struct ScenarioTests {
         #expect((end.bytesByOwner != nil) == (kind == .idle))
     }
 
-    @Test("after a storm all are back")
+    @Test("all clients reconnect after a connection storm")
     func storm() throws {
         let memory = RunMemory()
         let end = try Connections(
@@ -181,7 +181,7 @@ struct ScenarioTests {
         #expect(memory.record?.faults.count == 3)
     }
 
-    @Test("retained messages are fetched by each subscriber, and none is left")
+    @Test("each subscriber receives all retained messages")
     func retained() throws {
         var options = node.options()
         options.publishers = 2
@@ -191,7 +191,7 @@ struct ScenarioTests {
         #expect(end.received == 1500)
     }
 
-    @Test("the silence after which messages count as missing is no part of the duration")
+    @Test("the drain timeout for missing messages is excluded from the duration")
     func missing() throws {
         var options = node.options()
         options.publishers = 2
@@ -206,7 +206,7 @@ struct ScenarioTests {
         #expect(end.durationSeconds + 3 <= waited)
     }
 
-    @Test("a session that an earlier run left behind is subscribed anew")
+    @Test("a session left by an earlier run is subscribed again")
     func leftSession() throws {
         var options = node.options()
         options.qos = .atLeastOnce
@@ -224,7 +224,7 @@ struct ScenarioTests {
     }
 
     @Test(
-        "a dead address does not keep sessions from being forgotten, nor a run from its result",
+        "an unreachable address prevents neither session cleanup nor the run's result",
         arguments: [0, 2])
     func deadAddress(retries: Int) throws {
         var options = node.options(prefix: "deadAddress\(retries)")
@@ -242,7 +242,7 @@ struct ScenarioTests {
     }
 
     @Test(
-        "stored sessions get what came while they were away, once",
+        "persistent sessions receive their offline messages exactly once",
         arguments: [
             ProtocolVersion.v311, .v5,
         ])
@@ -261,7 +261,7 @@ struct ScenarioTests {
         #expect(end.storing?.perSecond ?? 0 > 0)
     }
 
-    @Test("a mixture keeps its streams apart")
+    @Test("a mixed workload keeps its streams separate")
     func mixed() throws {
         var options = node.options()
         options.perSecond = 2000
@@ -272,7 +272,7 @@ struct ScenarioTests {
         expectFlawless(end)
     }
 
-    @Test("a preset runs, made small")
+    @Test("scaled-down presets run without loss")
     func preset() throws {
         for (name, scale) in [
             ("p2p-50K-50K-50K-50K", 0.0004), ("sharedsub-50K-500-50K-50K", 0.004),

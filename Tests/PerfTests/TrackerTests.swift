@@ -3,7 +3,7 @@ import TestKit
 import Testing
 import PerfLoad
 
-@Suite("What a subscriber has of a stream")
+@Suite("Stream tracking")
 struct TrackerTests {
     /// The same by a set: slow and obvious.
     struct NaiveTracker {
@@ -17,7 +17,7 @@ struct TrackerTests {
         }
     }
 
-    @Test("it finds what a set finds, whatever comes in whatever order", arguments: Seed.series(20))
+    @Test("the tracker matches a set-based model for any order", arguments: Seed.series(20))
     func model(seed: Seed) {
         var random = seed.random()
         var tracker = StreamTracker()
@@ -38,7 +38,7 @@ struct TrackerTests {
         #expect(tracker.missingCount == Int(naive.next) - naive.seen.count)
     }
 
-    @Test("of two members of a group, what both have seen is counted", arguments: Seed.series(10))
+    @Test("messages that two group members both saw are counted", arguments: Seed.series(10))
     func overlap(seed: Seed) {
         var random = seed.random()
         var trackers = [StreamTracker(), StreamTracker()]
@@ -54,7 +54,7 @@ struct TrackerTests {
         for tracker in trackers { tracker.free() }
     }
 
-    @Test("a jump beyond reason is no loss but a broken message, and takes no memory")
+    @Test("an implausible sequence jump counts as corruption, not loss, and uses no memory")
     func jump() {
         var tracker = StreamTracker()
         #expect(tracker.note(.max) == .impossible)
@@ -63,7 +63,7 @@ struct TrackerTests {
         #expect(tracker.missingCount == 0)
     }
 
-    @Test("each expectation knows its streams, and gives each a tracker of its own")
+    @Test("an expectation maps each of its streams to a separate tracker")
     func expectations() {
         let cases: [(StreamExpectation, index: Int, streams: [Int])] = [
             (.anything, 3, []),
@@ -91,7 +91,7 @@ struct TrackerTests {
 
 @Suite("Packet ids")
 struct PacketIDTests {
-    @Test("a window opens and closes with its ids, and knows what each was for")
+    @Test("a window closes when its IDs run out, and keeps each ID's intended send time")
     func window() {
         var window = PacketIDWindow()
         defer { window.free() }

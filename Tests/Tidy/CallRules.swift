@@ -49,7 +49,7 @@ enum CallRules {
 
     private static let forcing =
         ["try!", "as!"].map {
-            Ban(token: $0, remedy: "handle the other case; use invariant if it would be our fault")
+            Ban(token: $0, remedy: "handle the failure; use invariant if only a bug can cause it")
         }
         + ["fatalError(", "preconditionFailure(", "assertionFailure(", "abort(", "exit("].map {
             Ban(
@@ -57,7 +57,9 @@ enum CallRules {
                 remedy: "use invariant or invariantFailed, which print the state")
         }
         + ["precondition(", "assert("].map {
-            Ban(token: $0, allowed: stoppers, remedy: "use invariant: this one is mute in release")
+            Ban(
+                token: $0, allowed: stoppers,
+                remedy: "use invariant: this call prints no message in release builds")
         }
 
     private static let concurrency =
@@ -70,7 +72,7 @@ enum CallRules {
         + ["Task {", "Task.detached", "async", "await", "actor", "withTaskGroup"].map {
             Ban(
                 token: $0, belowFloor: 8,
-                remedy: "use actions and completions: no tasks below Admin")
+                remedy: "use actions and completions: tasks are not allowed below Admin")
         }
 
     private static let locks = [
@@ -79,7 +81,7 @@ enum CallRules {
     ].map {
         Ban(
             token: $0, allowed: lockHolders,
-            remedy: "let one loop own it and send a message (CallRules.lockHolders has exceptions)")
+            remedy: "let one loop own the state and send it messages (see CallRules.lockHolders)")
     }
 
     private static let clocks = [
@@ -88,7 +90,7 @@ enum CallRules {
     ].map {
         Ban(
             token: $0, allowed: clockReaders + ["Sources/Admin/"],
-            remedy: "take the time as an argument (CallRules.clockReaders has exceptions)")
+            remedy: "take the time as an argument (exceptions: CallRules.clockReaders)")
     }
 
     private static let randomness = [
@@ -96,7 +98,7 @@ enum CallRules {
     ].map {
         Ban(
             token: $0, allowed: randomReaders + ["Sources/Admin/"],
-            remedy: "take the source as an argument (CallRules.randomReaders has exceptions)")
+            remedy: "take the generator as an argument (exceptions: CallRules.randomReaders)")
     }
 
     private static let waiting = ["Thread.sleep", "usleep(", "nanosleep(", "sleep(", "Task.sleep"]
@@ -109,7 +111,7 @@ enum CallRules {
     static let all: [Rule] = [banned, unseededRandom, unchecked]
 
     static let banned = Rule.perFile(
-        "no banned call", where: { $0.isSwift && ($0.isInSources || $0.isInTests) }
+        "banned calls are not used", where: { $0.isSwift && ($0.isInSources || $0.isInTests) }
     ) { file in
         bans.filter { applies($0, to: file) }.flatMap { ban in
             lines(of: ban, in: file).map {
@@ -143,7 +145,7 @@ enum CallRules {
 
     /// `.random(in:)`, `.shuffled()` and their kin draw from the system unless told otherwise.
     static let unseededRandom = Rule.perFile(
-        "randomness comes in as an argument", where: { $0.isSwift && $0.isInSources }
+        "random generators are passed as arguments", where: { $0.isSwift && $0.isInSources }
     ) { file in
         let draws = [".random(", ".randomElement(", ".shuffled(", ".shuffle("]
         return file.code.indices.filter { index in
@@ -153,13 +155,13 @@ enum CallRules {
             return !line.contains("using:") && !next.contains("using:")
                 && !randomReaders.contains(where: file.path.hasPrefix)
         }.map {
-            file.violation($0 + 1, "draws from the system's randomness", "pass a source: using: &…")
+            file.violation($0 + 1, "uses system randomness", "pass a generator with using: &…")
         }
     }
 
     /// What the compiler is told to believe about threads is explained where it is told.
     static let unchecked = Rule.perFile(
-        "unchecked sharing is explained", where: { $0.isSwift && $0.isInSources }
+        "unchecked thread safety has a comment", where: { $0.isSwift && $0.isInSources }
     ) { file in
         let claims = ["@unchecked Sendable", "nonisolated(unsafe)", "@unsafe"]
         return file.code.indices.filter { index in
@@ -168,8 +170,8 @@ enum CallRules {
             return !position.contains { file.lines[$0].contains("//") }
         }.map {
             file.violation(
-                $0 + 1, "tells the compiler to trust it about threads without saying why",
-                "write above it which thread touches it when, or what makes that safe")
+                $0 + 1, "disables concurrency checking without a comment",
+                "add a comment above that says which threads access it, and why that is safe")
         }
     }
 }

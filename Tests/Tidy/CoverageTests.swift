@@ -11,7 +11,7 @@ struct CoverageTests {
         Statements(file: try #require(RepositoryReader.current.file(Statements.path)))
     }
 
-    @Test("the list of statements has the right form")
+    @Test("the list of statements is well-formed")
     func statementsAreWellFormed() throws {
         let statements = try statements()
         for fault in statements.faults { Issue.record("\(fault)") }
@@ -19,19 +19,19 @@ struct CoverageTests {
         #expect(statements.rows.count { $0.version == "3.1.1" } >= 134)
     }
 
-    @Test("tests name statements that exist, and every statement for a server has a test")
+    @Test("tests reference only existing statements, and every server statement has a test")
     func statementsAreTested() throws {
         let statements = try statements()
         let known = Set(statements.rows.map(\.id))
         for prefix in ["MQTT-", "v3 MQTT-"] {
             for (id, position) in Self.coverage.unknown(prefix: prefix, known: known) {
-                Issue.record("\(position): \(id) is no statement; see \(Statements.path)")
+                Issue.record("\(position): \(id) is not a known statement; see \(Statements.path)")
             }
         }
         report("statements", required: statements.idsThatNeedTests)
     }
 
-    @Test("sources and pages name statements that exist")
+    @Test("sources and docs reference only existing statements")
     func namedStatementsExist() throws {
         let known = Set(try statements().rows.map(\.number))
         let files = RepositoryReader.current.files.filter {
@@ -40,31 +40,31 @@ struct CoverageTests {
         for file in files {
             for (index, line) in file.lines.enumerated() {
                 for number in Statements.numbers(in: line) where !known.contains(number) {
-                    Issue.record("\(file.path):\(index + 1): \(number) is no statement")
+                    Issue.record("\(file.path):\(index + 1): \(number) is not a known statement")
                 }
             }
         }
     }
 
-    @Test("tests name refusals that exist, and every refusal has a test")
+    @Test("tests reference only existing refusals, and every refusal has a test")
     func refusalsAreTested() throws {
         let page = try #require(RepositoryReader.current.file("Docs/REFUSALS.md"))
         try check("refusals", tag: "refusal", required: RequiredIDs.refusals(in: page))
     }
 
-    @Test("tests name attacks that are listed, and every listed attack has a test")
+    @Test("tests reference only listed attacks, and every listed attack has a test")
     func attacksAreTested() throws {
         let list = try #require(RepositoryReader.current.file("Tests/Conformance/attacks"))
         try check("attacks", tag: "attack", required: RequiredIDs.attacks(in: list))
     }
 
-    @Test("tests name settings that exist, and every setting has a test")
+    @Test("tests reference only existing settings, and every setting has a test")
     func settingsAreTested() throws {
         let required = RequiredIDs.settings(in: RepositoryReader.current)
         try check("settings", tag: "setting", required: required)
     }
 
-    @Test("tests name events that exist, and every event has a test")
+    @Test("tests reference only existing events, and every event has a test")
     func eventsAreTested() throws {
         let events = RequiredIDs.events(in: RepositoryReader.current)
         let excused = RequiredIDs.eventsWithoutCause
@@ -74,19 +74,19 @@ struct CoverageTests {
         #expect(Self.coverage.missing(of: required.map { "event \($0)" }) == [])
     }
 
-    @Test("events that are said to have no cause are raised nowhere")
+    @Test("events that are exempt from testing are never raised")
     func excusedEventsAreNotRaised() {
         let sources = RepositoryReader.current.sources.filter {
             !$0.path.hasPrefix("Sources/Policy/Core/Events/")
         }
         for event in RequiredIDs.eventsWithoutCause.keys {
             for file in sources where file.lines.contains(where: { $0.contains(".\(event)(") }) {
-                Issue.record("\(file.path) raises \(event): it needs a test, not a reason")
+                Issue.record("\(file.path) raises \(event): add a test and remove the exemption")
             }
         }
     }
 
-    @Test("Docs/CONFORMANCE.md is what the tests say")
+    @Test("Docs/CONFORMANCE.md matches the test titles")
     func conformancePageIsCurrent() throws {
         let choices = RepositoryReader.root.appendingPathComponent("Tests/Conformance/choices")
         let page =
@@ -101,10 +101,10 @@ struct CoverageTests {
     /// The common part: the list is real, tests name only what is on it, the rest is reported.
     private func check(_ what: String, tag: String, required: [String]) throws {
         #expect(required.count > 30, "the list of \(what) was not read")
-        #expect(Set(required).count == required.count, "something stands twice among the \(what)")
+        #expect(Set(required).count == required.count, "duplicate entry in the list of \(what)")
         let ids = required.map { "\(tag) \($0)" }
         for (id, position) in Self.coverage.unknown(prefix: "\(tag) ", known: Set(ids)) {
-            Issue.record("\(position): there is no \(id)")
+            Issue.record("\(position): unknown \(id)")
         }
         report(what, required: ids)
     }
@@ -119,7 +119,7 @@ struct CoverageTests {
     }
 }
 
-@Suite("The counting of coverage")
+@Suite("Coverage counting")
 struct CoverageRuleTests {
     private let tests = Repository(samples: [
         (
@@ -146,7 +146,7 @@ struct CoverageRuleTests {
         #expect(coverage.unknown(prefix: "refusal ", known: ["refusal C01"]).count == 1)
     }
 
-    @Test("a title over several lines is read as one")
+    @Test("a multi-line title is read as one string")
     func longTitlesAreRead() {
         let text = """
             @Test(
@@ -161,7 +161,7 @@ struct CoverageRuleTests {
         #expect(coverage.locations["MQTT-1.5.4-2"]?.first?.title == "a long title")
     }
 
-    @Test("the lists of what needs a test are read from where it is declared")
+    @Test("required IDs are read from the files that declare them")
     func requiredIDsAreRead() {
         let page = SourceFile(
             path: "Docs/REFUSALS.md",
@@ -184,7 +184,7 @@ struct CoverageRuleTests {
     }
 
     @Test(
-        "a wrong row in the list of statements is a fault",
+        "a malformed row in the list of statements is reported",
         arguments: [
             "5.0 | MQTT-1.1.1-1 | server | text", "4 | MQTT-1.1.1-1 | server | text |",
             "5.0 | 1.1.1-1 | server | text |", "5.0 | MQTT-1.1.1-1 | broker | text |",
@@ -205,7 +205,7 @@ struct CoverageRuleTests {
                 == ["MQTT-3.3.5-2", "MQTT-4.2-1", "MQTT-5", "MQTT-3-8.3-4"])
     }
 
-    @Test("the page names the test of a statement, and says where there is none")
+    @Test("the page lists each statement's test and marks untested statements")
     func pageNamesTests() {
         let file = SourceFile(
             path: "statements",

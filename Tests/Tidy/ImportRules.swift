@@ -26,7 +26,8 @@ enum ImportRules {
         }
     }
 
-    static let imports = Rule.perFile("imports follow the floor plan", where: \.isSwift) { file in
+    static let imports = Rule.perFile("imports follow the module layers", where: \.isSwift) {
+        file in
         imports(of: file).compactMap { line, module in
             fault(of: file, importing: module).map { file.violation(line, $0.0, $0.1) }
         }
@@ -40,8 +41,8 @@ enum ImportRules {
         if isHouse || Layers.librariesOfTests.contains(module) { return nil }
         if file.path == "Package.swift" && module == "PackageDescription" { return nil }
         return (
-            "imports \(module), which no test or tool of this repository needs",
-            "use what is there, or add the library to FloorPlan.librariesOfTests with a reason"
+            "imports \(module), which is not an allowed library for tests and tools",
+            "use an allowed library, or add this one to Layers.librariesOfTests with a reason"
         )
     }
 
@@ -50,41 +51,41 @@ enum ImportRules {
     ) -> (String, String)? {
         guard let name = file.module, let row = Layers.row(name) else {
             return (
-                "belongs to no module of the floor plan", "add a row to FloorPlan.rows, or move it"
+                "belongs to no module in Layers.rows", "add a row, or move the file"
             )
         }
         if row.imports.contains(module) { return nil }
         if row.floor >= 8 && Layers.librariesFromFloor8.contains(module) { return nil }
         if row.floor >= 9 && Layers.librariesOfExecutable.contains(module) { return nil }
         if let other = Layers.row(module) {
-            let position = other.floor == row.floor ? "the same floor" : "floor \(other.floor)"
+            let position = other.floor == row.floor ? "the same layer" : "layer \(other.floor)"
             return (
-                "\(name) (floor \(row.floor)) imports \(module) (\(position))",
-                "move the shared part to a lower floor, or pass a value in from above"
+                "\(name) (layer \(row.floor)) imports \(module) (\(position))",
+                "move the shared part to a lower layer, or pass a value in from a higher one"
             )
         }
         if module == "Glibc" {
-            return ("\(name) imports Glibc", "import CLinux, the one door to the C library")
+            return ("\(name) imports Glibc", "import CLinux, which wraps the C library")
         }
         return (
-            "\(name) imports \(module), which its row of the floor plan does not name",
-            "do without, or change FloorPlan.rows and Docs/ARCHITECTURE.md together"
+            "\(name) imports \(module), which its row in Layers.rows does not allow",
+            "remove the import, or change both Layers.rows and Docs/ARCHITECTURE.md"
         )
     }
 
     static let core = Rule.perFile(
-        "Core decides without loops, files and clocks",
+        "Core imports no event loops, I/O or clocks",
         where: { $0.isSwift && $0.isInSources && $0.components.dropFirst(2).first == "Core" },
         { file in
             imports(of: file).filter { Layers.forbiddenInCore.contains($0.module) }.map {
                 file.violation(
                     $0.line, "Core imports \($0.module)",
-                    "let Core return an action and carry it out in Shell")
+                    "return an action from Core and perform it in Shell")
             }
         })
 
     static let folders = Rule.perFile(
-        "a module from floor 4 to 7 has Core and Shell", where: { $0.isSwift && $0.isInSources }
+        "modules in layers 4 to 7 have Core and Shell", where: { $0.isSwift && $0.isInSources }
     ) { file in
         guard let name = file.module, let row = Layers.row(name),
             (Layers.firstFloorWithCore...Layers.lastFloorWithCore).contains(row.floor),
@@ -93,33 +94,35 @@ enum ImportRules {
         else { return [] }
         return [
             file.violation(
-                1, "lies neither in \(name)/Core nor in \(name)/Shell",
-                "Core if the simulator runs it, Shell if the simulator replaces it")
+                1, "is neither in \(name)/Core nor in \(name)/Shell",
+                "move it to Core if the simulator runs it, or to Shell if the simulator replaces it"
+            )
         ]
     }
 
     static let testable = Rule.perFile("tests use package access", where: \.isSwift) { file in
         file.linesWithToken("@testable").map {
             file.violation(
-                $0, "@testable needs a debug build", "give what the test needs `package` access")
+                $0, "@testable needs a debug build", "give the declaration `package` access")
         }
     }
 
     /// The rows `module("Name", ["Import", …])` of the manifest.
-    static let manifest = Rule(name: "Package.swift agrees with the floor plan") { repository in
+    static let manifest = Rule(name: "Package.swift matches the module layers") { repository in
         guard let file = repository.file("Package.swift") else { return [] }
         return moduleRows(of: file).flatMap { entry -> [Violation] in
             guard let row = Layers.row(entry.module) else {
                 return [
                     file.violation(
-                        entry.line, "\(entry.module) has no row in the floor plan",
-                        "add it to FloorPlan.rows")
+                        entry.line, "\(entry.module) has no layer",
+                        "add it to Layers.rows")
                 ]
             }
             return entry.imports.filter { !row.imports.contains($0) }.map {
                 file.violation(
-                    entry.line, "\(entry.module) depends on \($0) against the floor plan",
-                    "take the dependency out of the row")
+                    entry.line,
+                    "\(entry.module) depends on \($0), which Layers.rows does not allow",
+                    "remove the dependency from Package.swift")
             }
         }
     }

@@ -4,7 +4,7 @@ enum InliningRules {
 
     /// The compiler says nothing of it: `@inlinable` on a member of a package type that is not
     /// `@usableFromInline` has no effect (Docs/DECISIONS.md 31).
-    static let members = Rule(name: "an inlinable member stands in a type usable from inline") {
+    static let members = Rule(name: "@inlinable members are in @usableFromInline types") {
         repository in
         let hidden = Set(repository.sources.flatMap(hiddenTypes))
         return repository.sources.flatMap { file in
@@ -13,8 +13,8 @@ enum InliningRules {
             }
             .map {
                 file.violation(
-                    $0.line, "an @inlinable member of \($0.type), which is not usable from inline",
-                    "put @usableFromInline before the type, or leave @inlinable out")
+                    $0.line, "an @inlinable member of \($0.type), which is not @usableFromInline",
+                    "add @usableFromInline to the type, or remove @inlinable")
             }
         }
     }

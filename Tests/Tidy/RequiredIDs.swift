@@ -36,7 +36,7 @@ enum RequiredIDs {
 
     /// Events that nothing can raise yet, each with the reason; every other one needs a test.
     static let eventsWithoutCause = [
-        "staleServed": "ranges of one node answer at once: no lease of theirs can run out"
+        "staleServed": "on a single node, ranges respond immediately, so no lease can expire"
     ]
 
     /// The cases of the enum EventKind.

@@ -14,9 +14,9 @@ struct RuleSample: Sendable, CustomTestStringConvertible {
     var testDescription: String { "\(rule.name) (\(path))" }
 }
 
-@Suite("The rules themselves")
+@Suite("Tidy rules")
 struct RuleTests {
-    @Test("a rule finds its fault, at its line, and nothing else", arguments: samples)
+    @Test("a rule reports only its bad sample, at the right line", arguments: samples)
     func ruleFindsFault(sample: RuleSample) {
         let bad = sample.rule.check(Repository(samples: [(sample.path, sample.bad)]))
         #expect(bad.map(\.line) == [sample.line], "\(bad)")
@@ -40,7 +40,7 @@ struct RuleTests {
         #expect(CallRules.banned.check(repository).count >= 1)
     }
 
-    @Test("the top level admits the plan's names and dotfiles alone")
+    @Test("the top level allows only the listed names and dotfiles")
     func topLevelNames() {
         let plan = Repository(samples: [], topLevel: ["Sources", ".ci", "LICENSE"])
         #expect(ContentRules.topLevel.check(plan).isEmpty)
@@ -243,10 +243,10 @@ struct RuleTests {
     }
 }
 
-@Suite("The mask of comments and strings")
+@Suite("Masking of comments and strings")
 struct CodeMaskTests {
     @Test(
-        "code stays, prose goes, nothing moves",
+        "comments and strings are blanked, and code keeps its position",
         arguments: [
             ("a // b", "a     "),
             ("a /* b /* c */ d */ e", "a                   e"),

@@ -13,7 +13,7 @@ enum SizeRules {
         return [
             file.violation(
                 fileLinesMax + 1, "\(file.lines.count) lines",
-                "one idea, one file: split it (aim for 300 lines)")
+                "split it into one file per concept (aim for 300 lines)")
         ]
     }
 
@@ -21,7 +21,7 @@ enum SizeRules {
         "a line has at most 100 columns", where: { $0.isSwift || $0.isC }
     ) { file in
         file.lines.indices.filter { file.lines[$0].count > columnsMax }.map {
-            file.violation($0 + 1, "\(file.lines[$0].count) columns", "break it (make format)")
+            file.violation($0 + 1, "\(file.lines[$0].count) columns", "wrap it (make format)")
         }
     }
 
@@ -31,7 +31,7 @@ enum SizeRules {
         FunctionScanner.functions(in: file).filter { $0.lineCount > functionLinesMax }.map {
             file.violation(
                 $0.line, "\($0.name) has \($0.lineCount) lines",
-                "name its steps and make them functions (aim for 15 lines)")
+                "extract its steps into functions (aim for 15 lines)")
         }
     }
 }

@@ -39,14 +39,16 @@ struct Statements: Sendable {
             guard let row = Self.row(line, number: index + 1) else {
                 faults.append(
                     file.violation(
-                        index + 1, "is no row", "version | number | binds | summary | remark"))
+                        index + 1, "is not a valid row",
+                        "use: version | number | binds | summary | remark"))
                 continue
             }
             if !seen.insert(row.id).inserted {
-                faults.append(file.violation(index + 1, "\(row.id) stands twice", "take one out"))
+                faults.append(file.violation(index + 1, "\(row.id) is listed twice", "remove one"))
             }
             if !row.role.needsTest && row.remark.isEmpty {
-                faults.append(file.violation(index + 1, "needs no test", "say why in the remark"))
+                faults.append(
+                    file.violation(index + 1, "needs no test but has no remark", "add the reason"))
             }
             rows.append(row)
         }

@@ -8,7 +8,7 @@ enum SwitchRules {
     static let all: [Rule] = [defaults]
     static let excuse = "foreign enum"
 
-    static let defaults = Rule(name: "no default in a switch over an enum of ours") { repository in
+    static let defaults = Rule(name: "switches over our enums have no default") { repository in
         let enums = repository.sources.flatMap(declaredEnums)
         return repository.sources.flatMap { file in
             switches(in: file).compactMap { found -> Violation? in
@@ -18,7 +18,7 @@ enum SwitchRules {
                 else { return nil }
                 return file.violation(
                     line, "default in a switch over \(match.name)",
-                    "name the cases, or write // \(excuse) if it is not ours")
+                    "list all cases, or add // \(excuse) if the enum is external")
             }
         }
     }

@@ -2,7 +2,7 @@ import Testing
 
 @Suite("Tidy")
 struct TidyTests {
-    @Test("the repository keeps the rule", arguments: Rule.all)
+    @Test("the repository follows the rule", arguments: Rule.all)
     func repositoryKeeps(rule: Rule) {
         let violations = rule.check(RepositoryReader.current)
         for violation in violations { Issue.record("\(violation)") }
@@ -17,18 +17,18 @@ struct TidyTests {
         #expect(repository.topLevel.contains("Sources"))
     }
 
-    @Test("no row of the floor plan looks sideways or up")
+    @Test("every module imports only modules of lower layers")
     func floorPlanDescends() {
         for row in Layers.rows {
             for name in row.imports where !Layers.shims.contains(name) {
                 let other = Layers.row(name)
                 #expect(other != nil, "\(row.module) names \(name), which has no row")
-                #expect((other?.floor ?? 99) < row.floor, "\(row.module) looks up at \(name)")
+                #expect((other?.floor ?? 99) < row.floor, "\(row.module) may not import \(name)")
             }
         }
     }
 
-    @Test("every module of the manifest's rows is found")
+    @Test("module rows are parsed from the manifest")
     func manifestIsRead() throws {
         let manifest = try #require(RepositoryReader.current.file("Package.swift"))
         let modules = ImportRules.moduleRows(of: manifest).map(\.module)

@@ -27,7 +27,7 @@ struct FieldTable {
 
     private mutating func add(_ token: Range<Int>) throws(HistoryError) {
         guard words.count >= 3, let equals = line[token].firstIndex(of: UInt8(ascii: "=")) else {
-            guard fields.isEmpty else { throw HistoryError("a word behind the keys") }
+            guard fields.isEmpty else { throw HistoryError("a positional word follows the keys") }
             return words.append(token)
         }
         let key = token.lowerBound..<equals

@@ -56,7 +56,7 @@ extension HistoryChecker {
         if isResumed && connection.connect.isClean {
             report.add(
                 .sessionExpiry,
-                "\(clients[client].name) asked for a new session and got an old one",
+                "\(clients[client].name) requested a clean start but resumed a session",
                 [connection.invoked, event])
         }
         resend(of: client, isResumed: isResumed && !isDisturbed)

@@ -65,8 +65,8 @@ extension HistoryChecker {
             strays.insert(delivery.id)
             return report.add(
                 .tenants,
-                "\(delivery.id) of tenant \(tenants[message.tenant]) came to "
-                    + "\(name(session: session)) of another", [message.invoked, event])
+                "\(delivery.id) of tenant \(tenants[message.tenant]) reached "
+                    + "\(name(session: session)) of another tenant", [message.invoked, event])
         }
         prove(number, message.invoked, at: message.invokedAt)
         if message.isWill && willDeliveries[id] == nil {
@@ -148,19 +148,19 @@ extension HistoryChecker {
         let name = name(session: session)
         let proof = [message.invoked, message.completed, event]
         if delivery.topic != message.publish.topic {
-            report.add(.cause, "\(delivery.id) changed its topic on the way to \(name)", proof)
+            report.add(.cause, "\(delivery.id) has the wrong topic at \(name)", proof)
         } else if message.outcome == .fail {
-            report.add(.cause, "\(delivery.id) was refused, and yet came to \(name)", proof)
+            report.add(.cause, "\(delivery.id) was rejected but delivered to \(name)", proof)
         } else if match.plain + match.shared == 0 {
             report.add(
-                .cause, "\(name) had no subscription through which \(delivery.id) could come",
+                .cause, "\(name) had no subscription that matches \(delivery.id)",
                 proof + subscriptions(of: session, to: message.topic))
         } else if !match.fitsQoS {
             report.add(
-                .cause, "\(delivery.id) came to \(name) with a QoS that was not agreed",
+                .cause, "\(delivery.id) reached \(name) with an unexpected QoS",
                 proof + subscriptions(of: session, to: message.topic))
         } else if isLate(message, delivery) {
-            report.add(.cause, "\(delivery.id) came to \(name) after it had expired", proof)
+            report.add(.cause, "\(delivery.id) reached \(name) after it had expired", proof)
         }
     }
 
@@ -190,7 +190,7 @@ extension HistoryChecker {
             else { continue }
             report.add(
                 .revoked,
-                "\(delivery.id) came to \(clients[client].name), which may no longer read it",
+                "\(delivery.id) reached \(clients[client].name), which may no longer read it",
                 [revocation.invoked, revocation.completed, message.invoked, event])
             return
         }
@@ -253,12 +253,12 @@ extension HistoryChecker {
         let story = [message.invoked, receipt.first, receipt.acknowledged, event]
         let name = name(session: session)
         if message.isWill {
-            report.add(.will, "the will \(delivery.id) came to \(name) more than once", story)
+            report.add(.will, "the will \(delivery.id) reached \(name) more than once", story)
         } else if delivery.qos == 2 {
-            report.add(.exactlyOnce, "\(delivery.id) came to \(name) more than once", story)
+            report.add(.exactlyOnce, "\(delivery.id) reached \(name) more than once", story)
         } else if message.qos == 0 {
             report.add(
-                .cause, "\(delivery.id) was sent once with QoS 0 and came to \(name) again", story)
+                .cause, "\(delivery.id) was sent once with QoS 0 and reached \(name) again", story)
         }
     }
 
@@ -327,7 +327,7 @@ extension HistoryChecker {
         report.check(.retained)
         guard message.publish.isRetained else {
             return report.add(
-                .retained, "\(message.publish.id) was not to be retained, but came as if it were",
+                .retained, "\(message.publish.id) was not retained but arrived as retained",
                 [message.invoked, event])
         }
         guard match.begun != never else {

@@ -52,7 +52,7 @@ package struct HistoryChecker {
 
     /// Takes the next event. An error says that the history contradicts itself; then it ends.
     package mutating func receive(_ next: Event) throws(HistoryError) {
-        if report.isSettled { throw HistoryError("an event behind settled") }
+        if report.isSettled { throw HistoryError("an event follows settled") }
         if next.time < time { throw HistoryError("time goes back") }
         event += 1
         time = next.time
@@ -104,10 +104,10 @@ package struct HistoryChecker {
 
     func connection(_ event: Event) throws(HistoryError) -> Int {
         guard let number = connectionNumbers[event.connection] else {
-            throw HistoryError("connection \(event.connection) has not been begun")
+            throw HistoryError("connection \(event.connection) was never started")
         }
         if connections[number].ended != never {
-            throw HistoryError("connection \(event.connection) is over")
+            throw HistoryError("connection \(event.connection) is already closed")
         }
         return number
     }

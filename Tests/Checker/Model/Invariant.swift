@@ -8,17 +8,17 @@ package enum Invariant: Int, CaseIterable, Sendable {
     package var title: String {
         switch self {
         case .cause: "every delivery has a cause"
-        case .storedDelivery: "an acknowledged message reaches every stored session"
+        case .storedDelivery: "an acknowledged message reaches every persistent session"
         case .exactlyOnce: "QoS 2 arrives once"
         case .order: "a publisher's messages to a topic keep their order"
         case .retained: "the retained message is the last one written"
-        case .subscribed: "what is published after SUBACK arrives"
+        case .subscribed: "a message published after SUBACK is delivered"
         case .oneConnection: "a client id has one live connection"
         case .will: "a will is published once if its connection fails, and only then"
         case .tenants: "no message leaves its tenant"
-        case .sessionExpiry: "a session lives as long as it was asked to"
+        case .sessionExpiry: "a session lasts for its expiry interval"
         case .sharedOnce: "one member of a shared group gets a message"
-        case .revoked: "nothing arrives that may no longer be read"
+        case .revoked: "no delivery follows a revoked permission"
         }
     }
 }

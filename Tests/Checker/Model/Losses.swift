@@ -68,7 +68,7 @@ extension HistoryChecker {
         let reason = drop.map { ": dropped because of \($0.reason)" } ?? ""
         report.add(
             isStored ? .storedDelivery : .subscribed,
-            "\(message.publish.id) was acknowledged and never came to \(name(session: session))"
+            "\(message.publish.id) was acknowledged and never reached \(name(session: session))"
                 + reason,
             [since, message.invoked, message.completed, drop?.event ?? never] + later)
     }
@@ -191,7 +191,7 @@ extension HistoryChecker {
                 if hasOne || members.contains(where: { isExcused(id, at: $0.session) }) { continue }
                 report.add(
                     .sharedOnce,
-                    "\(message.publish.id) came to no member of \(topics.filters[filter])",
+                    "\(message.publish.id) reached no member of \(topics.filters[filter])",
                     [member.subscription.held, message.invoked, message.completed])
             }
         }

@@ -42,7 +42,7 @@ package struct Narrator {
         case .publish(let publish): "publishes " + text(publish)
         case .ok(let id, _): "\(id) is acknowledged"
         case .fail(let id): "\(id) is refused"
-        case .unknown(let id): "\(id) has an unknown end"
+        case .unknown(let id): "\(id) has an unknown outcome"
         case .deliver(let delivery): text(delivery)
         case .acknowledge(let id): "acknowledges \(id)"
         case .revoke(let permission): "\(permission.client) may not read \(permission.filter)"

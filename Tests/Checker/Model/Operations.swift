@@ -110,7 +110,7 @@ extension HistoryChecker {
         _ id: String, _ outcome: Outcome, qos: UInt8?, on connection: Int
     ) throws(HistoryError) {
         guard let operation = operations[Name(owner: 0, text: id)] else {
-            throw HistoryError("\(id) has not been begun")
+            throw HistoryError("\(id) was never started")
         }
         let answered = connectionNumbers[connection]
         switch operation {

@@ -24,7 +24,7 @@ extension HistoryChecker {
             let group = topics.filters[again.filter]
             report.add(
                 .sharedOnce,
-                "\(messages[again.message].publish.id) came to two members of \(group), "
+                "\(messages[again.message].publish.id) reached two members of \(group), "
                     + "\(name(session: again.first)) and \(name(session: again.second))",
                 message.qos == 0
                     ? [receipt.first, again.event]
@@ -101,7 +101,7 @@ extension HistoryChecker {
             {
                 report.add(
                     .will,
-                    "the will \(id) was published although \(name) disconnected in good order",
+                    "the will \(id) was published although \(name) disconnected normally",
                     [connection.invoked, disconnect, seen.event])
             } else if seen.event < connection.proof, !outlived(connection),
                 seen.at + bounds.fence * 1_000_000 <= connection.proofAt
@@ -111,7 +111,7 @@ extension HistoryChecker {
                     [connection.invoked, seen.event, connection.proof])
             } else if let successor = cancellation(connection) {
                 report.add(
-                    .will, "the will \(id) was published although \(name) came back in time",
+                    .will, "the will \(id) was published although \(name) reconnected in time",
                     [connection.invoked, connections[successor].attached, seen.event])
             }
         }
@@ -147,7 +147,7 @@ extension HistoryChecker {
                     if receipts[pair] != nil || isExcused(will, at: holder.session) { continue }
                     let name = name(session: holder.session)
                     report.add(
-                        .will, "the will \(message.publish.id) never came to \(name)",
+                        .will, "the will \(message.publish.id) never reached \(name)",
                         [connection.invoked, holder.subscription.held, connection.ended])
                 }
             }

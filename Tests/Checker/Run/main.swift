@@ -28,7 +28,7 @@ func read(_ path: String, _ take: (Event) throws(HistoryError) -> Void) throws(H
 }
 
 func show(_ report: Report, events: Int) {
-    line("  \(events) events" + (report.isSettled ? "" : ", not settled: losses are not judged"))
+    line("  \(events) events" + (report.isSettled ? "" : ", not settled: losses are not checked"))
     for invariant in Invariant.allCases {
         let (checked, broken) = (
             report.checked[invariant.rawValue], report.broken[invariant.rawValue]

@@ -92,7 +92,7 @@ package final class ExpiryWorkload {
         for message in client.received[judged...] where !message.isDuplicate {
             let end = UInt64(message.payload) ?? 0
             if now > end + (rig.areClocksApart ? Self.slackOfClocks : Self.slack + slowness) {
-                journal.fail("a message came \(now - end) ms after its end")
+                journal.fail("a message arrived \(now - end) ms after it expired")
             }
         }
         judged = client.received.count
@@ -112,7 +112,7 @@ package final class ExpiryWorkload {
         var list = AdminList(tenant: .standard)
         list.pattern = Array(Self.filter.utf8)
         guard case .retainedPage(let page) = admin.ask(.retainedList(list)) else {
-            return journal.fail("what is retained is not listed")
+            return journal.fail("listing retained messages failed")
         }
         if !page.items.isEmpty { journal.fail("expired messages are listed: \(page.items)") }
     }

@@ -92,7 +92,7 @@ final class FaultInjector {
 
     /// In quiet steps the last fault is brought to its end without waiting.
     func act(_ step: Int, isQuiet: Bool, tell: (Change) -> Void) {
-        for node in rig.reviveEnded() { history.append("\(step) given up(\(node))") }
+        for node in rig.reviveEnded() { history.append("\(step) fenced(\(node))") }
         if script.isEmpty, !isQuiet { plan(step) }
         // No lease arrives in time over the slowest links: a restarted node would never serve.
         if isQuiet, !rig.latencies.isEmpty { script.insert(.heal, at: 0) }

@@ -62,7 +62,7 @@ final class FreshSubscriber {
             guard step >= end else { return }
             for (ticket, worker) in errands
             where admin.respond(ticket, by: worker) == .published(.noMatchingSubscribers) {
-                journal.fail("worker \(worker) missed \(topic) behind its SUBACK at step \(step)")
+                journal.fail("worker \(worker) missed \(topic) after its SUBACK at step \(step)")
             }
             _ = client.unsubscribe([topic])
             phase = .resting(until: step + Self.restSteps)

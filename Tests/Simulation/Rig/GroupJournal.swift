@@ -121,7 +121,7 @@ package struct GroupJournal: Sendable {
             owedCount += 1
             if copies[message.payload] == nil {
                 failures.append(
-                    "\(filter): nobody received \(message.payload), sent at \(message.step)")
+                    "\(filter): no member received \(message.payload), sent at \(message.step)")
             }
         }
         return failures

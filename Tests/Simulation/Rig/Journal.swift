@@ -162,7 +162,7 @@ package struct Journal: Sendable {
                 let original = sent[message.payload],
                 let serial = Int(message.payload[message.payload.index(after: space)...])
             else {
-                fail("\(actor.client.clientID) received \(message), which nobody sent")
+                fail("\(actor.client.clientID) received \(message), which was never sent")
                 continue
             }
             let lane = Lane(
@@ -190,7 +190,7 @@ package struct Journal: Sendable {
                 !mayHaveWaited(original, until: step), !mayHaveBeenRefused
             {
                 fail(
-                    "\(actor.client.clientID) received \(message.payload) behind "
+                    "\(actor.client.clientID) received \(message.payload) after "
                         + "\(newest[lane, default: -1]): sent at \(original.step), came at \(step)")
             }
             newest[lane] = max(serial, newest[lane, default: -1])
@@ -241,7 +241,7 @@ package struct Journal: Sendable {
                 missed.append("\(payload) on connection \(lane.connection)")
             }
         }
-        for gap in missed.sorted() { fail("\(actor.client.clientID) went on without \(gap)") }
+        for gap in missed.sorted() { fail("\(actor.client.clientID) skipped \(gap)") }
     }
 
     /// What was acknowledged of the topics of a filter.

@@ -134,7 +134,7 @@ package final class ResubscribingClient {
     package func verify(_ journal: inout Journal) {
         let wanted = Self.filters.filter { standings[$0] == .wanted }
         guard case .subscriptionPage(let page, _) = admin.ask(.subscriptions(name, skip: 0)) else {
-            return journal.fail("\(client.clientID): nobody says what it has subscribed to")
+            return journal.fail("\(client.clientID): listing its subscriptions failed")
         }
         let found = page.map { String(decoding: $0.filter, as: UTF8.self) }
         if Set(found) != Set(wanted) {

@@ -55,7 +55,7 @@ package struct RetainedJournal: Sendable {
             let allowed = all[(count - 1)...]
             judgeLive(name, received.filter { $0.topic == topic }, topic)
             if isBehind(replayed, of: topic, in: received) {
-                failures.append("\(name) found what was retained of \(topic) behind newer")
+                failures.append("\(name) got the retained message of \(topic) after a newer one")
             }
             if replayed.count > 1 {
                 failures.append("\(name) found \(replayed.count) retained messages of \(topic)")
@@ -64,7 +64,7 @@ package struct RetainedJournal: Sendable {
                 // What came as it was published is not replayed.
                 let isLive = received.contains { $0.topic == topic && allowed.contains($0.payload) }
                 if !isLive, !allowed.contains("") {
-                    failures.append("\(name) found nothing of \(topic), not \(allowed)")
+                    failures.append("\(name) got no retained message of \(topic), not \(allowed)")
                 }
                 continue
             }

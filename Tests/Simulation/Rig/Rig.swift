@@ -201,7 +201,7 @@ package final class Rig {
         }
         // A node takes clients when it is ready.
         let isReady = run(20_000) { rigWorkers.allSatisfy { $0.worker.isReady } }
-        precondition(isReady, "no cluster came to be")
+        precondition(isReady, "the cluster did not become ready")
         startedAfter = now - Instant(nanoseconds: 1_000_000_000)
     }
 

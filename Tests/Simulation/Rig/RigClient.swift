@@ -277,7 +277,7 @@ package final class RigClient {
         }
         codes[packet.packetID] = packet.reasonCode
         guard let index = sending.firstIndex(where: { $0.packetID == packet.packetID }) else {
-            complaints.append("\(clientID): \(type) for \(packet.packetID), which is not open")
+            complaints.append("\(clientID): \(type) for \(packet.packetID), which is not in flight")
             return
         }
         let isEnd = type != .pubrec || packet.reasonCode.isFailure

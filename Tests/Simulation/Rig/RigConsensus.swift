@@ -33,7 +33,7 @@ final class RigConsensus {
 
     func receive(_ block: UnsafeRawBufferPointer, from sender: WorkerAddress) {
         let isWhole = SendBuffer.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }
-        precondition(isWhole, "a damaged block")
+        precondition(isWhole, "a mail block is corrupt")
     }
 
     /// The node is to end in good order.

@@ -160,7 +160,7 @@ package final class RigPort: WorkerPort {
     }
 
     package func outputCount(_ connection: ConnectionKey) -> Int {
-        invariant(!isClaimed(connection), "output is asked for while it is claimed")
+        invariant(!isClaimed(connection), "output size is read while output is claimed")
         return self[connection]?.output.count ?? 0
     }
 

@@ -179,7 +179,7 @@ package final class SimulatedActor {
             client.resumeSending()
         } else {
             if isStored, client.connectionCount > 1, subscribedSince != nil {
-                journal.fail("\(client.clientID) lost its stored session")
+                journal.fail("\(client.clientID) lost its persistent session")
             }
             client.forgetSession()
             subscribedSince = nil

@@ -169,7 +169,7 @@ package final class SimulatedOperator {
                     + "not \(missing), but \(others)")
         }
         for session in found where !session.isOnline {
-            journal.fail("\(String(decoding: session.clientID, as: UTF8.self)) is said to be away")
+            journal.fail("\(String(decoding: session.clientID, as: UTF8.self)) is listed offline")
         }
     }
 }

@@ -172,7 +172,7 @@ package final class SimulationRun {
         // What is on its way to subscribers still arrives.
         for _ in 0..<3_000 { advance(isQuiet: true) }
         drainSlowConsumers()
-        if left == 0 { journal.fail("not everything ended: \(openEnds)") }
+        if left == 0 { journal.fail("work is still pending: \(openEnds)") }
         verify()
         if options.willClients > 0 { expiry.verify(&journal) }
         if options.resubscribers > 0 { askAtTheEnd() }
@@ -197,7 +197,7 @@ package final class SimulationRun {
         var connected = 0
         for worker in rig.rigWorkers.indices {
             guard case .snapshot(let snapshot) = admin.ask(.snapshot, worker: worker) else {
-                return journal.fail("worker \(worker) does not say how it is")
+                return journal.fail("worker \(worker) returned no metrics")
             }
             connected += Int(snapshot[.sessionsLive])
         }
@@ -357,7 +357,7 @@ package final class SimulationRun {
         actors.filter { !$0.isSettled }.map {
             "\($0.client.clientID): connected \($0.client.isConnected), "
                 + "sending \($0.client.sending.count)"
-        } + rig.rigWorkers.map { "\($0.worker.load)" } + ["\(unfinished) left to do by ranges"]
+        } + rig.rigWorkers.map { "\($0.worker.load)" } + ["\(unfinished) pending in ranges"]
             + faultInjector.openEnds
     }
 
@@ -395,7 +395,7 @@ package final class SimulationRun {
         let wanted = [
             ("cuts", options.cutPerMille, cuts), ("departures", options.leavePerMille, departures),
             ("takeovers", options.takeoverPerMille, takeovers),
-            ("faults of nodes", options.stepsBetweenDeaths, faultInjector.counts.count),
+            ("node faults", options.stepsBetweenDeaths, faultInjector.counts.count),
             ("checkpoints", options.checkpointBytes, checkpointCount),
             ("late mail", rig.rigWorkers.count > 1 ? options.lateMailPercent : 0, rig.lateBlocks),
             ("acknowledged publishes", 1, journal.acknowledgedCount),
@@ -409,18 +409,18 @@ package final class SimulationRun {
             ("changed subscriptions", options.resubscribers, subscriptionChanges),
             // A short run has few that must come.
             (
-                "answers to the operator", options.steps < 6_000 ? 0 : options.resubscribers,
+                "admin responses", options.steps < 6_000 ? 0 : options.resubscribers,
                 manager.responses
             ),
             ("wills", options.steps < 6_000 ? 0 : options.willClients, willCount),
             (
-                "brief messages", options.steps < 6_000 ? 0 : options.willClients,
+                "expiring messages", options.steps < 6_000 ? 0 : options.willClients,
                 expiry.receivedCount
             ),
             ("group messages", options.members, groups.reduce(0) { $0 + $1.journal.receivedCount }),
             // Nodes may die so often that each loss has an excuse.
             (
-                "messages owed to groups", options.nodes > 1 ? 0 : options.members,
+                "required group deliveries", options.nodes > 1 ? 0 : options.members,
                 groups.reduce(0) { $0 + $1.journal.owedCount }
             ),
         ]
@@ -457,17 +457,17 @@ package final class SimulationRun {
             ("steps", step), ("published", journal.sentCount),
             ("acknowledged", journal.acknowledgedCount), ("received", received),
             ("connections", connections), ("cuts", cuts), ("departures", departures),
-            ("takeovers", takeovers), ("deaths", deaths),
+            ("takeovers", takeovers), ("node exits", deaths),
             ("checkpoints", checkpointCount),
             ("late blocks", rig.lateBlocks),
             ("ranges", ranges),
             ("unknown outcomes", unknown), ("in slices", slicedCount), ("yielded", yieldedCount),
-            ("owed deliveries", journal.owedCount),
-            ("owed to groups", groups.reduce(0) { $0 + $1.journal.owedCount }),
+            ("required deliveries", journal.owedCount),
+            ("required group deliveries", groups.reduce(0) { $0 + $1.journal.owedCount }),
             ("subscriptions changed", subscriptionChanges),
-            ("operator answered", manager.responses),
+            ("admin responses", manager.responses),
             ("wills", willCount), ("retained", retained.writeCount),
-            ("retained looked for", retained.lookedFor),
+            ("retained checked", retained.lookedFor),
             ("refused for a full queue", journal.fullQueueCount),
             ("slow consumers disconnected", actors.reduce(0) { $0 + $1.client.quotaDisconnects }),
         ]
@@ -476,7 +476,7 @@ package final class SimulationRun {
             report.counts += [
                 ("faults of several nodes", faultInjector.multipleCount),
                 ("voters", options.votersMax),
-                ("published behind SUBACK", fresh?.publishCount ?? 0),
+                ("published after SUBACK", fresh?.publishCount ?? 0),
             ]
         }
         report.failures = journal.failures

@@ -216,10 +216,10 @@ package final class WillClient {
         let span = UInt64(expirySeconds) * 1_000
         if case .isEnded = life.ending {
             if isAgreed, isKnown, isPresent {
-                journal.fail("\(client.clientID) found the session that was ended")
+                journal.fail("\(client.clientID) resumed a session that was terminated")
             }
         } else if cleanStart || !isStored {
-            if isPresent { journal.fail("\(client.clientID) found a session that had ended") }
+            if isPresent { journal.fail("\(client.clientID) resumed a session that had ended") }
         } else if passed < span {
             // The others may have given the connection's node up soon after it began.
             let mayBeOver = isDisturbed(since: life.beganAt) && now >= life.beganAt + span
@@ -227,7 +227,7 @@ package final class WillClient {
                 journal.fail("\(client.clientID) lost its session after \(passed) ms")
             }
         } else if began > life.endedAt + span + Self.slack, isPresent, isKnown {
-            journal.fail("\(client.clientID) had a session \(passed - span) ms after its end")
+            journal.fail("\(client.clientID) had a session \(passed - span) ms after it expired")
         }
     }
 
@@ -242,8 +242,8 @@ package final class WillClient {
             case .comes: journal.recordAcknowledged(life.payload)
             case .never where received.contains(life.payload):
                 journal.fail(
-                    "the will \(life.payload) came, its connection: "
-                        + (life.ending.map { "\($0)" } ?? "is there"))
+                    "the will \(life.payload) was wrongly published, connection: "
+                        + (life.ending.map { "\($0)" } ?? "still open"))
             case .never, .open: break
             }
         }

@@ -98,14 +98,14 @@ package struct GossipMeasure: Sendable {
         }
         let everybody = "\(span(known)) (\(known.count) of \(detected.count))"
         return """
-            \(members) members; one view \(joining.nanoseconds / 1_000_000) ms after the last joined
+            \(members) members; converged \(joining.nanoseconds / 1_000_000) ms after the last join
             a killed member is suspected after \(span(suspected))
-                        held dead by the first after \(span(detected))
-                                   by everybody after \(everybody)
-            sent by a member in a second, in calm: \(calmBytes) bytes, \(calmDatagrams) datagrams
+                        declared dead by one after \(span(detected))
+                                   by all after \(everybody)
+            sent per member per second, no faults: \(calmBytes) bytes, \(calmDatagrams) datagrams
                            while members die: \(busyBytes) bytes
             \(lossPermille / 10) per cent of datagrams lost for \(lossTime.components.seconds) s:
-            \(falseSuspicions) living members suspected, \(falseDeaths) held dead
+            \(falseSuspicions) live members suspected, \(falseDeaths) declared dead
             """
     }
 }

@@ -87,14 +87,16 @@ package struct GossipRun {
         let start = net.now
         let isOne = net.run(for: .seconds(300)) { net.firstDifference() == nil }
         healing = net.now - start
-        if !isOne { failures.append("no common view: \(net.firstDifference() ?? "")") }
+        if !isOne { failures.append("views did not converge: \(net.firstDifference() ?? "")") }
         net.sightings = []
         net.run(for: .seconds(60))
         // Without faults nobody is suspected any more.
         for sighting in net.sightings where sighting.state == .dead {
-            failures.append("node \(sighting.node.rawValue) declared dead in a calm net")
+            failures.append("node \(sighting.node.rawValue) was declared dead without any fault")
         }
-        if let difference = net.firstDifference() { failures.append("later: \(difference)") }
+        if let difference = net.firstDifference() {
+            failures.append("views diverged after healing: \(difference)")
+        }
     }
 }
 
@@ -111,9 +113,9 @@ extension GossipNet {
                 let truth = members[index]
                 guard let member = machine.member(truth.node), member.state == .alive,
                     member.address == truth.address, member.epoch == truth.epoch
-                else { return "node \(observer) is wrong about node \(index)" }
+                else { return "node \(observer) has a stale view of node \(index)" }
                 for (name, value) in truth.metadata where member.metadataEntry(name) != value {
-                    return "node \(observer) does not know \(name) of node \(index)"
+                    return "node \(observer) lacks metadata \(name) of node \(index)"
                 }
             }
         }

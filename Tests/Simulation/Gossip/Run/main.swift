@@ -37,5 +37,5 @@ for seed in first..<(first + count) {
     if !report.failures.isEmpty { failed += 1 }
     if count == 1 || !report.failures.isEmpty { line(report.text) }
 }
-line("\(count) stories, \(failed) failed")
+line("\(count) runs, \(failed) failed")
 exit(failed == 0 ? 0 : 1)

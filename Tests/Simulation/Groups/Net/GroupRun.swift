@@ -29,7 +29,7 @@ package struct GroupRun {
         var report = GroupReport(seed: seed, count: count)
         // A run in which nothing happened proves nothing.
         if rig.ledger.appliedCount == 0 { report.failures.append("nothing was applied") }
-        if rig.ledger.electionCount == 0 { report.failures.append("nobody was elected") }
+        if rig.ledger.electionCount == 0 { report.failures.append("no leader was elected") }
         if rig.crashCount < 6 { report.failures.append("only \(rig.crashCount) crashes") }
         if rig.fault == nil, !rig.changesMembers, !rig.recovers() {
             report.failures.append("the healed group commits nothing\n\(rig)")
@@ -62,7 +62,7 @@ package struct GroupReport: Sendable {
         let counts =
             "simulate-groups \(seed) 1 \(count): \(applied) entries applied, "
             + "\(elections) elections, \(crashes) crashes, \(snapshots) snapshots, "
-            + "\(changes) changes of members"
+            + "\(changes) membership changes"
         return ([counts] + story + failures.map { "  FAILED: " + $0 }).joined(separator: "\n")
     }
 }

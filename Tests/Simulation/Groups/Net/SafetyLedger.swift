@@ -18,7 +18,7 @@ struct SafetyLedger {
     mutating func lead(_ node: borrowing RaftNode, _ log: MemoryLog) -> String? {
         if leaders[node.term] == nil { electionCount += 1 }
         if let other = leaders[node.term], other != node.id {
-            return "\(other) and \(node.id) lead in term \(node.term)"
+            return "\(other) and \(node.id) are both leader in term \(node.term)"
         }
         leaders[node.term] = node.id
         for (index, commit) in committed where commit.term < node.term && index >= log.firstIndex {
@@ -26,7 +26,7 @@ struct SafetyLedger {
                 return "\(node.id) leads in term \(node.term) without \(commit.entry)"
             }
             if (try? log.term(at: index)) != commit.entry.term {
-                return "\(node.id) leads in term \(node.term) with another entry \(index)"
+                return "\(node.id) leads in term \(node.term) with a conflicting entry at \(index)"
             }
         }
         return nil
@@ -48,7 +48,7 @@ struct SafetyLedger {
         for entry in entries {
             let key = [entry.term, entry.index]
             if let other = written[key], other != entry {
-                return "two entries \(entry.id): \(other.payload) and \(entry.payload)"
+                return "conflicting entries \(entry.id): \(other.payload) and \(entry.payload)"
             }
             written[key] = entry
         }

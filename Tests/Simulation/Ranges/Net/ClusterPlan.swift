@@ -112,7 +112,7 @@ package struct ClusterReport: Sendable {
         let found = SnapshotMoment.allCases.compactMap { moment in
             moments[moment].map { "\(moment.rawValue) \($0)" }
         }
-        return found.isEmpty ? "" : "; snapshots cut short: " + found.joined(separator: ", ")
+        return found.isEmpty ? "" : "; snapshots interrupted: " + found.joined(separator: ", ")
     }
 
     /// One line, which begins with the command that does the same again.
@@ -122,7 +122,7 @@ package struct ClusterReport: Sendable {
             "simulate-ranges \(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
             + "\(unknown) unknown, \(answered) answered, \(elections) elections, "
             + "\(checkpoints) checkpoints, \(tornWrites) torn writes, \(snapshots) snapshots, "
-            + "\(retired) replicas given up, \(compared) comparisons, "
+            + "\(retired) replicas retired, \(compared) comparisons, "
             + "healed after \(healedAfter) ms; " + befallen.joined(separator: ", ") + momentsText
         return ([head] + failures.prefix(8).map { "  FAILED: \($0)" }).joined(separator: "\n")
     }

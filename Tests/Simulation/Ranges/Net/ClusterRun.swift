@@ -72,7 +72,7 @@ package final class ClusterRun {
         }
         if report.checkpoints == 0 { report.failures.append("no checkpoint") }
         if report.acknowledged == 0 { report.failures.append("nothing was acknowledged") }
-        if report.answered == 0 { report.failures.append("no question was answered") }
+        if report.answered == 0 { report.failures.append("no query got a response") }
         return report
     }
 
@@ -102,7 +102,7 @@ package final class ClusterRun {
         report.snapshots += Int(life.consensus.metrics.snapshotsInstalled)
         report.retired += Int(life.consensus.replicasRetired)
         if life.damagedFrames > 0 {
-            report.failures.append("\(life.damagedFrames) frames were not understood")
+            report.failures.append("\(life.damagedFrames) frames could not be parsed")
         }
     }
 
@@ -272,7 +272,7 @@ package final class ClusterRun {
         guard node.life != nil else { return false }
         node.stop(withPower: false)
         if !node.noticesFlippedBit(&random) {
-            report.failures.append("a changed bit in the log of \(node.id) went unseen")
+            report.failures.append("a flipped bit in the log of \(node.id) was not detected")
         }
         net.start(node)
         return true
@@ -325,9 +325,9 @@ package final class ClusterRun {
         if net.step >= limit {
             report.failures.append(
                 "after \(report.healedAfter) ms without faults: \(story.open.count) commands and "
-                    + "\(story.openQueryCount) questions are open, "
+                    + "\(story.openQueryCount) queries are pending, "
                     + (isSettled ? "replicas are equal" : "replicas differ")
-                    + (isFenced ? "" : ", ended lives still have lanes"))
+                    + (isFenced ? "" : ", fenced epochs still have lanes"))
             report.failures += members.differences(net)
         }
     }

@@ -122,7 +122,7 @@ final class ClusterStory {
     private func end(_ completion: Completion, _ bytes: RawSpan) {
         let token = completion.token
         guard open.removeValue(forKey: token) != nil, let proposal = proposals[token] else {
-            return faults.append("command \(token) has ended twice")
+            return faults.append("command \(token) completed twice")
         }
         switch completion.status {
         case .done:
@@ -140,7 +140,7 @@ final class ClusterStory {
         guard let proposal = proposals[token] else { return "never proposed" }
         let end = open[token] != nil ? "open" : unavailable.contains(token) ? "refused" : "unknown"
         return "\(end), key \(proposal.key), proposed by \(proposal.proposer.address) "
-            + "in life \(proposal.proposer.epoch)"
+            + "in epoch \(proposal.proposer.epoch)"
     }
 
     private func check(_ bytes: RawSpan, _ query: OpenQuery) {
@@ -153,7 +153,7 @@ final class ClusterStory {
                 "key \(query.key) was read with \(list.count) of \(query.least) entries"
                     + (query.isByRows ? " in its row" : ""))
         }
-        note(list, query.key, "an answer")
+        note(list, query.key, "a response")
         lengths[query.key] = max(lengths[query.key], list.count)
     }
 
@@ -172,12 +172,12 @@ final class ClusterStory {
         var found: Set<UInt64> = []
         for key in 0..<keyCount {
             let list = lists[ClusterNet.key(key)] ?? []
-            if list.count < seen[key].count { faults.append("the end of key \(key) is lost") }
-            note(list, key, "the end")
+            if list.count < seen[key].count { faults.append("the tail of key \(key) is lost") }
+            note(list, key, "the final state")
             check(list, of: key, &found)
         }
         for token in done.keys.sorted() where !found.contains(token) {
-            faults.append("command \(token) was acknowledged and is not there")
+            faults.append("command \(token) was acknowledged but is missing")
         }
     }
 
@@ -185,19 +185,19 @@ final class ClusterStory {
         var last: [Proposer: UInt64] = [:]
         for (position, token) in list.enumerated() {
             guard let proposal = proposals[token], proposal.key == key else {
-                faults.append("\(token) stands under the foreign key \(key)")
+                faults.append("\(token) is stored under the wrong key \(key)")
                 continue
             }
             if !found.insert(token).inserted { faults.append("command \(token) was applied twice") }
             if unavailable.contains(token) {
-                faults.append("command \(token) was applied, and its client told that it was not")
+                faults.append("command \(token) was applied but reported as not applied")
             }
             if proposal.isTimed { continue }
             if let told = done[token], told != position {
-                faults.append("command \(token) is at \(position), its client was told \(told)")
+                faults.append("command \(token) is at \(position), but was acknowledged at \(told)")
             }
             if last[proposal.proposer] ?? 0 > token {
-                faults.append("command \(token) was overtaken by one of its own proposer")
+                faults.append("command \(token) was applied after a later one of its proposer")
             }
             last[proposal.proposer] = token
         }

@@ -109,7 +109,7 @@ struct MembersDriver {
                 "\($0.node) at \($0.state.logIndex)\($0.hasTimers ? " with timers" : "")"
             }
             found.append(
-                "\(range), wished on \(expected.sorted()), is \(members.configuration), with "
+                "\(range), requested on \(expected.sorted()), is \(members.configuration), with "
                     + addresses.joined(separator: ", "))
         }
         return found

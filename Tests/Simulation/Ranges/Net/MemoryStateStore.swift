@@ -112,7 +112,7 @@ package final class MemoryStateStore: StateStore {
 
         private func checkOrder(_ key: RawSpan) {
             if let last {
-                invariant(KeyOrder.compare(last, key) < 0, "a checkpoint's keys do not rise")
+                invariant(KeyOrder.compare(last, key) < 0, "checkpoint keys are not ascending")
             }
             last = key.array
         }

@@ -155,7 +155,7 @@ package final class NodeLife {
                 }
             }
         }
-        precondition(isWhole, "a damaged block")
+        precondition(isWhole, "a mail block is corrupt")
     }
 
     private func turnConsensus() {
@@ -165,7 +165,7 @@ package final class NodeLife {
             let isWhole = bytes.withUnsafeBytes { block in
                 SendBuffer.forEachFrame(in: block) { consensus.receive($0, $1, from: from) }
             }
-            precondition(isWhole, "a damaged block")
+            precondition(isWhole, "a mail block is corrupt")
         }
         if nextTick <= node.now {
             consensus.tick(wallTime: node.wallTime)

@@ -39,13 +39,13 @@ package final class RecoveryStory {
         let sound = ranges.filter(isSound)
         askInVain(sparing: sound)
         recover()
-        expect(sound.isDisjoint(with: recovered), "a range with a majority was recovered")
+        expect(sound.isDisjoint(with: recovered), "a range with a quorum was recovered")
         goOn()
         let after = replicas.map(\.machine.lists).reduce(into: [[UInt8]: [UInt64]]()) {
             $0.merge($1) { $0.count > $1.count ? $0 : $1 }
         }
         for (key, list) in before.joined() {
-            expect((after[key] ?? []).starts(with: list), "what a survivor had applied is lost")
+            expect((after[key] ?? []).starts(with: list), "a survivor's applied data is lost")
         }
         expect(ranges.isSubset(of: replicas.map(\.state.descriptor.id)), "a range has vanished")
         let coverage = Coverage(replicas: replicas.map(\.state.descriptor))
@@ -65,7 +65,7 @@ package final class RecoveryStory {
             for worker in workers { for range in worker.host.ranges { move(range.id, worker) } }
         }
         if strands { pass(800) }
-        expect(ask(lost, accepts: true)?.verdict == .heard, "living nodes were given up")
+        expect(ask(lost, accepts: true)?.verdict == .heard, "live nodes were accepted as lost")
         net.network.lossPercent = random.below(20)
         let steps = 150 + random.below(200)
         for step in 0..<steps {
@@ -109,15 +109,15 @@ package final class RecoveryStory {
 
     private func askInVain(sparing sound: Set<RangeID>) {
         let few = Set(lost.sorted().dropFirst())
-        expect(ask(few, accepts: true)?.verdict == .silent, "a silent node was overlooked")
+        expect(ask(few, accepts: true)?.verdict == .silent, "an unreachable node was missed")
         let many = lost.union([NodeID(99)])
-        expect(ask(many, accepts: true)?.verdict == .unknown, "an unknown node was taken")
+        expect(ask(many, accepts: true)?.verdict == .unknown, "an unknown node was accepted")
         let plan = ask(lost, accepts: false)
-        expect(plan?.verdict == .possible, "the dry run says \(String(describing: plan))")
+        expect(plan?.verdict == .possible, "the dry run returned \(String(describing: plan))")
         expect(!strands || plan?.lostSpans.isEmpty == false, "no keys are listed as lost")
-        expect(sound.isDisjoint(with: plan?.ranges ?? []), "a range with a majority is listed")
+        expect(sound.isDisjoint(with: plan?.ranges ?? []), "a range with a quorum is listed")
         pass(300)
-        expect(recovered.isEmpty, "a range was recovered without acceptance")
+        expect(recovered.isEmpty, "a range was recovered without accepting data loss")
     }
 
     private func recover() {
@@ -154,7 +154,7 @@ package final class RecoveryStory {
         }
         var isDone: Bool { tokens.allSatisfy { story.done[$0] != nil } && isWell }
         for _ in 0..<150 where !isDone { pass(100) }
-        expect(isDone, "commands are not taken after the recovery")
+        expect(isDone, "commands do not complete after the recovery")
         for node in net.alive { check.look(at: node) }
     }
 
@@ -203,7 +203,7 @@ package final class RecoveryStory {
     }
 
     private func restart(_ node: SimulatedNode) {
-        expect(node.life?.damagedFrames == 0, "frames were not understood")
+        expect(node.life?.damagedFrames == 0, "frames could not be parsed")
         node.stop(withPower: random.chance(percent: 50))
         net.start(node)
     }

@@ -61,7 +61,7 @@ final class SimulatedNetwork {
             frame.append(body)
             sendMessage(Flight(from: from, to: to, bytes: frame.array), step)
         }
-        precondition(isWhole, "a damaged block")
+        precondition(isWhole, "a mail block is corrupt")
     }
 
     private func sendStream(_ flight: Flight, _ step: Int) {

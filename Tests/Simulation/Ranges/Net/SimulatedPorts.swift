@@ -175,7 +175,7 @@ private func sure<R>(_ body: () throws(StoreError) -> R) -> R {
     do throws(StoreError) {
         return try body()
     } catch {
-        preconditionFailure("the simulated store says \(error)")
+        preconditionFailure("the simulated store failed: \(error)")
     }
 }
 

@@ -34,5 +34,5 @@ for seed in first..<(first + count) {
 }
 line(
     "\(count) runs, \(failed) failed, \(total.acknowledged) commands acknowledged, "
-        + "\(total.snapshots) snapshots, \(total.retired) replicas given up\(total.momentsText)")
+        + "\(total.snapshots) snapshots, \(total.retired) replicas retired\(total.momentsText)")
 exit(failed == 0 ? 0 : 1)
