@@ -15,7 +15,8 @@ struct HostileTests {
         "GET \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n"
     }
 
-    /// Requests and their statuses; 0 for a connection that ends without an answer.
+    /// Requests and their expected statuses. Status 0 means that the connection closes without a
+    /// response.
     static let requests: [(request: String, status: Int)] = [
         // JSON.
         (post(""), 400), (post("{"), 400), (post("[]"), 400), (post("nul"), 400),
@@ -29,7 +30,7 @@ struct HostileTests {
         (post(String(repeating: "[", count: 1_000)), 400),
         (post(#"{"topic":"a","messageExpiryInterval":-1}"#), 400),
         (post(#"{"topic":"a","messageExpiryInterval":4294967296}"#), 400),
-        // What the door refuses.
+        // Well-formed requests that the broker rejects.
         (post(#"{"topic":"a\u0000b"}"#), 422), (post(#"{"topic":""}"#), 422),
         (post(#"{"topic":"a/#"}"#), 422), (post(#"{"topic":"a","responseTopic":"b/+"}"#), 422),
         (post(#"{"topic":"a","payloadFormatIndicator":1,"payloadBase64":"/w=="}"#), 422),
@@ -116,11 +117,11 @@ struct HostileTests {
         body.send(
             "POST /api/v1/publish HTTP/1.1\r\nHost: localhost\r\n"
                 + "Content-Type: application/json\r\nContent-Length: 50\r\n\r\n{")
-        // It may itself be too slow at times.
+        // This request may itself hit the short timeouts, so retry it.
         #expect(Patience.waits { rig.request("GET", "/healthz")?.status == 200 })
         #expect(head.isEnded())
         #expect(body.isEnded())
-        // The handler hears of it a moment after the client.
+        // The handler sees the close shortly after the client does.
         #expect(Patience.waits { rig.state.openCount == 0 })
     }
 
@@ -130,11 +131,12 @@ struct HostileTests {
             options.connectionsMax = 32
             options.idleTime = .milliseconds(300)
         }
-        // The descriptors of this process bound the number; the limit is what is tested.
+        // This process's descriptor limit caps the number of clients. The test is about
+        // `connectionsMax`.
         var silent = (0..<400).map { _ in HTTPConnection(port: rig.httpPort) }
         let late = HTTPConnection(port: rig.httpPort)
         late.send(Self.get("/healthz"))
-        // Its turn comes when silent ones have been idle for too long.
+        // The late request is served once the silent connections hit the idle timeout.
         #expect(late.reply()?.status == 200)
         silent.removeAll()
         #expect(rig.request("GET", "/healthz")?.status == 200)

@@ -5,11 +5,12 @@ import Policy
 import TestKit
 import Testing
 
-/// One request to an operation, and the status that it must have.
+/// One request to an operation, with its expected status.
 struct Exchange: Sendable {
     var operation: String
     var status: Int
-    /// Segments for `{names}`, in order, encoded; then the query with its `?`.
+    /// The percent-encoded path segments that replace the `{names}`, in order. `query` follows them
+    /// and includes its `?`.
     var parameters: [String] = []
     var query = ""
     var json: String?
@@ -73,7 +74,8 @@ struct OpenAPITests {
         walk(document)
     }
 
-    /// Sessions: `plain` transient and `kept` stored are connected, `away` is stored.
+    /// The session `plain` is clean and connected, `kept` is persistent and connected, and `away`
+    /// is persistent and offline.
     private static let exchanges: [Exchange] = [
         Exchange("live", 200), Exchange("ready", 200), Exchange("metrics", 200),
         Exchange("openapi", 200),
@@ -134,7 +136,7 @@ struct OpenAPITests {
         Exchange("endSession", 204, ["away"], query: "?discard=true"),
         Exchange("endSession", 404, ["away"], query: "?discard=true"),
         Exchange("endSession", 404, ["nobody"]),
-        // Nodes: this one is alone.
+        // Nodes. This is a single node without a cluster.
         Exchange("listNodes", 200), Exchange("listNodes", 400, query: "?all=true"),
         Exchange("listRanges", 200), Exchange("listRanges", 400, query: "?all=true"),
         Exchange("initCluster", 409),
@@ -176,7 +178,8 @@ struct OpenAPITests {
         #expect(seen == Set(operations.keys))
     }
 
-    /// The connection has ended once its owner has been released.
+    /// Waits until the session `away` is shown as offline, which happens once its owner has been
+    /// released.
     private func waitUntilAway(_ rig: AdminRig) {
         let isAway = Patience.waits {
             let reply = rig.request("GET", "/api/v1/sessions/away")
@@ -219,7 +222,7 @@ struct OpenAPITests {
         #expect(checker.faults(of: body, schema) == [], comment)
     }
 
-    /// What is accepted must be allowed by the document.
+    /// Checks that a request body that the server accepted also conforms to the document.
     private func checkRequest(
         _ exchange: Exchange, _ description: JSONValue, _ checker: SchemaChecker
     ) {

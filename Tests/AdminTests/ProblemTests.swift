@@ -111,7 +111,7 @@ struct ProblemTests {
             rig.request("POST", "/api/v1/publish", json: prefix + #"{"topic":"a"}"#)?.status
         }
         var held: [HTTPConnection] = []
-        // A held upload may itself be refused while a probe has the last place.
+        // A held upload may itself be rejected while a probe occupies the last slot.
         let isFull = Patience.waits {
             let connection = HTTPConnection(port: rig.httpPort)
             connection.send(

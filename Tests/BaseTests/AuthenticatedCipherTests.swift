@@ -53,7 +53,7 @@ struct AuthenticatedCipherTests {
         #expect(Self.open(cipher, [], bound: [1, 2]) == nil)
         let other = AuthenticatedCipher(key: [UInt8](1...32))
         #expect(Self.open(other, sealed, bound: [1, 2]) == nil)
-        // A failure leaves nothing behind.
+        // A failed decryption does not affect later calls.
         #expect(Self.open(cipher, sealed, bound: [1, 2]) == plain)
     }
 

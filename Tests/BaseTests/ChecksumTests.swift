@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Checksums")
 struct ChecksumTests {
-    /// By the definition, bit by bit.
+    /// Computes CRC32C bit by bit, from its definition.
     private static func naive(_ bytes: [UInt8]) -> UInt32 {
         var sum = UInt32.max
         for byte in bytes {

@@ -20,7 +20,8 @@ struct CryptoTests {
         #expect(hex(Digest.sha256(Array(text.utf8))) == sha256)
     }
 
-    /// Vector of RFC 7914, section 12, and the empty password that OpenSSL treats apart.
+    /// The vectors of RFC 7914, section 12, including the empty password, which OpenSSL treats as a
+    /// special case.
     @Test("scrypt gives the vectors of RFC 7914")
     func scryptVectors() {
         let key = PasswordHash.scrypt(

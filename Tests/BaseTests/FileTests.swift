@@ -36,7 +36,7 @@ struct FileTests {
         if isRoot { #expect(metadata.st_uid == 12_345 && metadata.st_gid == 12_346) }
     }
 
-    /// The system lets nobody change the permissions of this one.
+    /// The kernel allows no user to change the permissions of `/proc/self`.
     @Test("makePrivate accepts a directory whose permissions it may not change")
     func foreignDirectory() throws {
         try Directory.makePrivate("/proc/self")

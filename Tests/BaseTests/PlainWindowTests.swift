@@ -14,7 +14,7 @@ struct PlainWindowTests {
         var sent: UInt8 = 0
         var expected: UInt8 = 0
         for _ in 0..<5000 {
-            // A record: three bytes of header, payload of 0 to 9 bytes.
+            // Each record has a three-byte header and a payload of 0 to 9 bytes.
             let payload = (0..<random.below(10)).map { _ -> UInt8 in
                 sent &+= 1
                 return sent &- 1

@@ -8,7 +8,7 @@ struct SlotListTests {
     func inline() {
         #expect(MemoryLayout<SlotList>.size == 8, "a session has one of these; see SlotList")
         var list = SlotList()
-        // Expectations copy what they look at, which a list is not made for.
+        // `#expect` copies its operands and `SlotList` is noncopyable, so read the values first.
         func check(_ wanted: [UInt32], isInline: Bool, _ step: String) {
             let (array, bytes, isEmpty) = (list.array, list.byteCount, list.isEmpty)
             #expect(array == wanted && isEmpty == wanted.isEmpty, "\(step)")

@@ -5,8 +5,9 @@ import Testing
 struct SteadyClockTests {
     private static let hour: UInt64 = 3_600_000
 
-    /// What the clock shows after `seconds`, looked at every 300 ms, in milliseconds from its
-    /// beginning. `wall`: the wall clock's, from the milliseconds that have passed.
+    /// Returns how many milliseconds the clock has advanced after `seconds`, when it is read every
+    /// 300 ms. `wall` maps the elapsed milliseconds to the wall clock's reading, counted from 100
+    /// hours before the start.
     private func time(after seconds: UInt64, wall: (UInt64) -> UInt64) -> UInt64 {
         let start = 1000 * Self.hour
         var clock = SteadyClock(

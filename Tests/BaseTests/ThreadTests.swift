@@ -80,7 +80,7 @@ struct ThreadTests {
     }
 }
 
-/// A cell that closures can hold.
+/// An atomic counter in a class, so that closures can capture it.
 private final class AtomicCounter: Sendable {
     let cells = AtomicCells(count: 1)
 }
@@ -91,7 +91,7 @@ private final class BlockingGate: Sendable {
     func waitUntilOpen() { waitUntil { cells.acquire(0) == 1 } }
 }
 
-/// Gives the processor away until something is true; the test's own time limit bounds it.
+/// Yields the processor until the condition is true. Only the test's time limit bounds the wait.
 private func waitUntil(_ isTrue: () -> Bool) {
     while !isTrue() { sched_yield() }
 }

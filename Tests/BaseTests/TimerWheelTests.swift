@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Timer wheel")
 struct TimerWheelTests {
-    /// The naive model: a list, searched every time.
+    /// The reference model: a list that is searched linearly.
     struct Model {
         var timers: [(tick: UInt64, order: Int, token: UInt64)] = []
 
@@ -29,12 +29,12 @@ struct TimerWheelTests {
             for step in 0..<2_000 {
                 switch random.below(10) {
                 case 0..<5:
-                    // Spans of every size, to reach every level.
+                    // Use delays of every magnitude, to reach every level of the wheel.
                     let span = random.next() >> UInt64(20 + random.below(44))
                     let tick = (time + span + Self.tick - 1) / Self.tick
                     let id = wheel.schedule(
                         at: Instant(nanoseconds: time + span), token: UInt64(step))
-                    // A deadline at or before now is due in order of scheduling.
+                    // Timers with a deadline at or before now fire in scheduling order.
                     let position = max(tick, time / Self.tick)
                     model.timers.append((position, step, UInt64(step)))
                     ids.append((id, UInt64(step)))

@@ -1,6 +1,6 @@
 import Checker
 
-/// The smallest histories that break an invariant, with the lines that prove it.
+/// Minimal histories that violate an invariant, each with the lines that prove the violation.
 enum BrokenCases {
     static let all = causes + stored + orders + retained + connections + wills + others
 
@@ -347,7 +347,7 @@ enum BrokenCases {
                 """, broken: .sessionExpiry, story: [1, 2]),
     ]
 
-    /// Client `w` on connection 1 reads wills; client `a` on connection 2 has one.
+    /// Client `w` on connection 1 subscribes to wills. Client `a` on connection 2 has a will.
     private static let will = """
         1 connect client=w
         1 connected

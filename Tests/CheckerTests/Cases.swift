@@ -1,18 +1,18 @@
 import Checker
 
-/// A small history and what it proves.
+/// A small history and the expected result of checking it.
 struct Case: Sendable, CustomStringConvertible {
     let name: String
     let history: String
-    /// The invariant that is broken, if one is.
+    /// The invariant that the history violates, if any.
     var broken: Invariant?
-    /// The lines that prove it, from 1 in `history`.
+    /// The lines of `history` that prove the violation, numbered from 1.
     var story: [Int] = []
 
     var description: String { name }
 
-    /// The history with its header; the number of its line is the time of each event, in seconds,
-    /// unless the line begins with another, such as `@60`.
+    /// The history with its header and times. Each event is one second after the previous one,
+    /// unless its line starts with an explicit time such as `@60`.
     var text: String {
         var seconds = 0
         let lines = history.split(separator: "\n").map { line -> String in
@@ -29,7 +29,7 @@ struct Case: Sendable, CustomStringConvertible {
     }
 }
 
-/// Histories that look wrong and are not.
+/// Histories that look wrong but are allowed.
 enum AllowedCases {
     static let all = [
         Case(

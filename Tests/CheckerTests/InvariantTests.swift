@@ -26,7 +26,7 @@ struct InvariantTests {
 
     @Test("removing any delivery from a proof invalidates the proof or the history")
     func proofsAreMinimal() throws {
-        // Operations and their answers make sense in pairs: only lines that stand alone are tried.
+        // Operations and their responses are valid only in pairs, so only deliveries are removed.
         for broken in BrokenCases.all {
             let lines = broken.history.split(separator: "\n")
             for line in broken.story where lines[line - 1].contains(" deliver ") {

@@ -2,8 +2,8 @@ import Base
 import Checker
 import TestKit
 
-/// A broker that does everything right, in the fewest lines: packets go up, answers and messages
-/// come down, each connection in its own order and at its own pace.
+/// A minimal, correct model of a broker. Packets go `up` to the broker, and responses and messages
+/// come `down`. Each connection is ordered and advances at its own pace.
 struct ModelBroker {
     enum Packet {
         case connect
@@ -20,7 +20,7 @@ struct ModelBroker {
         let connect: Connect
         var up: [Packet] = [.connect]
         var down: [Action] = []
-        /// The broker holds it open.
+        /// Whether the connection is open on the broker's side.
         var isLive = false
     }
 
@@ -41,13 +41,13 @@ struct ModelBroker {
 
     var random: SeededRandom
     var links: [Link] = []
-    /// By client.
+    /// The session of each client.
     var sessions: [Session?]
     let tenants: [String]
-    /// By tenant and topic.
+    /// The retained messages, one per tenant and topic.
     var retained: [(tenant: String, publish: Publish)] = []
 
-    /// Takes the next packet of a connection.
+    /// Handles the next packet of a connection.
     mutating func serve(_ link: Int) {
         let packet = links[link].up.removeFirst()
         let client = links[link].client
@@ -89,7 +89,7 @@ struct ModelBroker {
         for copy in queue { send(copy, to: client) }
     }
 
-    /// The connection is over for the broker.
+    /// Closes the connection on the broker's side.
     mutating func end(_ link: Int, inOrder: Bool) {
         let client = links[link].client
         guard links[link].isLive, let session = sessions[client] else { return }

@@ -2,20 +2,21 @@ import Base
 import Checker
 import TestKit
 
-/// Clients that do what they like with a `ModelBroker`, and the history of it.
+/// Runs random clients against a `ModelBroker` and records the history.
 ///
-/// Clients 0 to 3 watch: two in each tenant, one with a stored session, connected all the time and
-/// subscribed to everything but what groups share. The others come and go.
+/// Clients 0 to 3 are watchers. Each tenant has two, one of them with a persistent session. They
+/// stay connected and subscribe to everything except the shared topics. The other clients connect
+/// and disconnect.
 struct ModelRun {
     static let tenants = ["x", "x", "y", "y"] + (0..<8).map { $0 % 2 == 0 ? "x" : "y" }
     static let watchers = 4
 
     private(set) var events: [Event] = []
-    /// Number of the first event of the last round, in which everybody is there.
+    /// The index of the first event of the last round, in which all clients are connected.
     private(set) var lastRound = 0
     private(set) var oldValue = ""
     private(set) var newValue = ""
-    /// By client, its last connection, from 1 like those of the history.
+    /// The last connection of each client, numbered from 1 as in the history.
     private(set) var current = [Int](repeating: 0, count: tenants.count)
 
     private var broker: ModelBroker
@@ -42,10 +43,10 @@ struct ModelRun {
         finish()
     }
 
-    /// Everybody comes back, subscribes and publishes; then nothing is left to arrive.
+    /// Reconnects all clients, lets them subscribe and publish, and delivers everything in flight.
     private mutating func finish() {
         time += 60_000_000
-        // What clients of tenant x that come now find in a/1, and what was there before it.
+        // Retain two values on a/1. Clients of tenant x that subscribe now must receive the second.
         oldValue = publish(0, "a/1", qos: 1, isRetained: true)
         settle()
         newValue = publish(0, "a/1", qos: 1, isRetained: true)
@@ -100,7 +101,8 @@ struct ModelRun {
         }
         guard !waiting.isEmpty else { return false }
         let link = waiting[random.below(waiting.count)]
-        // A connection that its client has closed ends at any moment, with what it had sent.
+        // The broker may detect a client's close at any time, and then discards the packets that it
+        // has not read.
         if !open.contains(link) && (broker.links[link].up.isEmpty || random.chance(percent: 30)) {
             broker.links[link].up = []
             broker.end(link, inOrder: false)
@@ -189,7 +191,8 @@ struct ModelRun {
         _ client: Int, _ topic: String, qos: UInt8, isRetained: Bool = false
     ) -> String {
         var publish = Publish(id: id("m"), topic: topic, qos: qos)
-        // A new value would excuse a reader that missed the old one.
+        // Retain nothing after `oldValue`: a newer value would allow a subscriber to miss the
+        // earlier one.
         publish.isRetained = isRetained || oldValue.isEmpty && random.chance(percent: 15)
         publish.isEmpty = !isRetained && publish.isRetained && random.chance(percent: 20)
         note(current[client], .publish(publish))

@@ -1,12 +1,12 @@
 import Checker
 
-/// One fault in a history that was right.
+/// A single fault to inject into a correct history.
 struct Mutation: Sendable, CustomStringConvertible {
     let description: String
     let invariant: Invariant
-    /// What else may follow from the fault.
+    /// Other invariants that the fault may also violate.
     var consequences: Set<Invariant> = []
-    /// The history with the fault; nil if there is no place for it.
+    /// Returns the history with the fault, or nil if the history has no suitable event.
     let apply: @Sendable (ModelRun) -> [Event]?
 
     static let all = [
@@ -16,7 +16,7 @@ struct Mutation: Sendable, CustomStringConvertible {
         loseSession, secondMember, revoked, otherTopic,
     ]
 
-    // MARK: Places
+    // MARK: Finding and editing events
 
     private static func deliveries(
         _ run: ModelRun, on connection: Int? = nil, from: Int = 0,
@@ -31,7 +31,7 @@ struct Mutation: Sendable, CustomStringConvertible {
         }
     }
 
-    /// Without a message on a connection: neither delivered nor acknowledged.
+    /// Removes the deliveries and acknowledgements of a message, on one connection or on all.
     private static func without(
         _ id: String, _ events: [Event], on connection: Int? = nil
     ) -> [Event] {
@@ -128,7 +128,7 @@ struct Mutation: Sendable, CustomStringConvertible {
             if case .connect(let connect) = event.action {
                 owed[event.connection] = connect.will?.id
             }
-            // Behind DISCONNECT a will may be published or not.
+            // After a DISCONNECT, the will may or may not be published.
             if case .disconnect = event.action { owed[event.connection] = nil }
         }
         return deliveries(run) { owed.values.contains($0.id) }.first.map {

@@ -118,7 +118,7 @@ struct LinkEndpointTests {
         fresh.know(rig.nodes[0])
         _ = first.send([3], to: fresh.address(0))
         _ = fresh.handlers[0].send([4], to: rig.nodes[0].address(0))
-        // The third block belongs to what the new process knows nothing of.
+        // Block 3 belongs to a stream that the new process does not know.
         rig.run { first.blocks.count == 2 && first.events.contains(.ended(old.id, old.life)) }
         #expect(first.blocks.map(\.bytes) == [[2], [4]])
         _ = first.send([5], to: fresh.address(0))
@@ -233,7 +233,7 @@ struct LinkEndpointTests {
         #expect(sent > 150)
         rig.run { handler.events.contains(.unreachable(stopped.id, .silent)) }
         #expect(handler.events.contains(.unreachable(stopped.id, .silent)))
-        // Several connections have been opened and given up meanwhile.
+        // Meanwhile, several connections are opened and abandoned.
         rig.run(turns: 20_000) { false }
         #expect(handler.loop.blockBytes < 2_000_000)
         rig.nodes.append(stopped)

@@ -63,7 +63,8 @@ struct LinkFormatTests {
                 + "00000010" + "82270d1b" + "02" + "0001" + "0000000000000001" + "03")
         var more = next(&queue)
         #expect(more == [])
-        // What a later worker confirms is kept until all before it is confirmed.
+        // A confirmed frame is kept until all earlier frames, which are for another worker, are
+        // confirmed too.
         var isKnown = queue.confirm(WorkerIndex(1), 1)
         let kept = queue.byteCount
         #expect(isKnown && kept == first.count)

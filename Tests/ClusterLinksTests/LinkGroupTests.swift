@@ -9,7 +9,7 @@ struct LinkGroupTests {
     static let count = 3000
     static let loops = 3
 
-    /// Opens the latch when every loop of both groups has everything.
+    /// Opens the latch when every loop of both groups has sent and received all blocks.
     final class Finish: Sendable {
         private let open = Guarded(2 * LinkGroupTests.loops)
         let faults = Guarded<[String]>([])
@@ -24,8 +24,8 @@ struct LinkGroupTests {
         }
     }
 
-    /// Sends numbered blocks to every loop of the other node, as many as are taken, and counts what
-    /// comes from there.
+    /// Sends numbered blocks to every loop of the other node, as fast as the links accept them, and
+    /// counts the blocks received from that node.
     final class Talker: LoopHandler, LinkOwner {
         unowned let loop: EventLoop
         private let node: UInt64
@@ -60,7 +60,7 @@ struct LinkGroupTests {
 
         func linkEvent(_ event: LinkEvent) {}
 
-        /// The port of the other node.
+        /// Mail from outside the group carries the other node's port.
         func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
             guard worker == .outside else { return links.takeMail(bytes) { _ in } }
             let port = UInt16(bytes[0]) << 8 | UInt16(bytes[1])

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Links under faults")
 struct LinkMachineTests {
-    /// What disturbs a run, in per mille of its turns.
+    /// The faults injected into a run, each as a rate per thousand turns.
     struct Faults: CustomTestStringConvertible, Sendable {
         var name: String
         var breaks = 0
@@ -28,7 +28,7 @@ struct LinkMachineTests {
     func exactlyOnce(faults: Faults, seed: Seed) {
         let net = LinkNet(nodes: 3, workers: 2, seed: seed)
         var turns = 0
-        // Nodes may be dead for long.
+        // Nodes may stay dead for a long time, so continue until enough blocks have arrived.
         while turns < 6000 || net.blocks <= 300 && turns < 100_000 {
             turns += 1
             disturb(net, faults)
@@ -69,7 +69,8 @@ struct LinkMachineTests {
             sender.checker.took(to: receiver.checker.address)
         }
         receiver.machine.now = net.now
-        // Through one loop of the node, a new connection through another, and the first again.
+        // Blocks arrive through one loop of the node, then on a new connection through another
+        // loop, then through the first loop again.
         for (number, ingress) in [(1, 1), (2, 2), (1, 1)] {
             var mail = ByteWriter()
             mail.append(1)
@@ -139,7 +140,7 @@ struct LinkMachineTests {
         }
     }
 
-    /// No more faults: everybody lives and knows everybody.
+    /// Stops the faults: all nodes are alive and know each other.
     private func heal(_ net: LinkNet) {
         net.cuts = []
         for node in 0..<3 where net.loops[node].isEmpty { net.start(node) }

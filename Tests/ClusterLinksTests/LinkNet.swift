@@ -7,19 +7,19 @@ final class SimEnd {
     let key: LinkKey
     unowned let loop: SimLoop
     weak var other: SimEnd?
-    /// Bytes that the owner has written and the other end has not read; what it has read and not
-    /// consumed.
+    /// `output` holds the bytes that the owner has written and the other end has not read.
+    /// `pending` holds the bytes that this end has read and not consumed.
     var output: [UInt8] = []
     var pending: [UInt8] = []
     var inputLimit = 65_536
     var slot: Int32 = -1
     var isPaused = false
-    /// Told of by `connected`; before that only `closed` may come.
+    /// Whether `connected` has been reported. Until then only `closed` may be reported.
     var isConnected = false
-    /// Nothing more is read or written; `closed` is owed from then on.
+    /// Once set, nothing more is read or written. `closed` is reported at or after this instant.
     var endsAt: Instant?
     var wasAboveHigh = false
-    /// What is pending is read before the end.
+    /// Whether the pending bytes are delivered before the connection closes.
     var hasFarewell = false
 
     init(key: LinkKey, loop: SimLoop) {
@@ -28,7 +28,7 @@ final class SimEnd {
     }
 }
 
-/// A loop of a simulated node: the port of its links, and their owner.
+/// A loop of a simulated node. It is both the port and the owner of its links.
 final class SimLoop: LinkPort {
     unowned let net: LinkNet
     let node: Int
@@ -108,8 +108,8 @@ final class SimLoop: LinkPort {
     }
 }
 
-/// Nodes with loops and links, on one thread from one seed: streams that arrive in pieces, break
-/// and fall silent, mail that takes its time, processes that die.
+/// Simulates nodes with loops and links on one thread, from one seed. Streams arrive in pieces,
+/// break and stall. Mail is delayed. Processes die.
 final class LinkNet {
     var random: SeededRandom
     var now = Instant(nanoseconds: 1_000_000_000)
@@ -118,9 +118,10 @@ final class LinkNet {
     let workers: Int
     let options: LinkOptions
     let cluster = ClusterID(high: 1, low: 2)
-    /// Pairs of nodes between which nothing travels, in that direction.
+    /// The partitioned pairs of nodes, as [source, destination]. Each pair blocks only that
+    /// direction.
     var cuts: Set<[Int]> = []
-    /// Blocks that arrived anywhere.
+    /// The total number of blocks delivered.
     var blocks = 0
     private var keys: UInt64 = 0
 
@@ -144,7 +145,7 @@ final class LinkNet {
         for node in 0..<nodes { start(node) }
     }
 
-    /// A new life of a node; all its loops know all others.
+    /// Starts a node in a new epoch. Each of its loops knows all other nodes.
     func start(_ node: Int) {
         lives[node] += 1
         let names = (0..<workers).map { WorkerIndex(UInt16($0)) } + [.consensus]
@@ -161,7 +162,7 @@ final class LinkNet {
         }
     }
 
-    /// The process is gone; others notice when they do.
+    /// Kills a node's process. Its peers notice after a random delay.
     func kill(_ node: Int) {
         for loop in loops[node] {
             for end in loop.ends.values { end.other?.endsAt = later(50) }
@@ -178,7 +179,7 @@ final class LinkNet {
         let ours = SimEnd(key: LinkKey(keys), loop: loop)
         loop.ends[ours.key] = ours
         let target = Int(node.rawValue) - 100
-        // The cluster loop has no listener.
+        // Only workers accept connections, because the cluster loop has no listener.
         guard !cuts.contains([loop.node, target]), !loops[target].isEmpty else {
             ours.endsAt = later(100)
             return ours.key
@@ -190,7 +191,8 @@ final class LinkNet {
         return ours.key
     }
 
-    /// A connection breaks: each side learns it in its own time, and what was under way is lost.
+    /// Breaks a random connection. Each side notices after its own delay, and bytes in flight are
+    /// lost.
     func breakOne() {
         let ends = loops.joined().flatMap(\.ends.values).sorted {
             $0.key.rawValue < $1.key.rawValue
@@ -205,7 +207,8 @@ final class LinkNet {
 
     // MARK: Turns
 
-    /// One turn of a loop: some mail, some bytes of each connection, then its end.
+    /// Runs one turn of a loop: delivers some mail and some bytes of each connection, then ends the
+    /// turn.
     func turn(_ loop: SimLoop, send: () -> Void = {}) {
         loop.machine.now = now
         for _ in 0..<random.below(loop.mail.count + 1) {
@@ -218,7 +221,7 @@ final class LinkNet {
         loop.machine.endTurn()
     }
 
-    /// Order holds for each pair of loops alone.
+    /// Mail is ordered only per pair of loops.
     private func takeMail(_ loop: SimLoop) {
         let sender = loop.mail[random.below(loop.mail.count)].from
         guard let index = loop.mail.firstIndex(where: { $0.from == sender }) else { return }
@@ -263,10 +266,11 @@ final class LinkNet {
     }
 }
 
-/// What one loop sends to every other, and what it must get from them: each block once and in
-/// order, for as long as both processes live and know each other.
+/// Tracks the blocks that one loop sends to every other loop, and checks those that it receives.
+/// Each block must arrive once and in order, for as long as both processes are alive and know each
+/// other.
 final class BlockChecker {
-    /// A sender's numbers begin anew when it is told that its peer's life has ended.
+    /// A sender restarts its numbering when it learns that its peer's epoch has ended.
     struct Sent {
         var round: UInt64 = 1
         var number: UInt64 = 0
@@ -276,7 +280,8 @@ final class BlockChecker {
         var life: UInt64
         var round: UInt64
         var number: UInt64
-        /// We were told that the sender's life has ended for us: it may begin anew.
+        /// This loop was notified that the sender's epoch has ended, so the sender may restart its
+        /// numbering.
         var isOver = false
     }
 
@@ -289,7 +294,7 @@ final class BlockChecker {
 
     init(address: WorkerAddress) { self.address = address }
 
-    /// The next block to a place.
+    /// Builds the next block for a worker address.
     func next(to address: WorkerAddress, life: UInt64, count: Int) -> [UInt8] {
         let round = rounds[address.node, default: 1]
         let number = sent[address, default: 0] + 1

@@ -3,7 +3,7 @@ import Cluster
 import EventLoops
 import TestKit
 
-/// A loop's handler that has nothing but links, and notes what it hears.
+/// A loop handler that only runs links, and records the blocks and events that it receives.
 final class LinkHandler: LoopHandler, LinkOwner {
     unowned var loop: EventLoop!
     private(set) var links: LinkEndpoint!
@@ -60,10 +60,10 @@ final class LinkHandler: LoopHandler, LinkOwner {
     }
 }
 
-/// Nodes over real sockets on the test's own thread, which turns their loops: two workers and a
-/// cluster loop each. Nothing sleeps: `run` turns until a condition holds.
+/// Nodes connected over real sockets. Each has two workers and a cluster loop. The test's thread
+/// runs all the loops. Nothing sleeps: `run` runs turns until a condition holds.
 final class LinkRig {
-    /// One life of a node.
+    /// One run of a node's process, in one epoch.
     final class Node {
         let id: NodeID
         let life: LivenessEpoch
@@ -74,7 +74,7 @@ final class LinkRig {
         private(set) var loops: [EventLoop] = []
         private(set) var handlers: [LinkHandler] = []
         private var isShut = false
-        /// A loop that does not turn.
+        /// The index of a loop that gets no turns.
         var stalled: Int?
 
         init(
@@ -154,8 +154,8 @@ final class LinkRig {
         for node in nodes { for other in nodes where other !== node { node.know(other) } }
     }
 
-    /// Turns until the condition holds; false if it does not within so many turns, or, if there is
-    /// no number, before patience is at its end.
+    /// Runs turns until the condition holds. Returns false if it does not hold within `turns` turns
+    /// or, if `turns` is not given, within `Patience.span`.
     @discardableResult
     func run(turns: Int = .max, until condition: () -> Bool) -> Bool {
         let end = ContinuousClock.now + Patience.span

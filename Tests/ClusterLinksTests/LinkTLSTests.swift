@@ -8,7 +8,7 @@ import Testing
 struct LinkTLSTests {
     private func key(_ byte: UInt8) -> [UInt8] { Array(repeating: byte, count: 32) }
 
-    /// Whether blocks of every size pass from each node to the other.
+    /// Whether blocks of every size are delivered from each node to the other.
     private func talk(_ rig: LinkRig) -> Bool {
         rig.meet()
         let sizes = [1, 2000, 200_000]
@@ -91,7 +91,7 @@ struct LinkTLSTests {
         arguments: PollerKind.backends)
     func certificates(poller: PollerKind) throws {
         let directory = try TemporaryDirectory("links")
-        // One certificate for all nodes, which has signed itself.
+        // All nodes use one self-signed certificate.
         let made = try ChildProcess(
             path: "/usr/bin/env",
             arguments: [

@@ -12,7 +12,7 @@ struct LinkStrangerTests {
             $0.handshakeTime = .milliseconds(200)
             $0.pendingHandshakesMax = 4
         }
-        // Nobody listens there: the peer is played by the test.
+        // Nothing listens on that port. The test acts as the peer.
         for handler in rig.nodes[0].handlers {
             handler.links.setPeer(NodeID(2), at: .ip(PeerAddress(.v4Loopback, port: 1)))
         }
@@ -38,7 +38,8 @@ struct LinkStrangerTests {
         return writer.array
     }
 
-    /// Says a hello, byte by byte or whole, and returns the client and what it was answered.
+    /// Sends a hello, either byte by byte or at once. Returns the client and the verdict in the
+    /// response.
     private func greet(
         _ rig: LinkRig, _ hello: LinkHello, inPieces: Bool = false
     ) -> (client: LoopbackClient, verdict: LinkVerdict?) {
@@ -111,7 +112,7 @@ struct LinkStrangerTests {
     func outdated(isBootstrapping: Bool, verdict: LinkVerdict) throws {
         let rig = try rig(.epoll, isBootstrapping: isBootstrapping)
         rig.nodes[0].stalled = nil
-        // Whichever loop accepts: each meets the new life first.
+        // Any loop may accept a connection, so make sure that each has seen the new epoch first.
         for _ in 0..<40 { _ = greet(rig, LinkHello(identity(life: 6), to: NodeID(1))) }
         #expect(greet(rig, LinkHello(identity(life: 5), to: NodeID(1))).verdict == verdict)
     }
@@ -125,7 +126,7 @@ struct LinkStrangerTests {
         for round in 0..<120 {
             let client = LoopbackClient(port: rig.nodes[0].port)
             var sent: [UInt8] = []
-            // A third begins as a node would.
+            // A third of the connections start with a valid hello, and a third with a corrupt one.
             if round % 3 > 0 {
                 sent = bytes(LinkHello(identity(), to: NodeID(1)))
                 if round % 3 == 2 { sent[random.below(sent.count)] ^= 1 << UInt8(random.below(8)) }

@@ -3,9 +3,9 @@ import Cluster
 import TestKit
 import Testing
 
-/// A cluster begins once, by the consent of all.
+/// A cluster is bootstrapped once, after all initial members have agreed.
 struct BootstrapTests {
-    /// A node with its disk, which keeps the stage.
+    /// A node and its disk, which persists the bootstrap stage.
     private struct InitialMember {
         var disk = BootstrapStage.willing
         var machine: BootstrapMachine?
@@ -19,7 +19,7 @@ struct BootstrapTests {
             stage: initialMember.disk, others: ids.filter { $0 != id })
     }
 
-    /// Carries out what a machine wants.
+    /// Carries out the machine's next step.
     private static func advance(_ initialMember: inout InitialMember) {
         switch initialMember.machine?.next {
         case .consent:
@@ -43,7 +43,7 @@ struct BootstrapTests {
             let from = Self.ids[random.below(3)]
             let to = Self.ids[random.below(3)]
             if random.chance(percent: 5) { Self.start(&initialMembers[from]!, from) }
-            // A node that serves answers as one that has founded.
+            // A node that is already serving reports the bootstrapped stage.
             if from != to, !random.chance(percent: 30) {
                 let said = initialMembers[from]!.disk
                 initialMembers[to]!.machine?.hear(from, said)

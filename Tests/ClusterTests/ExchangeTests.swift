@@ -18,7 +18,7 @@ struct ExchangeTests {
         return MembershipMachine(options: options, now: now, seed: node)
     }
 
-    /// The whole conversation; returns the sizes of its messages.
+    /// Runs a complete exchange. Returns the sizes of its messages.
     @discardableResult
     private static func exchange(
         _ opener: inout MembershipMachine, _ other: inout MembershipMachine
@@ -98,7 +98,7 @@ struct ExchangeTests {
         #expect(Self.warnings(&copy) == [.refused(.duplicateNode, by: seed.address)])
         #expect(
             Self.warnings(&seed) == [.duplicateNode(NodeID(1), first.address, copy.address)])
-        // Or asks the node itself.
+        // The copy may also contact the original node directly.
         var other = MembershipMachine(options: copy.options, now: Self.now, seed: 99)
         Self.exchange(&other, &first)
         #expect(
@@ -123,7 +123,7 @@ struct ExchangeTests {
         #expect(Self.warnings(&one) == [.refused(.otherCluster, by: other.address)])
         #expect(Self.warnings(&other) == [.otherCluster(ScriptedPeers.cluster, at: one.address)])
         #expect(one.members.count == 1 && other.members.count == 1)
-        // One that has no cluster yet joins.
+        // A node that has no cluster yet joins.
         var new = Self.machine(3) { $0.cluster = .none }
         Self.exchange(&new, &other)
         #expect(new.cluster == foreign && new.members.count == 2)

@@ -57,7 +57,7 @@ struct GossipCipherTests {
         var nodes = [Self.seal([old], session: 1), Self.seal([old], session: 2)]
         var session: UInt64 = 2
         for keys in [[old, new], [new, old], [new]] {
-            // One node after the other is started anew with them.
+            // Restart the nodes one at a time with the new key list.
             for index in nodes.indices {
                 session += 1
                 nodes[index] = Self.seal(keys, session: session)

@@ -111,7 +111,7 @@ struct GossipTests {
         #expect(throws: GossipError.unsecured(options.listen)) { try rig.start(options) }
         options.isInsecure = true
         let open = try rig.start(options)
-        // Others are told an address that leads here.
+        // The node advertises an address at which it can be reached.
         let address = open.gossip.member(NodeID(1))?.address
         #expect(address?.isReachable == true && address?.port == open.port)
         options.seeds = ["node:port"]

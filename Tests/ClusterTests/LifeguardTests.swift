@@ -72,7 +72,7 @@ struct LifeguardTests {
     func buddies() {
         var peers = ScriptedPeers(peers: 4)
         _ = peers.runAnswering(.seconds(10))
-        // More news than one datagram holds.
+        // More updates than fit in one datagram.
         peers.hear((100...180).map { ScriptedPeers.alive(NodeID($0)) })
         let suspect = NodeID(2)
         peers.hear([ScriptedPeers.memberUpdate(suspect, .suspect, by: NodeID(3))])
@@ -103,7 +103,7 @@ struct LifeguardTests {
     @Test("a suspect whose refutation was lost is probed again before it is declared dead")
     func lastCall() {
         var peers = ScriptedPeers(peers: 40)
-        // Just pinged in its turn, and not again for a while.
+        // Choose the member that was just probed, so that its next regular probe is far off.
         let pings = peers.runAnswering(.seconds(30)).filter { $0.head.kind == .ping }
         guard let suspect = pings.last?.to else {
             Issue.record("no ping was sent")

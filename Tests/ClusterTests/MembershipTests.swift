@@ -17,7 +17,7 @@ struct MembershipTests {
         #expect(peers.machine.member(node)?.address == again.address)
         #expect(peers.told(node) == [.alive])
         #expect(peers.machine.presentCount == 4)
-        // What is still said of its former life is over.
+        // Updates about the node's earlier epoch are ignored.
         peers.hear([ScriptedPeers.memberUpdate(node, .dead, incarnation: 9)])
         #expect(peers.state(of: node) == .alive)
     }
@@ -64,7 +64,7 @@ struct MembershipTests {
         peers.now = peers.now + .seconds(61)
         peers.say(peers.head(.ping, from: NodeID(50), cluster: other), about: ScriptedPeers.own)
         #expect(peers.warnings.count == 2)
-        // A refusal is never answered: two nodes do not refuse each other for ever.
+        // A rejection never gets a response, so two nodes cannot reject each other forever.
         var refusal = ByteWriter()
         peers.head(.refusal, from: NodeID(50), cluster: other).encode(into: &refusal)
         refusal.append(RefusalReason.otherCluster.rawValue)

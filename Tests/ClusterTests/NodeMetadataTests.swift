@@ -14,8 +14,8 @@ struct NodeMetadataTests {
             })
     }
 
-    /// The owner changes its facts, gossip brings some changes, in any order; an exchange brings
-    /// the rest. Another node passes on what it has.
+    /// The owner changes its metadata. Gossip delivers some of the changes, in any order, and a
+    /// state exchange delivers the rest. Another node passes on the entries that it has.
     @Test(
         "an exchange makes metadata converge, whatever gossip loses or reorders",
         arguments: Seed.series(200))
@@ -38,7 +38,7 @@ struct NodeMetadataTests {
                 _ = others[random.below(2)].hear(metadataEntry, epoch: Self.epoch)
             }
             if random.chance(percent: 5) {
-                // One learns from the owner, or from the other.
+                // One node syncs with the owner or with the other node.
                 let to = random.below(2)
                 let from = random.chance(percent: 50) ? owner : others[1 - to]
                 let page = from.page(since: others[to].complete, epoch: others[to].epoch)

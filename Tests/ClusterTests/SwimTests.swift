@@ -120,7 +120,7 @@ struct SwimTests {
             let objection = response.first?.memberUpdate(about: ScriptedPeers.own)
             #expect(objection?.state == .alive && objection?.incarnation == 5)
             #expect(peers.state(of: ScriptedPeers.own) == .alive)
-            // It tells others too, not only the one who asked.
+            // The refutation also goes to other members, not only to the sender of the ping.
             let told = peers.runAnswering(.seconds(2)).filter {
                 $0.memberUpdate(about: ScriptedPeers.own)?.incarnation == 5
             }

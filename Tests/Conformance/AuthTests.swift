@@ -2,7 +2,7 @@ import MQTT
 import TestKit
 import Testing
 
-/// Enhanced authentication of 5.0: the method `story` of the test's authenticator.
+/// MQTT 5.0 enhanced authentication, using the `story` method of `ScriptedAuthenticator`.
 @Suite("Enhanced authentication", .waiting)
 struct AuthTests {
     private func sendAuth(
@@ -34,7 +34,7 @@ struct AuthTests {
         return packet
     }
 
-    /// A client that has told its story.
+    /// Returns a client that has completed the `story` authentication exchange.
     private func authenticated(_ host: Host) throws -> ScriptedClient {
         let client = Scene(host).client()
         sendConnect(client)

@@ -2,10 +2,10 @@ import MQTT
 import TestKit
 import Testing
 
-/// CONNECT packets that are wrong: each ends the connection, after one CONNACK at most.
+/// Invalid CONNECT packets. The server sends at most one CONNACK and closes the connection.
 @Suite("Malformed CONNECT", .waiting)
 struct ConnectFormatTests {
-    /// A wrong CONNECT: what follows protocol name and level.
+    /// An invalid CONNECT. `body` is the part after the protocol name and protocol level.
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
         let body: String

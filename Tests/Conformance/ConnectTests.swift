@@ -2,7 +2,7 @@ import MQTT
 import TestKit
 import Testing
 
-/// From the first byte of a connection to CONNACK.
+/// Connection setup, from the first byte to CONNACK.
 @Suite("Connecting", .waiting)
 struct ConnectTests {
     @Test(
@@ -219,7 +219,7 @@ struct ConnectTests {
         #expect(try again.receive().text == "for a")
     }
 
-    // MARK: What CONNACK announces
+    // MARK: Capabilities announced in CONNACK
 
     @Test(
         "[MQTT-3.1.2-28] response information is not sent unless the client requested it",

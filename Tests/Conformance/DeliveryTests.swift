@@ -2,7 +2,7 @@ import MQTT
 import TestKit
 import Testing
 
-/// What of a message arrives: properties, expiry, aliases, and the limits that a client set.
+/// Message delivery: properties, expiry, topic aliases and the limits that a client sets.
 @Suite("Delivery", .waiting)
 struct DeliveryTests {
     @Test(
@@ -173,7 +173,7 @@ struct DeliveryTests {
             #expect(arrival.topic == scene.topic("\(alias)"))
             #expect(arrival.text == "alias \(alias)")
         }
-        // A new name under an old number.
+        // Remap an existing alias to a new topic.
         try client.publish(scene.topic("new"), alias: 1)
         try client.publish("", alias: 1)
         #expect(try client.receive().topic == scene.topic("new"))
@@ -211,7 +211,7 @@ struct DeliveryTests {
     func oversizeIsDropped(host: Host, qos: QoS) throws {
         let scene = Scene(host)
         let (stored, _) = try scene.kept("stored") { $0.properties.maximumPacketSize = 100 }
-        // Several of them on one worker share one frame.
+        // Clients on the same worker share one encoded frame, so use several.
         let clients =
             try (0..<4).map { number in
                 try scene.connected("\(number)") { $0.properties.maximumPacketSize = 100 }
@@ -229,7 +229,7 @@ struct DeliveryTests {
             #expect(try client.receive().text == "x")
             try client.expectNothing()
         }
-        // "As if it had been sent": it does not come later either.
+        // The dropped message counts as sent, so it is not delivered after a reconnect either.
         try stored.disconnect()
         let (again, _) = try scene.kept("stored")
         try again.expectNothing()
@@ -302,7 +302,7 @@ struct DeliveryTests {
         client.sendPublish("forbidden/t", qos: .exactlyOnce, packetID: 2)
         client.send(.pubrec, 3)
         client.send(.pubrel, 4)
-        // Five bytes hold no properties.
+        // A five-byte acknowledgement has no room for properties.
         for _ in 0..<4 { #expect(try client.acknowledgement().size == 5) }
         try client.publish(scene.topic(), properties: bytes("26 ('a') ('b')"))
         #expect(try client.receive().userProperties == ["a=b"])

@@ -1,7 +1,7 @@
 import MQTT
 import Testing
 
-/// Receive maximum, both ways.
+/// Receive Maximum, in both directions.
 @Suite("Flow control", .waiting)
 struct FlowControlTests {
     @Test(
@@ -22,7 +22,7 @@ struct FlowControlTests {
                 client.sendPublish(scene.topic(), qos: .exactlyOnce, packetID: packetID)
                 #expect(try !client.acknowledged(.pubrec, packetID).isFailure)
             }
-            // A repeat is no new message.
+            // A retransmission does not count as a new message.
             client.sendPublish(scene.topic(), qos: .exactlyOnce, packetID: 1, dup: true)
             #expect(try !client.acknowledged(.pubrec, 1).isFailure)
             client.send(.pubrel, 1)
@@ -77,12 +77,13 @@ struct FlowControlTests {
             var open = [try client.message(), try client.message()]
             #expect(open.map(\.text) == ["0", "1"])
             try client.expectNothing()
-            // Other packets are processed and answered; QoS 0 may wait or not.
+            // The server still processes other packets and responds to them. It may or may not
+            // delay QoS 0 messages.
             try client.subscribe(scene.topic("more"))
             client.sendPublish(scene.topic("own"), qos: .atLeastOnce, packetID: 50)
             #expect(try !client.acknowledged(.puback, 50).isFailure)
             try client.expectNothing()
-            // Each end of an exchange makes room for one.
+            // Each completed exchange frees one slot in the window.
             for number in 2..<5 {
                 try client.finish(open.removeFirst())
                 open.append(try client.message())

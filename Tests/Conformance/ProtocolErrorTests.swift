@@ -2,10 +2,10 @@ import MQTT
 import TestKit
 import Testing
 
-/// Packets that end a live connection.
+/// Packets that make the server close an established connection.
 @Suite("Malformed packets and protocol errors", .waiting)
 struct ProtocolErrorTests {
-    /// A wrong packet and what 5.0 says to it.
+    /// An invalid packet and the reason codes that an MQTT 5.0 server may respond with.
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
         let packet: [UInt8]
@@ -94,7 +94,8 @@ struct ProtocolErrorTests {
             throw Surprise("expected DISCONNECT, got \(incoming)", #line)
         }
         #expect(row.codes.contains(packet.reasonCode), "\(packet.reasonCode)")
-        // The decoder refuses a session expiry interval from a server [MQTT-3.14.2-2].
+        // The client's decoder rejects a session expiry interval sent by a server, so decoding the
+        // DISCONNECT also checks [MQTT-3.14.2-2].
         try client.expectClosed()
     }
 

@@ -159,7 +159,7 @@ struct PublishTests {
         second.sendPublish(scene.topic(), "new", qos: .atLeastOnce, packetID: 7)
         #expect(try second.acknowledged(.puback, 7) == .success)
         #expect(try watcher.receive().text == "new")
-        // The stored session has forgotten the old exchange too.
+        // The persistent session has discarded the old exchange too.
         second.sendPublish(scene.topic(), "last", qos: .exactlyOnce, packetID: 7)
         try second.acknowledged(.pubrec, 7)
         try second.release(7)

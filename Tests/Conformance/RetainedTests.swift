@@ -2,12 +2,12 @@ import MQTT
 import TestKit
 import Testing
 
-/// Retained messages: kept by topic, sent to new subscriptions.
+/// Retained messages are stored per topic and sent to new subscriptions.
 @Suite("Retained messages", .waiting)
 struct RetainedTests {
     static let versions: [ProtocolVersion] = [.v5, .v311]
 
-    /// What a new subscriber is sent for a filter.
+    /// Subscribes a new client to `filter` and returns the `count` messages that it receives.
     private func replay(
         _ scene: borrowing Scene, _ filter: String, count: Int,
         _ version: ProtocolVersion = .v5
@@ -37,7 +37,8 @@ struct RetainedTests {
         try publisher.publish(scene.topic("b/c"), "c", qos: .exactlyOnce, retain: true)
         try publisher.publish(scene.topic("d"), "old", qos: .atLeastOnce, retain: true)
         try publisher.publish(scene.topic("d"), "new d", qos: .atMostOnce, retain: true)
-        // QoS 0 has no acknowledgement: its live copy says that it was kept.
+        // QoS 0 has no acknowledgement. The arrival of the live copy shows that the message was
+        // stored.
         #expect(try watcher.receive(count: 2) == ["old", "new d"])
         let arrivals = try replay(scene, scene.topic("#"), count: 3, version)
         #expect(Set(arrivals.map(\.text)) == ["new a", "c", "new d"])
@@ -61,7 +62,8 @@ struct RetainedTests {
         let publisher = try scene.connected("p", version)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
-        // What follows SUBSCRIBE is read when the retained messages were sent.
+        // Wait for the retained replay: the server reads the next packet after SUBSCRIBE only when
+        // it has sent the retained messages.
         try watcher.expectNothing()
         for qos in QoS.allCases {
             try publisher.publish(scene.topic(), "kept", retain: true)
@@ -120,7 +122,8 @@ struct RetainedTests {
         let publisher = try scene.connected("p")
         let count = 400
         let large = String(repeating: "x", count: 12_000)
-        // Acknowledged, so that none is still on its way to its range when somebody subscribes.
+        // Wait for each acknowledgement, so that every message is stored in its range before the
+        // client subscribes.
         for number in 0...count {
             try publisher.publish(
                 scene.topic("\(number)"), large, qos: .atLeastOnce, retain: true)
@@ -142,7 +145,8 @@ struct RetainedTests {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
-        // What follows SUBSCRIBE is read when the retained messages were sent.
+        // Wait for the retained replay: the server reads the next packet after SUBSCRIBE only when
+        // it has sent the retained messages.
         try watcher.expectNothing()
         let publisher = try scene.connected("p", version)
         try publisher.publish(scene.topic(), "live", retain: true)
@@ -262,7 +266,8 @@ struct RetainedTests {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher")
         try watcher.subscribe(scene.topic(), asPublished: true)
-        // What follows SUBSCRIBE is read when the retained messages were sent.
+        // Wait for the retained replay: the server reads the next packet after SUBSCRIBE only when
+        // it has sent the retained messages.
         try watcher.expectNothing()
         let client = try scene.connected("a", version) {
             $0.will = WillMessage(

@@ -1,7 +1,7 @@
 import MQTT
 import Testing
 
-/// What outlives a connection, and what does not.
+/// Which session state survives a connection, and which does not.
 @Suite("Sessions", .waiting)
 struct SessionTests {
     static let versions: [ProtocolVersion] = [.v5, .v311]
@@ -120,7 +120,7 @@ struct SessionTests {
         let scene = Scene(host)
         var packet = DisconnectPacket(reasonCode: .normalDisconnection)
         packet.sessionExpiryInterval = 60
-        // A will, or aliases, make it no other.
+        // The result is the same for a client with a will and topic aliases.
         for hasWill in [false, true] {
             let client = try scene.connected("\(hasWill)") {
                 guard hasWill else { return }
@@ -188,7 +188,7 @@ struct SessionTests {
         try third.expectNothing()
     }
 
-    // MARK: Resuming what was under way
+    // MARK: Resuming in-flight messages
 
     @Test(
         """
@@ -206,7 +206,7 @@ struct SessionTests {
         }
         let before = try (0..<3).map { _ in try first.message() }
         #expect(before.allSatisfy { !$0.dup })
-        // At no other time: nothing comes again within the connection.
+        // Messages are resent only on reconnect, never within a connection.
         try first.expectNothing()
         first.cut()
         let (second, _) = try scene.kept("a", version)

@@ -1,7 +1,7 @@
 import MQTT
 import Testing
 
-/// SUBSCRIBE and UNSUBSCRIBE, and what they do to deliveries.
+/// SUBSCRIBE and UNSUBSCRIBE, and their effect on deliveries.
 @Suite("Subscribing", .waiting)
 struct SubscribeTests {
     static let versions: [ProtocolVersion] = [.v5, .v311]
@@ -92,7 +92,7 @@ struct SubscribeTests {
         }
     }
 
-    // MARK: Options of 5.0
+    // MARK: MQTT 5.0 subscription options
 
     @Test(
         "[MQTT-3.8.3-3] no local: a message does not return to the client that published it",
@@ -315,7 +315,7 @@ struct SubscribeTests {
         try client.unsubscribe(scene.topic())
         client.send(.pubrec, first.packetID)
         #expect(try client.acknowledged(.pubrel, first.packetID) == .success)
-        // What is open on the next connection is completed there.
+        // Exchanges that are still in flight are completed on the next connection.
         client.cut()
         let (again, present) = try scene.kept("a", version)
         #expect(present)
@@ -327,7 +327,7 @@ struct SubscribeTests {
         try again.expectNothing()
     }
 
-    // MARK: Ping, switched-off features
+    // MARK: Ping and disabled features
 
     @Test(
         "[MQTT-3.12.4-1] [v3 MQTT-3.12.4-1] PINGREQ is answered", arguments: Host.all, versions)

@@ -36,7 +36,7 @@ struct TopicTests {
                 if topic == end { break }
                 #expect(got.insert(String(topic.dropFirst(scene.topic("t/").count))).inserted)
             }
-            // "#" also matches its parent level, which nobody published to.
+            // "#" also matches its parent level, but the test does not publish to that topic.
             #expect(got == expected[filter], "\(filter)")
         }
     }
@@ -212,8 +212,9 @@ struct TopicTests {
         try first.expectNothing()
     }
 
-    /// Publishes until a message reaches the member: the group learns in its own time that another
-    /// member is gone. Returns what came before the first round's end.
+    /// Publishes until a message reaches `member`, because the group learns asynchronously that
+    /// another member has left. Returns the payloads of the first round in which `member` received
+    /// any. A marker message ends each round.
     private func received(
         by member: ScriptedClient, from publisher: ScriptedClient, _ scene: borrowing Scene,
         _ qos: QoS

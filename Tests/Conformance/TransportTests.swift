@@ -4,7 +4,7 @@ import TestKit
 import Testing
 import WebSocket
 
-/// What carries the packets: TCP and WebSocket.
+/// The transports that carry MQTT packets: TCP and WebSocket.
 @Suite("Transport", .waiting)
 struct TransportTests {
     static let versions: [ProtocolVersion] = [.v5, .v311]
@@ -34,7 +34,7 @@ struct TransportTests {
 
     // MARK: WebSocket
 
-    /// A WebSocket connection after its upgrade request.
+    /// A WebSocket client connection that has sent its upgrade request.
     private final class WebSocket {
         private let socket: BlockingSocket
         private let deadline: ContinuousClock.Instant
@@ -50,7 +50,7 @@ struct TransportTests {
             socket.send(writer.array)
         }
 
-        /// The response, up to its empty line.
+        /// Reads the HTTP response up to the empty line that ends its headers.
         func response() -> String {
             var text = ""
             while !text.hasSuffix("\r\n\r\n"), let byte = next() {
@@ -66,7 +66,7 @@ struct TransportTests {
             socket.send(writer.array)
         }
 
-        /// The next frame: opcode with its final bit, and payload.
+        /// Reads the next frame. Returns its first byte (FIN bit and opcode) and its payload.
         func frame() -> (first: UInt8, payload: [UInt8])? {
             guard let first = next(), let count = next() else { return nil }
             var payload: [UInt8] = []

@@ -2,7 +2,7 @@ import MQTT
 import TestKit
 import Testing
 
-/// Messages that the server publishes for clients that went away.
+/// Will messages, which the server publishes for clients that have disconnected.
 @Suite("Wills", .waiting)
 struct WillTests {
     static let versions: [ProtocolVersion] = [.v5, .v311]
@@ -99,7 +99,7 @@ struct WillTests {
         let (first, _) = try scene.kept("a", version) { $0.will = will(scene.topic(), "once") }
         first.cut()
         #expect(try watcher.receive().text == "once")
-        // The resumed session has no will of its own, and the old one is used up.
+        // The resumed session has no will of its own, and the old will was already published.
         try scene.kept("a", version).client.cut()
         let (third, _) = try scene.kept("a", version) { $0.will = will(scene.topic(), "third") }
         third.cut()

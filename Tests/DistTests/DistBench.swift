@@ -4,7 +4,7 @@ import KV
 import TestKit
 import Testing
 
-/// Routes as a plain table: what a range must answer.
+/// A reference model of the routes as a plain table. It gives the results that a range must return.
 struct NaiveRoutes {
     struct Key: Hashable {
         var tenant: [UInt8]
@@ -42,7 +42,7 @@ struct NaiveRoutes {
 
     mutating func add(_ route: Route, membersMax: Int = .max) -> RouteCode {
         if isFenced(route) { return .epochVoid }
-        // Of an earlier life of the session.
+        // The route belongs to an earlier incarnation of the session.
         if case .stored(_, let incarnation, _, _) = route.receiver,
             case .stored(_, let newer, _, _)? = table[Key(route)]?.receiver, newer > incarnation
         {
@@ -95,13 +95,13 @@ struct NaiveRoutes {
     }
 }
 
-/// What a plan says, in whatever order, for comparison.
+/// The contents of a plan in an order-independent form, for comparison.
 struct PlanContent: Equatable {
     struct Line: Hashable {
         var group: RouteGroup?
-        /// Of a group.
+        /// Set for a shared group only.
         var filter: [UInt8]?
-        /// Of a stored session outside of groups.
+        /// Set only for a persistent session outside of a shared group.
         var filterID: UInt64 = 0
         var receiver: RouteReceiver
     }
@@ -156,7 +156,7 @@ struct PlanContent: Equatable {
     }
 }
 
-/// Random routes and topics over a small alphabet, so that they meet.
+/// Generates random routes and topics. The alphabet is small, so that they often match.
 struct RouteDice {
     var random: SeededRandom
     var tenants = ["t1", "t2"]
@@ -210,7 +210,7 @@ struct RouteDice {
         var route = Route(
             tenant: tenant(), filter: filter(), group: group(), receiver: receiver())
         if case .transient(let address, let epoch, let token) = route.receiver {
-            // A token belongs to one filter in one life of its node.
+            // A token identifies one filter within one epoch of its node.
             let life = BucketHash.hash(route.filter + (route.group?.name ?? [])) &+ epoch.rawValue
             route.receiver = .transient(address: address, epoch: epoch, token: life &* 8 &+ token)
         }
@@ -218,7 +218,8 @@ struct RouteDice {
     }
 }
 
-/// A machine with a store of its keys, and the worker's side of the conversation.
+/// A `DistMachine` with a store for its keys. The fixture also acts as the workers that exchange
+/// messages with it.
 final class MachineBench {
     var machine: DistMachine
     var sendBuffer = SendBuffer()
@@ -246,7 +247,7 @@ final class MachineBench {
         ApplyPosition(index: index, time: .zero, term: 1, isLeader: true)
     }
 
-    /// Applies a command; returns codes and how long the answer is held.
+    /// Applies a command. Returns its result codes, and the hold that delays its response, if any.
     @discardableResult
     func apply(
         _ build: (inout RouteCommandEncoder) -> Void
@@ -293,7 +294,7 @@ final class MachineBench {
         return response
     }
 
-    /// The whole answer about one topic, page by page.
+    /// The complete match result for one topic, read page by page.
     func match(
         _ tenant: [UInt8], _ topic: [UInt8], areas: MatchAreas = .both
     ) -> (content: PlanContent, pages: Int) {
@@ -308,8 +309,8 @@ final class MachineBench {
         }
     }
 
-    /// The next page of an answer, merged into `draft`; true if it goes on at `cursor`. An answer
-    /// that must begin again has an empty one.
+    /// Reads the next page of a match result and merges it into `draft`. Returns true if the result
+    /// continues at `cursor`. The cursor is empty if the query must restart.
     func page(
         _ tenant: [UInt8], _ topic: [UInt8], areas: MatchAreas = .both, cursor: inout [UInt8],
         draft: inout PlanDraft
@@ -338,7 +339,7 @@ final class MachineBench {
         }
     }
 
-    /// Begins a new machine from the stored pairs, whose pages have other limits.
+    /// Replaces the machine with one that has different page limits, loaded from the stored pairs.
     func setPage(bytes: Int, visits: Int) {
         var options = machine.options
         options.pageBytes = bytes
@@ -347,7 +348,7 @@ final class MachineBench {
         load(into: machine)
     }
 
-    /// A new machine with the stored pairs of this one.
+    /// Returns a new machine loaded from this machine's stored pairs.
     func reloaded(seed: UInt64) -> MachineBench {
         let other = MachineBench(seed: seed, startKey: machine.options.startKey)
         load(into: other.machine)

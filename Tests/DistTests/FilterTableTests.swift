@@ -4,7 +4,7 @@ import Testing
 
 @Suite("A worker's filter table")
 struct FilterTableTests {
-    /// What is subscribed: filter to session to subscriber.
+    /// The reference model of the subscriptions: maps filter to session to subscriber.
     struct Naive {
         var filters: [[UInt8]: [Int32: Subscriber]] = [:]
         var tokens: [[UInt8]: FilterToken] = [:]

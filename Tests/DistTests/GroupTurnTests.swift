@@ -2,13 +2,13 @@ import Base
 import Dist
 import Testing
 
-/// Turn-taking in a shared group, without a plan around it.
+/// Tests how the members of a shared group take turns, in isolation from a plan.
 @Suite("Turns in a shared group")
 struct GroupTurnTests {
     private var turn = GroupTurn()
     private var now = Instant.zero + .seconds(1)
 
-    /// Who gets the next messages, one each `span`.
+    /// The members that receive the next `messages` messages, sent at intervals of `span`.
     private mutating func receivers(
         _ messages: Int, of members: Int, every span: Duration
     ) -> [Int] {
@@ -37,7 +37,7 @@ struct GroupTurnTests {
         let list = receivers(10_000, of: 10, every: .microseconds(10))
         let changes = zip(list, list.dropFirst()).count { $0 != $1 }
         #expect((20...60).contains(changes))
-        // After a pause nothing is known any more.
+        // A pause resets the rate estimate, so the members alternate again.
         now = now + .seconds(1)
         let later = receivers(100, of: 10, every: .microseconds(10))
         #expect(zip(later, later.dropFirst()).allSatisfy { $0 != $1 })
@@ -67,10 +67,10 @@ struct GroupTurnTests {
         #expect(turn.room > 20)
         turn.giveMore(1_000)
         #expect(turn.first(of: 4, now: now) == (next + 1) % 4)
-        // One whose room is not known here has one message.
+        // A member whose capacity is not known on this worker gets one message per turn.
         turn.give(to: next, of: 4, mayRun: false)
         #expect(turn.first(of: 4, now: now) == (next + 1) % 4)
-        // A member has gone: nobody is asked for who is not there.
+        // After a member has left, the choice is still within the smaller group.
         #expect((0..<3).contains(turn.first(of: 3, now: now)))
     }
 }

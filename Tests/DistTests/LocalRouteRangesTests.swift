@@ -3,7 +3,8 @@ import Dist
 import KV
 import Testing
 
-/// A worker's cache on the worker of its ranges: answers by a call, patches by mail that is late.
+/// A route cache on the same worker as its ranges. Matches are direct calls. Patches arrive later,
+/// by mail.
 final class LocalRouteBench {
     let starts: [[UInt8]] = [[], [1, 0x80, 0], [2]]
     var machines: [MachineBench]
@@ -58,7 +59,7 @@ final class LocalRouteBench {
         }
     }
 
-    /// The plan of a topic, and whether it was known.
+    /// The plan of a topic, and whether it was a cache hit.
     func plan(_ tenant: [UInt8], _ topic: [UInt8]) -> (plan: RoutePlan, isHit: Bool)? {
         let number = UInt32(tenant[tenant.count - 1])
         return topic.withUnsafeBytes { bytes in
@@ -108,7 +109,7 @@ struct LocalRouteRangesTests {
                     return
                 }
                 defer { plan.release() }
-                // What is kept may lack what its patches are still to say.
+                // A cached plan may be stale while patches are still in flight.
                 if isHit, !bench.mail.isEmpty { continue }
                 hits += isHit ? 1 : 0
                 responses += isHit ? 0 : 1

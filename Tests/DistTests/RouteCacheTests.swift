@@ -3,10 +3,11 @@ import Dist
 import KV
 import Testing
 
-/// A worker's cache in conversation with two ranges, message by message.
+/// A worker's route cache and two ranges. The test delivers the messages between them one at a
+/// time.
 final class CacheBench {
     enum Message {
-        /// A patch, and the change that it tells of.
+        /// A patch, and the same change for the reference model.
         case patch([UInt8], (inout NaiveRoutes) -> Void)
         case response(QueryID, part: Int, bytes: [UInt8])
     }
@@ -17,12 +18,12 @@ final class CacheBench {
         var body: [UInt8]
     }
 
-    /// Exact filters, filters with wildcards.
+    /// Two machines: the first for exact filters, the second for wildcard filters.
     var machines: [MachineBench]
     var cache: RouteCache
     var queries: [[Query]] = [[], []]
     var mail: [[Message]] = [[], []]
-    /// What the worker has been told.
+    /// The routes according to the patches delivered to the worker so far.
     var told = NaiveRoutes()
     let own = MachineBench.workers[0]
 
@@ -89,7 +90,7 @@ final class CacheBench {
         queries[part].append(Query(id: id, part: part, body: writer.array))
     }
 
-    /// Lets a machine answer its oldest question.
+    /// Makes a machine respond to its oldest query.
     func respond(_ index: Int) {
         guard !queries[index].isEmpty else { return }
         let query = queries[index].removeFirst()
@@ -97,7 +98,7 @@ final class CacheBench {
         mail[index].append(.response(query.id, part: query.part, bytes: bytes))
     }
 
-    /// Gives the worker its oldest message from a machine.
+    /// Delivers the oldest pending message from a machine to the worker.
     func deliver(_ index: Int) {
         guard !mail[index].isEmpty else { return }
         switch mail[index].removeFirst() {
@@ -121,7 +122,8 @@ final class CacheBench {
             case .more: ask(id, part: part)
             case .beginAgain:
                 cache.restartQuery(id, parts: 2)
-                // Answers under way to what was asked before are answers to another question.
+                // Discard the queries and responses still in flight: they belong to the earlier
+                // attempt.
                 for other in 0..<2 {
                     queries[other].removeAll { $0.id == id }
                     mail[other].removeAll {
@@ -136,7 +138,7 @@ final class CacheBench {
         }
     }
 
-    /// Looks a topic up, asks if it is a miss, and returns the plan if it is a hit.
+    /// Looks up a topic. Returns the plan on a hit, and starts a query on a miss.
     func lookup(_ tenant: [UInt8], _ topic: [UInt8]) -> PlanContent? {
         let number = UInt32(tenant[tenant.count - 1])
         return topic.withUnsafeBytes { bytes in
@@ -369,7 +371,8 @@ struct RouteCacheTests {
         #expect(bench.lookup(tenant, topic) == bench.told.plan(tenant, topic))
     }
 
-    /// The half's answers show patches that came under the whole's name.
+    /// Responses from the new half reflect patches that were sent under the ID of the range before
+    /// the split.
     @Test("a pending query restarts when a range is split")
     func splitRange() {
         let bench = CacheBench(seed: 1)
@@ -415,7 +418,7 @@ struct RouteCacheTests {
         change(times: 60)
         settle(bench)
         #expect(bench.lookup(tenant, topic) == nil)
-        // One range has answered before the changes, the other one answers after them.
+        // One range responds before the changes and the other after them.
         let first = Int(seed % 2)
         for _ in 0..<100 {
             bench.respond(first)
@@ -531,7 +534,7 @@ struct RouteCacheTests {
             }
             settle(bench)
         }
-        /// How many topics begin with each member.
+        /// For each member, the number of topics whose first message goes to that member.
         func parts(_ group: Int) -> [Int] {
             var parts = [Int](repeating: 0, count: 4)
             for number in 0..<400 {
@@ -554,7 +557,7 @@ struct RouteCacheTests {
         }
         join("g")
         #expect(parts(0).allSatisfy { (60...140).contains($0) })
-        // One that comes later, for topics that are known.
+        // A second group is added after the topics have been cached.
         join("h")
         #expect(parts(1).allSatisfy { (60...140).contains($0) })
     }

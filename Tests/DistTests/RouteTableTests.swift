@@ -77,7 +77,7 @@ struct RouteTableTests {
             var cursor: [UInt8] = []
             bench.setPage(bytes: 1 + dice.random.below(200), visits: 1 + dice.random.below(8))
             while bench.page(Array("t".utf8), topic, cursor: &cursor, draft: &draft) {
-                // Routes that come and go between two pages say nothing about the others.
+                // Adding and removing routes between pages must not affect the other routes.
                 let route = dice.route()
                 if dice.random.chance(percent: 50) {
                     if steady.table[NaiveRoutes.Key(route)] == nil {
@@ -293,7 +293,7 @@ struct RouteTableTests {
             let lines = left.match(tenant, topic).content.lines
                 .merging(right.match(tenant, topic).content.lines, uniquingKeysWith: +)
             #expect(lines == naive.plan(tenant, topic).lines, "seed \(seed)")
-            // Where the helpers say the answer lies, it lies.
+            // Exact matches come only from the half that `DistKeys.exactKey` points to.
             let exact = DistKeys.exactKey(tenant: tenant, topic: topic)
             let holder = KeyOrder.compare(exact, key) < 0 ? left : right
             let other = holder === left ? right : left

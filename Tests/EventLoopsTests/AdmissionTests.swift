@@ -41,7 +41,7 @@ struct AdmissionTests {
         }
         let clients = (0..<20).map { _ in LoopbackClient(port: rig.port) }
         #expect(rig.run { rig.handler.open.count == clients.count })
-        // The ring may have taken several before the kernel heard of the pause.
+        // io_uring may have accepted several connections before the pause reached the kernel.
         #expect(rig.handler.pauses.count > 0)
         #expect(poller == .uring || rig.handler.pauses.count >= clients.count - 1)
         #expect(rig.handler.pauses.allSatisfy { $0 == .asked })
@@ -55,7 +55,7 @@ struct AdmissionTests {
         let rig = try LoopRig(.epoll, listeners: []) { $0.acceptPause = .milliseconds(1) }
         var listener = try BoundListener(.loopback, copies: 1)
         try listener.open()
-        // No file can be watched: one takes the socket's place for a while.
+        // epoll cannot watch a regular file, so temporarily replace the socket with one.
         let descriptor = listener.descriptors[0]
         let socket = apus_duplicate(descriptor)
         let file = apus_file_open("/proc/self/exe", O_RDONLY, 0)

@@ -5,7 +5,7 @@ import TestKit
 import Testing
 
 extension TLSAuthority {
-    /// An intermediate CA below this one.
+    /// Creates an intermediate CA signed by this CA.
     func subordinate(_ name: String) throws -> TLSAuthority {
         let child = try TLSAuthority(name)
         try child.run([
@@ -21,7 +21,7 @@ extension TLSAuthority {
 
     var files: TLSCertificateFiles { TLSCertificateFiles(chain: certificate, key: key) }
 
-    /// A new file with the contents of these.
+    /// Concatenates the given files into a new file and returns its path.
     func bundle(_ paths: String...) throws -> String {
         let text = try paths.map { try String(contentsOfFile: $0, encoding: .utf8) }.joined()
         return try directory.write(text, to: UUID().uuidString + ".pem")
@@ -197,7 +197,7 @@ struct ClientChainTests {
         listener.tls = store
         let rig = try LoopRig(.epoll, listeners: [listener])
         let (good, bad) = (try client(root.issue("good")), try client())
-        // More than one slice of the recheck.
+        // Use enough clients that the recheck needs more than one batch.
         let clients = try (0..<40).map { try TLSSocket(rig.port, $0 % 2 == 0 ? good : bad) }
         #expect(
             rig.run {
@@ -219,7 +219,7 @@ struct ClientChainTests {
             })
         let names = rig.handler.open.compactMap { rig.loop.peerCertificate(of: $0)?.commonName }
         #expect(names == Array(repeating: "good", count: 20))
-        // An optimised build would close them after their last use.
+        // Keep the clients alive: an optimised build would close them after their last use.
         withExtendedLifetime((clients, late)) {}
     }
 

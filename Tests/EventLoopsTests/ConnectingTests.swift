@@ -4,7 +4,7 @@ import Glibc
 import TestKit
 import Testing
 
-/// Opens connections from the rig's own loop, which may be the server too.
+/// Opens outgoing connections from the rig's loop. The same loop may also act as the server.
 extension LoopRig {
     static func loopback(_ port: UInt16) -> ListenerAddress {
         .ip(PeerAddress(.v4Loopback, port: port))
@@ -20,7 +20,7 @@ extension LoopRig {
         return loop.connect(to: address, options)
     }
 
-    /// A connection to the rig's own listener, as both ends know it.
+    /// Connects to the rig's own listener and returns the connection IDs of both ends.
     func openPair(
         change: (inout ConnectOptions) -> Void = { _ in }
     ) throws -> (ours: ConnectionID, theirs: ConnectionID) {
@@ -33,7 +33,7 @@ extension LoopRig {
         return (id, theirs)
     }
 
-    /// What comes of a connection that is to fail.
+    /// Attempts a connection that is expected to fail, and returns the failure.
     func failure(
         _ address: ListenerAddress, change: (inout ConnectOptions) -> Void = { _ in }
     ) -> ConnectFailure? {
@@ -49,7 +49,7 @@ extension LoopRig {
 
 @Suite("Outgoing connections")
 struct ConnectingTests {
-    /// A listening socket that nobody accepts from, with its port.
+    /// Returns a listening socket that never accepts, and its port.
     private func deafListener(backlog: Int32) -> (descriptor: Int32, port: UInt16) {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()

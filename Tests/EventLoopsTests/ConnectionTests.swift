@@ -220,7 +220,8 @@ struct ConnectionTests {
             rig.run {
                 sent += client.send(wanted[sent..<min(wanted.count, sent + random.below(9_000))])
                 if random.chance(percent: 50) { rig.loop.resumeReading(id) }
-                // Bytes that are never consumed need more behind them to be presented again.
+                // Unconsumed bytes are presented again only when more arrive. Once everything is
+                // sent, pause and resume to have them presented.
                 if sent == wanted.count { rig.loop.pauseReading(id) }
                 if sent == wanted.count { rig.loop.resumeReading(id) }
                 return consumed.count == wanted.count
@@ -292,7 +293,7 @@ struct ConnectionTests {
         }
         if isPaused { rig.loop.pauseReading(id) }
         rig.turn(3)
-        // Between the turn's reading and its sending.
+        // The peer resets the connection after the turn has read and before it sends.
         let ours: [UInt8] = [1, 2, 3]
         var sends = 3
         rig.handler.onTurnEnding = {

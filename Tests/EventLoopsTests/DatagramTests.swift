@@ -45,7 +45,8 @@ struct DatagramTests {
                 before = rig.handler.datagrams.count
                 return before == 50 * (round + 1)
             }
-            // What was left over, and what an event told of, in one turn.
+            // One turn can read two batches: one left over from the previous turn and one for a new
+            // event.
             #expect(longest <= 8)
         }
         #expect(rig.handler.datagrams.suffix(50).map(\.bytes) == (UInt8(0)..<50).map { [$0] })
@@ -79,7 +80,8 @@ struct DatagramTests {
         for address in addresses {
             [1].withUnsafeBytes { _ = rig.loop.sendDatagram($0, to: address, on: socket) }
         }
-        // Nobody is bound there: the kernel may keep the refusal for the socket.
+        // No socket is bound to that port. The kernel may store the resulting error on the sending
+        // socket.
         let gone = try rig.loop.openDatagrams(Self.any).address
         for address in [PeerAddress(gone.address, port: gone.port ^ 1), address] {
             [2].withUnsafeBytes { _ = rig.loop.sendDatagram($0, to: address, on: socket) }

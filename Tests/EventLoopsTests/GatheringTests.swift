@@ -2,9 +2,10 @@ import Base
 import EventLoops
 import Testing
 
-/// Which traffic makes a loop pause, and for how long.
+/// Tests which traffic makes a loop pause to batch events, and for how long.
 struct GatheringTests {
-    /// The pause after ten milliseconds in which that many connections sent in turn.
+    /// Returns the pause in nanoseconds after 10 ms in which `reads` reads were spread round-robin
+    /// over `connections` connections.
     private func pause(
         connections: Int32, reads: Int, max: Duration = .microseconds(250)
     ) -> Int {

@@ -52,7 +52,7 @@ struct HostLimitTests {
     func ringsRefused() throws {
         var options = LoopOptions(poller: .uring, workers: 2)
         options.pinsThreads = false
-        // More than the kernel allows; the probe's small ring still opens.
+        // This exceeds the kernel's limit. The small ring that probes for io_uring still opens.
         options.uringEntries = 1 << 20
         #expect(throws: LoopError.self) {
             try LoopGroup(options: options, listeners: []) { _ in ScriptedHandler() }

@@ -3,7 +3,7 @@ import EventLoops
 import TestKit
 import Testing
 
-/// A handler whose answers a test writes down, and that notes what it was told.
+/// A loop handler that records its callbacks. A test sets its behaviour through closures.
 final class ScriptedHandler: LoopHandler {
     unowned var loop: EventLoop!
     var open: [ConnectionID] = []
@@ -84,7 +84,8 @@ final class ScriptedHandler: LoopHandler {
     func turnEnding() { onTurnEnding() }
     func draining() { wasAskedToDrain = true }
 
-    /// Echoes frames of a 16-bit length and as many bytes; leaves incomplete ones.
+    /// Echoes each complete frame, which is a 16-bit length followed by that many bytes. Leaves an
+    /// incomplete frame unconsumed.
     func echoFrames() {
         onReceived = { [unowned self] connection, bytes in
             var offset = 0
@@ -107,8 +108,8 @@ final class ScriptedHandler: LoopHandler {
     }
 }
 
-/// One loop on the test's own thread, turned by the test, with a listener on a port that the
-/// kernel chose. Nothing sleeps: `run` turns until a condition holds.
+/// One event loop that the test drives on its own thread, with a listener on an ephemeral port.
+/// Tests do not sleep: `run` runs turns until a condition holds.
 final class LoopRig {
     let loop: EventLoop
     let handler = ScriptedHandler()
@@ -138,7 +139,8 @@ final class LoopRig {
         isShut = true
     }
 
-    /// Turns until the condition holds; false if it does not within the number of turns.
+    /// Runs turns until the condition holds. Returns false if it does not hold within `turns`
+    /// turns.
     @discardableResult
     func run(turns: Int = 20_000, until condition: () -> Bool) -> Bool {
         for _ in 0..<turns {
@@ -152,7 +154,7 @@ final class LoopRig {
         for _ in 0..<count { loop.turn(waitingAtMost: .zero) }
     }
 
-    /// A connected client that the handler knows of.
+    /// Connects a client and runs turns until the handler has accepted it.
     func connect(receiveBuffer: Int? = nil) -> (client: LoopbackClient, id: ConnectionID) {
         let before = handler.peers.count
         var id = ConnectionID.none
@@ -167,7 +169,7 @@ final class LoopRig {
         return (client, id)
     }
 
-    /// Turns until the client has read `count` bytes, and returns them.
+    /// Runs turns until the client has read `count` bytes, and returns them.
     func collect(_ client: LoopbackClient, count: Int) -> [UInt8] {
         run {
             client.read()
@@ -184,6 +186,6 @@ extension ListenerOptions {
 }
 
 extension PollerKind {
-    /// Every test of the loop runs on both.
+    /// The two pollers that the loop tests run on.
     static var backends: [PollerKind] { [.epoll, .uring] }
 }

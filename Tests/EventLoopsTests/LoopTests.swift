@@ -89,11 +89,12 @@ struct LoopTests {
         #expect(handlers[1].letters.flatMap(\.bytes) == [UInt8](0..<10))
         #expect(loops[0].mailBacklog(to: WorkerIndex(1)) == 0)
         #expect(handlers[1].letters.count == 3)
-        // There is no such loop.
+        // Worker 7 does not exist.
         #expect(loops[0].mailBacklog(to: WorkerIndex(7)) == 0)
     }
 
-    /// Sends numbered words to the other loop, counts those that come, and stops when all came.
+    /// Sends consecutive 64-bit numbers to the other loop, counts the numbers it receives, and
+    /// stops when all have arrived.
     final class Correspondent: LoopHandler {
         static let total: UInt64 = 100_000
         unowned let loop: EventLoop
@@ -132,7 +133,7 @@ struct LoopTests {
             if expected == Self.total, next == Self.total { finish() }
         }
 
-        /// Bursts, with turns in between in which the loop may fall asleep.
+        /// Sends in bursts, with idle turns in between so that the loop can go to sleep.
         func turnEnding() {
             if next < Self.total, random.chance(percent: 70) {
                 send()
@@ -152,7 +153,7 @@ struct LoopTests {
             loop.requestTurn()
         }
 
-        /// The last mail must leave before the loop ends: one more turn.
+        /// The loop runs one more turn before it stops, so that the last mail is sent.
         var isFinishing = false
         func finish() {
             if isFinishing, loop.mailBacklog(to: other) == 0 { return loop.stop() }
@@ -178,7 +179,7 @@ struct LoopTests {
         #expect(result.value.withLock { $0 } == [0: total, 1: total])
     }
 
-    /// Says goodbye to every connection when asked to drain, then stops.
+    /// On drain, sends a final byte on every connection, closes them all and stops the loop.
     final class PoliteHandler: LoopHandler {
         unowned let loop: EventLoop
         var open: Set<ConnectionID> = []
@@ -293,12 +294,12 @@ struct LoopTests {
                 let rig = try LoopRig(poller) { $0.acceptPause = .milliseconds(5) }
                 rig.handler.echoBytes()
                 let (first, _) = rig.connect()
-                // The clients wait at the listener while every descriptor is taken.
+                // The clients wait in the listen backlog while all descriptors are in use.
                 let clients = (0..<4).map { _ in LoopbackClient(port: rig.port) }
                 var taken: [Int32] = []
                 while case let copy = apus_duplicate(2), copy >= 0 { taken.append(copy) }
                 demand(12, rig.run { rig.loop.counters.acceptPauses >= 2 })
-                // The ring may have taken some of them before the last descriptor was gone.
+                // io_uring may have accepted some of them before the descriptors ran out.
                 demand(13, (1..<5).contains(rig.handler.open.count))
                 first.send([5])
                 demand(14, rig.collect(first, count: 1) == [5])
@@ -320,7 +321,8 @@ struct LoopTests {
                 (SIGHUP, .reload), (SIGTERM, .terminate), (SIGINT, .terminate),
             ]
             for (number, expected) in sent {
-                // To this thread: others of the test process were started before.
+                // Signal this thread only: other threads of the test process started before the
+                // signals were blocked.
                 raise(number)
                 demand(21, ProcessSignal.next() == expected)
             }
@@ -347,7 +349,7 @@ struct LoopTests {
         }
         quiet.send([2])
         #expect(rig.run { hasHeardQuiet })
-        // A share of the busy connection may come first, not all that it has.
+        // Some of the busy connection's data may be read first, but not all of it.
         #expect(sent > 1_000_000 && busyBytes < sent / 2)
     }
 
@@ -404,7 +406,7 @@ struct LoopTests {
                 unit + "/apus.service/memory.max": "2000\n", unit + "/memory.max": "max\n",
                 "/sys/fs/cgroup/memory.max": "3000\n",
             ]) == 2_000)
-        // A container whose groups have the host's names, and version 1.
+        // A container that sees the host's cgroup paths, under cgroup version 1.
         #expect(
             limit([
                 "/proc/self/cgroup": "9:cpu,memory:/docker/a\n1:name=systemd:/docker/a\n0::/\n",
@@ -423,12 +425,12 @@ struct LoopTests {
     }
 }
 
-/// A count per loop that threads share.
+/// One counter per loop, shared between threads.
 final class Tally: Sendable {
     let value = Guarded<[Int: UInt64]>([:])
 }
 
-/// In a process of its own: ends it with `code` unless the condition holds.
+/// For tests that run in a child process: exits with `code` unless the condition holds.
 private func demand(_ code: Int32, _ holds: Bool) {
     if !holds { exit(code) }
 }

@@ -16,7 +16,7 @@ struct OutputTests {
         }
     }
 
-    /// More than the kernel would take for a client that does not read.
+    /// More bytes than the kernel buffers for a client that does not read.
     static let plenty = bytes(9_000_000)
 
     @Test(
@@ -81,7 +81,7 @@ struct OutputTests {
                 case 1:
                     let part = Self.bytes(random.below(300), seed: step)
                     let room = rig.loop.claimOutput(id, atLeast: 300)
-                    // What the peer takes meanwhile leaves the claimed room alone.
+                    // Sending to the peer in the meantime must not affect the claimed buffer space.
                     if random.chance(percent: 20) { rig.turn() }
                     room.copyBytes(from: part)
                     rig.loop.commitOutput(id, part.count)

@@ -115,7 +115,7 @@ struct ProxyTests {
 
     @Test("a correct checksum is accepted")
     func checksum() {
-        // The sum of these very bytes with the value zeroed.
+        // The checksum of this header, computed with the checksum field set to zero.
         let body = Self.v4Addresses + [3, 0, 4] + [0xC4, 0x05, 0x31, 0x24]
         #expect(decode(Self.binary(body)) == .complete(consumed: 35, Self.v4Source))
     }

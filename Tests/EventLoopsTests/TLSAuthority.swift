@@ -7,7 +7,7 @@ import Testing
 final class TLSAuthority: Sendable {
     let directory: TemporaryDirectory
 
-    /// PEM of the authority's own certificate.
+    /// The path of the CA's own certificate, in PEM format.
     var certificate: String { directory.file("ca.pem") }
     var key: String { directory.file("ca.key") }
 
@@ -39,7 +39,8 @@ final class TLSAuthority: Sendable {
         ])
     }
 
-    /// A certificate for `name`, with subject alternative names as openssl writes them.
+    /// Issues a certificate for `name`. `alternatives` lists subject alternative names in openssl
+    /// syntax.
     func issue(
         _ name: String, alternatives: String? = nil, days: Int = 10, subject: String? = nil
     ) throws -> TLSCertificateFiles {
@@ -61,7 +62,8 @@ final class TLSAuthority: Sendable {
             chain: directory.file("\(file).pem"), key: directory.file("\(file).key"))
     }
 
-    /// A revocation list; `revoked` are certificates of this authority.
+    /// Creates a CRL and returns its path. The certificates in `revoked` must have been issued by
+    /// this CA.
     func revocationList(_ name: String, revoked: [TLSCertificateFiles]) throws -> String {
         for files in revoked {
             try run([

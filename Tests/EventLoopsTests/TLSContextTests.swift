@@ -21,7 +21,7 @@ struct TLSContextTests {
         return try TLSContext.server(options, ticketKeys: keys)
     }
 
-    /// The error's text, or an empty one.
+    /// Returns the text of the load error, or an empty string if loading succeeds.
     private func fault(_ change: (inout TLSServerOptions) -> Void) -> String {
         do {
             _ = try load(change)

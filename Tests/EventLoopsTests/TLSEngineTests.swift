@@ -335,7 +335,8 @@ struct TLSEngineTests {
         pairs[0].exchange()
         #expect(pairs[0].isEstablished)
         #expect(engine.counters.handshaking == 2)
-        // An optimised build would end them after their last use, and their handshakes with them.
+        // Keep the sessions alive: an optimised build would release them after their last use,
+        // which ends their handshakes.
         withExtendedLifetime((pairs, silent)) {}
     }
 
@@ -358,7 +359,7 @@ struct TLSEngineTests {
         }
         let refusal = [TLSEvent.failed("too many TLS handshakes at once")]
         #expect((crowd + nodes).map { $0.server.events } == [[], [], refusal, [], refusal])
-        // As in the flood above.
+        // Keep the sessions alive, as in `handshakeFlood`.
         withExtendedLifetime((crowd, nodes)) {}
     }
 
@@ -367,7 +368,7 @@ struct TLSEngineTests {
         var limits = TLSLimits()
         limits.handshakeBytesMax = 50_000
         let side = try TLSSide(TLSEngine(limits), server())
-        // A hello of 100 kB that never ends, in records of 4 kB.
+        // A ClientHello that announces 100 kB and is never completed, sent in 4 kB records.
         var hello: [UInt8] = [0x01, 0x01, 0x86, 0xA0, 3, 3] + [UInt8](repeating: 0, count: 4090)
         for _ in 0..<20 where side.events.isEmpty {
             side.receive([0x16, 3, 1, 0x10, 0x00] + hello)
@@ -384,7 +385,7 @@ struct TLSEngineTests {
     func renegotiation() throws {
         let pair = try TLSPair(server(), client { $0.maximumVersion = .v1_2 })
         pair.exchange()
-        // A plain hello request in an encrypted session breaks it.
+        // An unencrypted hello request in an encrypted session makes the session fail.
         pair.server.receive([0x16, 3, 3, 0, 4, 1, 0, 0, 0])
         guard case .failed = pair.server.events.last else {
             Issue.record("\(pair.server.events)")

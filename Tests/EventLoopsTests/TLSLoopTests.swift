@@ -4,11 +4,11 @@ import EventLoops
 import TestKit
 import Testing
 
-/// A TLS client over a socket, played between turns.
+/// A TLS client over a socket. The test drives it between turns of the loop.
 final class TLSSocket {
     let socket: LoopbackClient
     let side: TLSSide
-    /// Bytes that the kernel has not taken.
+    /// Bytes that the kernel has not accepted yet.
     private var unsent: [UInt8] = []
 
     init(
@@ -21,7 +21,7 @@ final class TLSSocket {
         side.connect()
     }
 
-    /// Moves what can be moved both ways.
+    /// Sends and receives as many bytes as possible without blocking.
     func pump() {
         unsent += side.takeOutgoing()
         if !unsent.isEmpty { unsent.removeFirst(socket.send(unsent)) }
@@ -164,7 +164,7 @@ struct TLSLoopTests {
         #expect(rig.handler.drainedIDs == [id])
     }
 
-    /// What a handler writes in these tests.
+    /// The data that the handler writes in these tests.
     private static let line = [UInt8](repeating: 7, count: 100)
 
     @Test(
@@ -365,7 +365,7 @@ struct TLSLoopTests {
         for client in clients { client.send([0x16, 3, 1, 2, 0, 1]) }
         #expect(rig.run { rig.handler.turnedAwayReasons.count == 200 })
         #expect(rig.handler.turnedAwayReasons.allSatisfy { $0 == .timeout })
-        // An optimised build would close them after their last use.
+        // Keep the clients alive: an optimised build would close them after their last use.
         withExtendedLifetime(clients) {}
         #expect(rig.run { rig.loop.connectionCount == 0 })
         #expect(rig.loop.blockBytes == 0)

@@ -4,19 +4,19 @@ import EventLoops
 import TestKit
 import Testing
 
-/// One end of a session over memory: what a loop does around the engine, as simple as can be.
+/// One end of an in-memory TLS session. A minimal version of what a loop does around the engine.
 final class TLSSide {
     let engine: TLSEngine
     let slot: Int32
-    /// Unconsumed bytes, in the engine's shape.
+    /// Unconsumed input, in the layout that the engine expects.
     private(set) var buffer: [UInt8] = []
-    /// Plain bytes taken so far.
+    /// The plaintext consumed so far.
     private(set) var plain: [UInt8] = []
     private(set) var events: [TLSEvent] = []
-    /// Bytes for the other end.
+    /// Bytes to send to the other end.
     private(set) var outgoing: [UInt8] = []
     private(set) var keptMax = 0
-    /// How many of the ready bytes the reader takes.
+    /// Given the number of available plaintext bytes, returns how many the reader consumes.
     var consumption: (Int) -> Int = { $0 }
 
     init(
@@ -73,7 +73,7 @@ final class TLSSide {
     deinit { engine.close(slot) }
 }
 
-/// A client and a server connected by memory.
+/// A TLS client and server that are connected in memory.
 struct TLSPair {
     let client: TLSSide
     let server: TLSSide
@@ -88,7 +88,7 @@ struct TLSPair {
             TLSEngine(TLSLimits()), clientContext, serverName: serverName, resuming: ticket)
     }
 
-    /// Carries bytes to and fro until both are silent.
+    /// Passes bytes in both directions until neither side has any to send.
     func exchange() {
         if client.events.isEmpty, client.outgoing.isEmpty, server.events.isEmpty {
             client.connect()
@@ -106,15 +106,15 @@ struct TLSPair {
     }
 }
 
-/// A client of TLS 1.2 that asks for another handshake in the middle of its session, which ours
-/// never does. A server refuses that with a warning, and the session goes on.
+/// A TLS 1.2 client that requests renegotiation during its session, which Apus's own client never
+/// does. The server refuses with a warning alert, and the session continues.
 final class RenegotiatingClient {
     let socket: LoopbackClient
     private let context: OpaquePointer
     private let ssl: OpaquePointer
     private let input: OpaquePointer
     private let output: OpaquePointer
-    /// Bytes that the kernel has not taken.
+    /// Bytes that the kernel has not accepted yet.
     private var unsent: [UInt8] = []
 
     init(port: UInt16, receiveBuffer: Int? = nil) {
@@ -135,7 +135,7 @@ final class RenegotiatingClient {
 
     var isEstablished: Bool { SSL_is_init_finished(ssl) == 1 }
 
-    /// Goes on with the first handshake.
+    /// Continues the initial handshake.
     func shakeHands() {
         socket.read()
         let bytes = socket.take()
@@ -144,7 +144,7 @@ final class RenegotiatingClient {
         send()
     }
 
-    /// What comes from now on is left in `socket`.
+    /// Requests renegotiation. Bytes that arrive afterwards stay in `socket`.
     func renegotiate() {
         SSL_renegotiate(ssl)
         SSL_do_handshake(ssl)
@@ -158,8 +158,8 @@ final class RenegotiatingClient {
         if !unsent.isEmpty { unsent.removeFirst(socket.send(unsent)) }
     }
 
-    /// The types of the records that lie in `socket`. What is not sealed shows as another type than
-    /// alert (21) and data (23).
+    /// The types of the TLS records received in `socket`. Unencrypted output shows up as a type
+    /// other than alert (21) or application data (23).
     var recordTypes: [UInt8] {
         let bytes = socket.received
         var types: [UInt8] = []

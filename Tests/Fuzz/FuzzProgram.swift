@@ -3,7 +3,7 @@ import Glibc
 
 /// The command line of `fuzz`.
 enum FuzzProgram {
-    /// How long a target is fed unless the command says otherwise.
+    /// How long a target runs by default.
     private static let defaultSeconds = 60
 
     static func run(_ arguments: [String]) {

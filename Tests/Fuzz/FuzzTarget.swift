@@ -1,19 +1,19 @@
 import Base
 
-/// Something that bytes from outside reach, and what must hold for every input.
+/// A component that receives untrusted bytes, with the properties that must hold for every input.
 ///
-/// A crash ends the program, and the seed that was printed first leads to it again. A broken
-/// promise is returned as a sentence.
+/// A crash ends the program, and the seed that is printed at the start reproduces it. A violated
+/// property is returned as a message.
 package struct FuzzTarget: Sendable {
     package var name: String
     package var what: String
-    /// Good inputs, from which bad ones are bred.
+    /// Valid inputs, from which mutated inputs are generated.
     package var corpus: [[UInt8]]
-    /// Feeds one input; returns what is wrong, or nil.
+    /// Runs one input. Returns a description of the failure, or nil.
     package var run: @Sendable ([UInt8], inout SeededRandom) -> String?
 
-    /// Feeds `count` inputs bred from `seed`, beginning with number `first`; returns the first
-    /// failure with its input.
+    /// Runs `count` inputs generated from `seed`, starting at input number `first`. Returns the
+    /// first failure with its input.
     package func feed(seed: UInt64, first: Int, count: Int) -> (failure: String, number: Int)? {
         for number in first..<(first + count) {
             var random = SeededRandom(seed: seed &+ UInt64(number) &* 0x9E37_79B9_7F4A_7C15)
@@ -29,7 +29,7 @@ package struct FuzzTarget: Sendable {
     }
 }
 
-/// Every target by name. A module adds a file with its target and names it here.
+/// The list of all fuzz targets. To add a target, put it in a file of its own and list it here.
 package enum FuzzTable {
     package static var all: [FuzzTarget] {
         [

@@ -1,8 +1,8 @@
 import Base
 import Cluster
 
-/// Messages of gossip: whatever is sent, the machine keeps its bounds, goes on, and answers a sound
-/// ping afterwards.
+/// Fuzzes gossip messages. For any input, the state machine stays within its limits, keeps running,
+/// and still responds to a valid ping.
 enum GossipFuzzing {
     static var target: FuzzTarget {
         FuzzTarget(
@@ -22,7 +22,7 @@ enum GossipFuzzing {
         return machine
     }
 
-    /// Everything that two nodes say to each other while they meet and one of them leaves.
+    /// All messages that two nodes exchange while one joins the other and then leaves.
     private static let corpus: [[UInt8]] = {
         var messages: [[UInt8]] = []
         var (one, other) = (machine(1), machine(2))
@@ -70,7 +70,7 @@ enum GossipFuzzing {
     }
 
     private static func responses(_ machine: inout MembershipMachine, _ now: Instant) -> String? {
-        // A process that began later has this one's id: then it has to be silent.
+        // The input claimed that a newer process has this node's ID, so this node must stay silent.
         if !machine.isGossiping { return nil }
         var ping = ByteWriter()
         GossipHead(

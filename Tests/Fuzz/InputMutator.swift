@@ -1,12 +1,12 @@
 import Base
 
-/// Breeds inputs: takes one of the corpus and changes it a few times.
+/// Generates an input by applying a few mutations to an entry of the corpus.
 package struct InputMutator {
     package var random: SeededRandom
     private let corpus: [[UInt8]]
     /// Inputs do not grow beyond this many bytes.
     private static let sizeMax = 4_096
-    /// Bytes at which decoders decide something.
+    /// Byte values that are significant to decoders.
     private static let telling: [UInt8] = [
         0x00, 0x01, 0x02, 0x7F, 0x80, 0xFF, 0x23, 0x2B, 0x2F, 0x24, 0x26, 0x0B, 0xC0, 0xED, 0xF4,
     ]
@@ -47,11 +47,11 @@ package struct InputMutator {
         case 4: input.removeSubrange(at..<min(input.count, at + 1 + random.below(8)))
         case 5: input[at] = input[at] &+ (random.chance(percent: 50) ? 1 : 255)
         case 6:
-            // A part again, elsewhere.
+            // Duplicate a slice at another position.
             let part = input[at..<min(input.count, at + 1 + random.below(16))]
             input.insert(contentsOf: Array(part), at: random.below(input.count))
         default:
-            // The head of this and the tail of another.
+            // Splice the head of this input with the tail of another.
             let other = pick()
             input = Array(input.prefix(at)) + other.suffix(random.below(other.count + 1))
         }

@@ -1,8 +1,8 @@
 import Base
 import Cluster
 
-/// What another node says on a link, greeting and frames, on both ends of a connection: no bytes
-/// stop a loop, a block is delivered once, and an answer never grows beyond what was asked.
+/// Fuzzes the handshake and frames of a link, at both ends of a connection. No input may crash a
+/// loop, a block is delivered at most once, and the output is bounded in proportion to the input.
 enum LinkFuzzing {
     static var target: FuzzTarget {
         FuzzTarget(name: "links", what: "link handshakes and frames", corpus: corpus, run: run)
@@ -17,8 +17,8 @@ enum LinkFuzzing {
         incarnation: LivenessEpoch(4),
         cluster: ClusterID(high: 1, low: 2))
 
-    /// Frames as the target reads them: a count, a kind and a body. Length and check are put in
-    /// front of them afterwards, or hardly any would pass.
+    /// Frames in the target's input format: a count, a kind and a body. The length and checksum are
+    /// added after mutation, because otherwise almost no frame would be valid.
     private static var corpus: [[UInt8]] {
         let number: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 1]
         let second: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 2]
@@ -31,7 +31,7 @@ enum LinkFuzzing {
         ]
     }
 
-    /// Notes what the machine does.
+    /// Records the actions of the state machine.
     private final class Port: LinkPort {
         var slot: Int32 = -1
         var answered = 0
@@ -87,7 +87,7 @@ enum LinkFuzzing {
         return feed(machine, port, bytes.array, frames: frames, &random)
     }
 
-    /// Bytes as they come. At most so many frames.
+    /// Appends the input unframed. Returns an upper bound on the number of frames.
     private static func append(_ input: [UInt8], _ bytes: inout ByteWriter) -> Int {
         bytes.append(input)
         return input.count
@@ -107,7 +107,8 @@ enum LinkFuzzing {
         return frames
     }
 
-    /// In pieces, as a socket would; what was not consumed comes again with more behind it.
+    /// Feeds the bytes in pieces, as a socket would. Unconsumed bytes are passed again with the
+    /// next piece.
     private static func feed(
         _ machine: LinkMachine<Port>, _ port: Port, _ bytes: [UInt8], frames: Int,
         _ random: inout SeededRandom

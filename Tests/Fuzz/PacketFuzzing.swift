@@ -1,14 +1,14 @@
 import Base
 import MQTT
 
-/// The packet decoder, for every version and both receivers.
+/// Fuzzes the packet decoder, for every protocol version, as both server and client.
 enum PacketFuzzing {
     static let target = FuzzTarget(
         name: "mqtt-decoder",
         what: "a stream of packets: no crash, offset-independent decoding, stable canonical form",
         corpus: corpus, run: run)
 
-    /// Packets of every kind, small, so that changes meet something that matters.
+    /// Packets of every kind. They are small, so that mutations hit significant bytes.
     private static let corpus: [[UInt8]] = samples()
 
     private static func samples() -> [[UInt8]] {

@@ -1,8 +1,8 @@
 import Base
 import EventLoops
 
-/// PROXY headers: an answer never depends on what follows the header, and never changes once it
-/// has been given.
+/// Fuzzes PROXY headers. The result never depends on the bytes after the header, and never changes
+/// once the decoder has returned it.
 enum ProxyFuzzing {
     static var target: FuzzTarget {
         FuzzTarget(

@@ -4,8 +4,8 @@ import MQTT
 import Simulation
 import TestKit
 
-/// Whole sessions: what a client sends after (or instead of) a correct CONNECT, on two workers
-/// with other clients.
+/// Fuzzes whole sessions: the bytes that a client sends after (or instead of) a valid CONNECT, on
+/// two workers that also have other clients.
 enum SessionFuzzing {
     static let target = FuzzTarget(
         name: "session",
@@ -14,7 +14,7 @@ enum SessionFuzzing {
 
     private static let stepsMax = 3_000
 
-    /// Streams of several packets, which bring a session further than one does.
+    /// Streams of several packets, which reach deeper session states than single packets.
     private static let streams: [[UInt8]] = ProtocolVersion.allCases.flatMap { version in
         QoS.allCases.map { qos in
             bytes { writer in
@@ -96,7 +96,8 @@ enum SessionFuzzing {
         client.sendRaw(input)
     }
 
-    /// The bystander is served, and once all have gone nothing is left of them.
+    /// Checks that the bystander is still served, and that all resources are released once all
+    /// clients have disconnected.
     private static func check(
         _ rig: Rig, _ bystander: RigClient, _ asked: UInt16, _ hostile: [RigClient]
     ) -> String? {
@@ -107,7 +108,8 @@ enum SessionFuzzing {
                 && bystander.received.contains { $0.payload == "still here" }
         }
         if !isServed { return "the bystander is not served" }
-        // What hostile clients hear need not fit what they sent; the bystander's must.
+        // Only the bystander's responses are checked. Those of hostile clients need not match their
+        // requests.
         if let complaint = bystander.complaints.first { return complaint }
         for client in all { client.cut() }
         let isFree = settle(rig, all) {

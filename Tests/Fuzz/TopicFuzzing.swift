@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// Topic filters and names: parsing, matching, and one filter within another.
+/// Fuzzes topic filters and names: parsing, matching and the subset relation between filters.
 enum TopicFuzzing {
     static let target = FuzzTarget(
         name: "topic-filter",
@@ -15,7 +15,7 @@ enum TopicFuzzing {
 
     private static func run(_ input: [UInt8], _ random: inout SeededRandom) -> String? {
         let cut = random.below(input.count + 1)
-        // Often the second filter is near the first, so that one is within the other.
+        // Usually derive the second filter from the first, so that one is a subset of the other.
         var second = Array(input.suffix(cut))
         if random.chance(percent: 70) { second = mutateLevel(input, &random) }
         guard let first = parse(input), let other = parse(second) else { return nil }
@@ -32,14 +32,14 @@ enum TopicFuzzing {
 
     private static func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 
-    /// The filter without its share prefix, or nil if it is refused.
+    /// The filter without its share prefix, or nil if it is invalid.
     private static func parse(_ input: [UInt8]) -> [UInt8]? {
         input.withRawSpan { span in
             guard let parsed = try? TopicFilter.parse(span, ByteRange(whole: span), limits) else {
                 return nil
             }
             let filter = span.array(parsed.filter)
-            // Equality with its own name is what no wildcard means.
+            // A filter without wildcards matches only the name that equals it.
             return filter
         }
     }

@@ -1,8 +1,8 @@
 import Base
 import WebSocket
 
-/// Upgrade requests and frames, whole and in pieces: both must give the same, and nothing may be
-/// kept beyond its bound.
+/// Fuzzes WebSocket upgrade requests and frames. Whole and fragmented input must give the same
+/// result, and no buffer may exceed its limit.
 enum WebSocketFuzzing {
     static var target: FuzzTarget {
         FuzzTarget(
@@ -94,12 +94,12 @@ enum WebSocketFuzzing {
             if case .ping(let part) = event {
                 outcome.events.append("ping \(Array(buffer[part.range]))")
             } else {
-                // What is behind a close or a fault is nobody's.
+                // Bytes after a close frame or an error are ignored.
                 outcome.events.append("\(event)")
                 takesAll = true
             }
         }
-        // Half of it waits for the next round, as the start of a packet does.
+        // Leave half of the bytes for the next round, like an incomplete packet.
         let taken = takesAll ? decoder.plainCount : decoder.plainCount / 2
         outcome.plain += buffer[..<taken]
         buffer.removeFirst(buffer.withUnsafeMutableBytes { decoder.settle($0, consumed: taken) })

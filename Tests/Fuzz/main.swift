@@ -1,4 +1,6 @@
-// fuzz                       lists the targets
-// fuzz TARGET [SEED] [SECONDS]   feeds it mutated input; the same seed does the same again
+// Usage:
+//   fuzz                          Lists the targets.
+//   fuzz TARGET [SEED] [SECONDS]  Feeds mutated input to a target.
+// A run is deterministic for a given seed.
 
 FuzzProgram.run(Array(CommandLine.arguments.dropFirst()))

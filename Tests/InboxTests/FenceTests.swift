@@ -3,7 +3,8 @@ import Inbox
 import KV
 import Testing
 
-/// A node is gone: what its connections held goes on as if each had broken.
+/// When a node is fenced, the state of its connections is handled as if each connection had been
+/// lost.
 @Suite("Fences")
 struct FenceTests {
     let host = InboxHarness()
@@ -18,7 +19,7 @@ struct FenceTests {
         host.pass(seconds: 0)
     }
 
-    /// How a transient member is named (Docs/FORMATS.md, Inbox).
+    /// Encodes the name of a transient group member (Docs/FORMATS.md, Inbox).
     private func member(epoch: UInt64, token: UInt64) -> [UInt8] {
         var writer = ByteWriter()
         writer.append(0)

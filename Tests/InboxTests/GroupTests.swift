@@ -53,7 +53,7 @@ struct GroupTests {
         var text: String
     }
 
-    /// What was leased since the last call.
+    /// The messages leased since the last call.
     func leased() -> [Lease] {
         var leases: [Lease] = []
         for message in host.take(.groupPush) {
@@ -161,7 +161,7 @@ struct GroupTests {
         #expect(moved.map(\.text) == ["1"] && moved.first?.token != 1)
         credit("bert", token: 2, 0)
         #expect(leased().map(\.text) == ["2"])
-        // Carl and Dora hold two each: there is room again only for what they have finished.
+        // Carl and Dora hold two messages each. They get another only after acknowledging one.
         _ = insert("5", incarnation)
         #expect(leased().isEmpty)
         acknowledge(4)
@@ -349,7 +349,7 @@ struct GroupTests {
     private init(host: InboxHarness) { self.host = host }
     init() { self.init(host: InboxHarness()) }
 
-    /// The same under the next leader.
+    /// Returns the same state on a new leader, rebuilt from the stored rows.
     static func copy(_ host: InboxHarness) -> GroupTests {
         let other = host.rebuilt()
         other.lead()

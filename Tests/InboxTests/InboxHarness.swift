@@ -3,7 +3,7 @@ import Inbox
 import KV
 import Testing
 
-/// One replica with an engine of its own: carries out what the machine asks for.
+/// One inbox replica with its own engine. The harness carries out the machine's output.
 final class InboxHarness {
     let machine: InboxMachine
     var engine = StoredPairs()
@@ -15,11 +15,11 @@ final class InboxHarness {
     var term: UInt64 = 1
     var isLeader = true
     var lastTicket: UInt64 = 0
-    /// Answers by ticket.
+    /// Query responses by ticket.
     var responses: [UInt64: [UInt8]] = [:]
-    /// What was sent, in order, and not taken yet.
+    /// The messages sent and not yet taken, in order.
     var sent: [(kind: MessageKind, address: WorkerAddress, body: [UInt8])] = []
-    /// Reads that wait; answered at once unless `holdsReads`.
+    /// Pending reads. They complete immediately unless `holdsReads` is set.
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
     var holdsReads = false
 
@@ -45,7 +45,7 @@ final class InboxHarness {
         settle()
     }
 
-    /// Carries out what the machine wants, until it wants no more.
+    /// Carries out the machine's output until there is none left.
     func settle() {
         while true {
             output.writes.forEach(
@@ -77,7 +77,7 @@ final class InboxHarness {
         case otherMachine
     }
 
-    /// Cuts the range so that this record goes to the new half.
+    /// Splits the range so that `session` is in the new, upper half. Returns that half.
     func split(before session: SessionName) throws -> InboxHarness {
         let bucket = Array(InboxKeys.sessionPrefix(session).prefix(2))
         let key = try #require(machine.splitKey(near: bucket))
@@ -109,7 +109,7 @@ final class InboxHarness {
         return result
     }
 
-    /// Applies commands that travelled in one batch: one entry, places in it from 0.
+    /// Applies commands as one batch: they share one log entry and have ordinals from 0.
     func applyEntry(_ commands: [InboxCommand]) {
         index += 1
         for (ordinal, command) in commands.enumerated() {
@@ -121,7 +121,7 @@ final class InboxHarness {
         settle()
     }
 
-    /// Lets time pass and carries out what became due.
+    /// Advances time and runs the work that has become due.
     func pass(seconds: UInt64) {
         now += seconds * 1000
         var rounds = 0
@@ -153,7 +153,7 @@ final class InboxHarness {
         settle()
     }
 
-    /// Messages of a kind since the last call, oldest first.
+    /// The messages of one kind sent since the last call, oldest first.
     func take(_ kind: MessageKind) -> [(address: WorkerAddress, body: [UInt8])] {
         let found = sent.filter { $0.kind == kind }.map { ($0.address, $0.body) }
         sent.removeAll { $0.kind == kind }
@@ -162,7 +162,8 @@ final class InboxHarness {
 
     func takePushes() -> [PushMessage.Entry] { takePushMessages().flatMap(\.entries) }
 
-    /// Pushes with their owners, also those that came together, in the order of sending.
+    /// The pushes with their owners, in the order in which they were sent. Shared pushes are
+    /// expanded.
     func takePushMessages() -> [PushMessage] {
         var pushes: [PushMessage] = []
         for message in sent {
@@ -202,7 +203,7 @@ final class InboxHarness {
         }
     }
 
-    /// A machine rebuilt from what is stored, in key order.
+    /// Returns a harness whose machine is rebuilt from the stored rows, in key order.
     func rebuilt(isLeader: Bool = false, bounds: KeyBounds = .all) -> InboxHarness {
         let machine = InboxMachine(options: .init(home: Self.home, hashSeed: 99))
         for key in store.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
@@ -219,7 +220,8 @@ final class InboxHarness {
     }
 }
 
-/// A client with the habits of a Broker: claims, attaches, gives credit.
+/// A client that acts as the broker does for a connection: it claims the client ID, attaches and
+/// grants credit.
 struct TestClient {
     var name: String
     var address = InboxHarness.home
@@ -245,7 +247,7 @@ struct TestClient {
                 connectionToken: token, bindsPrincipal: binds))
     }
 
-    /// The whole CONNECT of a client whose id is free.
+    /// Performs all steps of a CONNECT. The client ID must have no owner.
     mutating func connect(
         _ host: InboxHarness, cleanStart: Bool = false, expiry: UInt32 = 3600,
         limits: QueueLimits = QueueLimits(messagesMax: 100, bytesMax: 0, policy: .dropNewest),
@@ -338,7 +340,7 @@ extension InboxHarness {
         return InboxHarness.outcomes(result)
     }
 
-    /// What an insert answered; empty if it did not succeed.
+    /// The outcomes in an insert's result. Empty if the insert failed.
     static func outcomes(_ bytes: [UInt8]) -> [InsertOutcome] {
         bytes.withRawSpan { bytes in
             guard let result = InsertResult(bytes) else { return [] }
@@ -355,7 +357,7 @@ func text(_ entries: [PushMessage.Entry]) -> [String] {
     entries.map { $0.flags.owesPubrel ? "pubrel" : String(decoding: $0.record, as: UTF8.self) }
 }
 
-/// Stored pairs; the halves of a split share them, as they share a node's engine.
+/// Stored key-value pairs. The halves of a split share them, just as they share a node's engine.
 final class StoredPairs {
     var pairs: [[UInt8]: [UInt8]] = [:]
 }

@@ -6,8 +6,8 @@ struct LargeQueueTests {
     private static let count = 1_000_000
     private static let page = 4_000
 
-    /// What one message costs must not grow with those before it: with a million that would end
-    /// this test only after hours.
+    /// The cost of a message must not grow with the queue's length. If it did, this test would take
+    /// hours with a million messages.
     @Test("one session holds a million messages and receives them in order")
     func million() throws {
         let host = InboxHarness()

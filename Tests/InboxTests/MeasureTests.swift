@@ -3,7 +3,7 @@ import Inbox
 import KV
 import Testing
 
-/// Sizes and costs; the sizes are asked for, the costs are Perf's to hold.
+/// Checks memory sizes. Costs are checked in Perf.
 @Suite("Sizes of an inbox range")
 struct MeasureTests {
     @Test("an offline session with one subscription takes at most 300 bytes of memory")
@@ -29,7 +29,7 @@ struct MeasureTests {
         let metrics = host.machine.metrics
         #expect(metrics.sessions == count && metrics.owners == 0)
         #expect(metrics.queues == 0 && metrics.extras == 0, "an idle session needs neither")
-        // Every range has 256 KiB of bucket heads, whatever it holds.
+        // Every range has 256 KiB of bucket heads, regardless of its contents.
         let each = (metrics.sessionBytes - 256 * 1024) / count
         #expect(each <= 300, "\(each) bytes a session")
     }

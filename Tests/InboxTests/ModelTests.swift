@@ -3,7 +3,7 @@ import Inbox
 import KV
 import Testing
 
-/// A stored session as a child would write it down.
+/// A naive reference model of a persistent session.
 private struct PlainSession {
     struct Entry {
         var sequence: UInt64
@@ -80,12 +80,13 @@ struct ModelTests {
     ) throws {
         if let known = model, known.isAttached {
             client.release(host)
-            // Everything was pushed to it, and QoS 2 that may have been sent expires no more.
+            // All entries were pushed to the old connection. A QoS 2 message that may have been
+            // sent no longer expires.
             for at in known.entries.indices where known.entries[at].qos == 2 {
                 model?.entries[at].expiresAt = nil
             }
         }
-        // The log still knows the old owner, who releases when asked.
+        // The log still records the old owner, which releases the client ID when it is evicted.
         let old = client
         client.token += 1
         let ticket = host.ask(client.claim())
@@ -175,7 +176,7 @@ struct ModelTests {
         }
     }
 
-    /// The route is changed: the filter may be changed again.
+    /// Completes the route change's intent, so that the filter can be changed again.
     private func complete(
         _ host: InboxHarness, _ client: TestClient, _ filter: String, _ result: SubscriptionResult
     ) {
@@ -193,7 +194,7 @@ struct ModelTests {
         for at in model.indices {
             if let ends = model[at]?.endsAt, ends <= host.now { model[at] = nil }
             let now = host.now
-            // An attached session's entries are its owner's to drop.
+            // While a session is attached, its owner is responsible for dropping expired entries.
             guard model[at]?.isAttached == false else { continue }
             model[at]?.entries.removeAll {
                 $0.expiresAt.map { $0 <= now } ?? false

@@ -11,7 +11,7 @@ struct OwnerTests {
         host.responses[ticket].flatMap { ClaimResponse.decode($0) }
     }
 
-    /// Lets a client claim, and returns its ticket.
+    /// Claims a client ID and returns the query's ticket.
     func claim(_ name: String, token: UInt64, principal: String = "user", binds: Bool = true)
         -> UInt64
     {
@@ -52,7 +52,7 @@ struct OwnerTests {
         release("anna", first.ownerEpoch)
         let granted = try #require(respond(second, host))
         #expect(granted.status == .ok && granted.ownerEpoch > first.ownerEpoch)
-        // The old word of release frees nobody else.
+        // A duplicate release from the old owner does not release the new one.
         release("anna", first.ownerEpoch)
         #expect(respond(claim("anna", token: 3), host) == nil)
     }

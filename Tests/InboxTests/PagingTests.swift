@@ -3,7 +3,8 @@ import Inbox
 import KV
 import Testing
 
-/// A leader and a follower that apply the same commands, those of the leader included.
+/// A leader and a follower that apply the same commands, including those that the leader issues
+/// itself.
 private final class ReplicaPair {
     let leader = InboxHarness()
     var follower = InboxHarness(leads: false)
@@ -67,7 +68,7 @@ private final class ReplicaPair {
         client.release(leader)
     }
 
-    /// Takes and acknowledges everything that is queued, 50 messages at a time.
+    /// Receives and acknowledges all queued messages, 50 at a time.
     func drain(_ client: TestClient, afterEach body: () -> Void = {}) -> [Int] {
         var numbers: [Int] = []
         while true {
@@ -84,7 +85,8 @@ private final class ReplicaPair {
         }
     }
 
-    /// Both replicas, and one loaded from the rows, have the same rows and the same index.
+    /// Expects both replicas to have the same rows, and the same in-memory index as a replica
+    /// loaded from those rows.
     func expectSame(_ client: TestClient, at location: SourceLocation = #_sourceLocation) {
         let expected = leader.machine.describe(client.session)
         #expect(leader.store == follower.store, sourceLocation: location)

@@ -7,7 +7,8 @@ import Testing
 struct PostponedWillTests {
     private let host = InboxHarness()
 
-    /// Connects a client with a will and detaches it as a stopping node does: 10 s to reconnect.
+    /// Connects a client with a will, then detaches it as a stopping node does, with 10 s to
+    /// reconnect.
     private func shutDown(expiry: UInt32) throws {
         var client = TestClient("plug")
         let will = StoredWill(delaySeconds: 0, record: Array("offline".utf8))

@@ -114,7 +114,7 @@ struct QueueTests {
                 host, limits: .init(messagesMax: 0, bytesMax: 0, policy: .dropNewest))
             host.insert("old", to: [clients[at].receiver()])
         }
-        // The first one needs two pages.
+        // The first session needs two pages.
         for _ in 0..<InboxLimits.pushPageEntries {
             host.insert("old", to: [clients[0].receiver()])
         }
@@ -123,7 +123,7 @@ struct QueueTests {
             client.credit(host, messages: UInt64(InboxLimits.pushPageEntries) + 1)
         }
         #expect(host.reads.count == most)
-        // One of those that wait ends, and another session takes the place of its record.
+        // One of the waiting sessions ends, and a new session reuses its record slot.
         clients.remove(at: most).disconnect(host, expiry: 0)
         var anna = TestClient("anna", token: 1 << 20)
         try anna.connect(host)
@@ -178,7 +178,7 @@ struct QueueTests {
         anna.credit(host, messages: 2)
         for text in ["one", "two", "three"] { host.insert(text, to: [anna.receiver()]) }
         _ = host.takePushes()
-        // The worker no longer knows the connection and releases it; nobody detached.
+        // The worker has lost track of the connection and releases it without a detach.
         anna.release(host)
         anna.token = 2
         let ticket = host.ask(anna.claim())
@@ -404,7 +404,7 @@ struct QueueTests {
         let last = UInt64(2 * InboxLimits.sourceMarksKept)
         #expect((1...last).allSatisfy { publish($0) == [.stored] })
         #expect((1...last).allSatisfy { publish($0) == [.duplicate] })
-        // When no repeat can come any more, the excess is forgotten with the next publisher.
+        // Once no duplicate can arrive any more, the next new source evicts the excess sources.
         host.pass(seconds: 120)
         #expect(publish(last + 1) == [.stored])
         #expect(publish(last) == [.duplicate])
@@ -425,7 +425,7 @@ struct QueueTests {
         let restarted = host.rebuilt()
         let forgotten = UInt64(InboxLimits.sourceMarksKept / 2 + 1)
         for replica in [host, restarted] {
-            // The last that has room, and one that has none.
+            // The first source fills the list. The second exceeds its limit.
             #expect(publish(last, to: replica) == [.stored])
             #expect(publish(last + 1, to: replica) == [.stored])
             #expect(publish(forgotten + 1, to: replica) == [.duplicate])

@@ -3,19 +3,21 @@ import Inbox
 import KV
 import Testing
 
-/// What a random history does next: the same bytes for every replica.
+/// One step of a random history. Every replica applies the same bytes.
 struct HistoryStep {
     var command: InboxCommand?
-    /// Seconds that pass before.
+    /// The number of seconds that pass before the command.
     var seconds: UInt64 = 0
 }
 
-/// Random commands over a few clients, and what the world knows about them.
+/// Generates random commands for a few clients, and tracks the client state that later commands
+/// need.
 struct RandomHistory {
     var random: SeededRandom
     var epoch: UInt64 = 1 << 32
     var text = 0
-    /// Epoch of each client's last attach, and its incarnation as told by the result.
+    /// The owner epoch of each client's last attach. `incarnations` holds the incarnation from that
+    /// attach's result.
     var epochs: [String: UInt64] = [:]
     var incarnations: [String: UInt64] = [:]
     let names: [String]
@@ -148,7 +150,7 @@ struct RandomHistory {
                 ]))
     }
 
-    /// A member comes, goes or takes, or what it took is acknowledged.
+    /// A member joins, leaves or takes a message, or a taken message is acknowledged.
     private mutating func changeGroup() -> InboxCommand {
         let member = [UInt8(random.below(3))]
         switch random.below(5) {
@@ -212,7 +214,7 @@ struct RandomHistory {
         }
     }
 
-    /// Learns from the result of a step what later steps need.
+    /// Records the parts of a step's result that later steps need.
     mutating func learn(_ command: InboxCommand, _ result: [UInt8]) {
         if case .attach(let attach) = command, let result = AttachResult.decode(result),
             result.isStored
@@ -225,7 +227,7 @@ struct RandomHistory {
 
 @Suite("Replicas")
 struct ReplicaTests {
-    /// Lets time pass in all, at the same log positions.
+    /// Advances time on all hosts and applies due work at the same log positions.
     func pass(_ seconds: UInt64, _ hosts: [InboxHarness]) {
         for host in hosts { host.now += seconds * 1000 }
         while hosts[0].machine.nextDue.milliseconds <= hosts[0].now {
@@ -270,7 +272,8 @@ struct ReplicaTests {
         #expect(leader.store == follower.store)
     }
 
-    /// Everything that can be seen of a session: its summary and what a new owner would get.
+    /// The observable state of a session: its summary and the pushes that a new owner would
+    /// receive.
     func view(_ host: InboxHarness, _ name: String) -> String {
         var client = TestClient(name)
         guard let state = host.machine.describe(client.session) else { return "" }
@@ -279,7 +282,7 @@ struct ReplicaTests {
         return ([state] + host.takePushes().map { "\($0)" }).joined(separator: "\n")
     }
 
-    /// The part of a command that is for one half; nil if none is.
+    /// The part of a command that belongs to one half of a split, or nil if no part does.
     func part(_ command: InboxCommand, _ isHere: (String) -> Bool) -> InboxCommand? {
         func has(_ id: [UInt8]) -> Bool { isHere(String(decoding: id, as: UTF8.self)) }
         switch command {

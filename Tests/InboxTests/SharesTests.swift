@@ -3,7 +3,7 @@ import Inbox
 import KV
 import Testing
 
-/// What the parts of a range that was cut get of a message that was on its way to it.
+/// Checks how an insert that was in flight during a split is divided among the resulting ranges.
 @Suite("Dividing an insert among ranges")
 struct SharesTests {
     private func receiver(_ name: String) -> InsertCommand.Receiver {

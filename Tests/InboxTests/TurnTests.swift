@@ -3,7 +3,7 @@ import Inbox
 import KV
 import Testing
 
-/// How much an inbox range does in one turn of its loop.
+/// Checks how much work an inbox range does in one turn of its loop.
 struct TurnTests {
     @Test("messages to thousands of sessions each are applied over several turns")
     func manyReceivers() throws {

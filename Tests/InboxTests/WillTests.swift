@@ -11,7 +11,8 @@ struct WillTests {
         StoredWill(delaySeconds: delay, record: Array("gone".utf8))
     }
 
-    /// Texts of wills that the leader wanted fanned out; each is finished at once.
+    /// The texts of the wills that the leader has released for fan-out. Each is marked as done
+    /// immediately.
     func published() -> [String] {
         let ready = host.takeOutbox()
         for one in ready {
@@ -34,7 +35,7 @@ struct WillTests {
         var delay: UInt32
         var expiry: UInt32
         var outcome: WillOutcome
-        /// Seconds until the will is out, nil for never.
+        /// The number of seconds until the will is published, or nil if it never is.
         var after: UInt64?
         var testDescription: String { "\(reason), delay \(delay), expiry \(expiry)" }
     }
@@ -92,7 +93,8 @@ struct WillTests {
         if row.isDetachedBefore { anna.disconnect(host) } else { anna.release(host) }
         anna.token = 2
         let old = anna
-        // A new leader would know the old connection from the log: it is released already.
+        // A new leader would know the old connection from the log, although it has already been
+        // released.
         let ticket = host.ask(anna.claim())
         old.release(host)
         let granted = try #require(host.responses[ticket].flatMap { ClaimResponse.decode($0) })

@@ -2,7 +2,7 @@ import RangeSimulation
 import TestKit
 import Testing
 
-/// A slice of what `simulate-ranges` does with any number of seeds.
+/// Runs a few seeds of the simulation that `simulate-ranges` runs with any number of seeds.
 struct ClusterTests {
     @Test(
         "acknowledged writes survive node, disk and network faults",

@@ -2,7 +2,8 @@ import Base
 import KV
 import Testing
 
-/// The bytes of Docs/FORMATS.md: written as they were in the first release, and read back.
+/// Checks that the formats of Docs/FORMATS.md are encoded exactly as in the first release, and that
+/// they decode again.
 struct FormatTests {
     static let address = WorkerAddress(node: NodeID(0x0102), worker: WorkerIndex(3))
     static let range = RangeID(store: .inbox, number: 0x11)
@@ -133,7 +134,7 @@ struct FormatTests {
         #expect(sendBuffer.block(to: Self.address).bytes.array == [0, 0, 0, 3, 3, 0xAB, 0xCD])
     }
 
-    /// Reads one of the formats; true if it could.
+    /// Decodes one format. Returns true if the result equals the encoded value.
     typealias Reading = @Sendable (RawSpan, inout ByteReader) throws(ByteShortage) -> Bool
 
     struct Format: CustomTestStringConvertible, Sendable {

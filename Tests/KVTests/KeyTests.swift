@@ -3,7 +3,7 @@ import KV
 import Testing
 
 struct KeyTests {
-    /// Parts of a key, compared part by part: the naive model.
+    /// The reference model of a key: a list of parts, compared part by part.
     struct Tuple: Comparable {
         var parts: [[UInt8]]
 
@@ -29,7 +29,8 @@ struct KeyTests {
         let tuples = (0..<200).map { _ in
             Tuple(
                 parts: (0..<3).map { _ in
-                    // Short ones meet; long ones are looked through in steps of eight.
+                    // Short parts are often equal. Long parts exercise the scan in steps of eight
+                    // bytes.
                     (0..<random.below(seed % 2 == 0 ? 6 : 20)).map { _ in
                         alphabet[random.below(alphabet.count)]
                     }

@@ -3,21 +3,23 @@ import KV
 import RangeSimulation
 import Testing
 
-/// Random traffic through clients and hosts, with and without faults; the checker stands outside.
+/// Sends random traffic through range clients and hosts, with and without faults. An external
+/// checker verifies the outcome.
 struct LanesUnderFaultsTests {
-    /// One run: what was proposed, and what became of it.
+    /// One run: records each proposal and its outcome.
     final class Story {
         let net: RangeNet
         var random: SeededRandom
         var nextToken: UInt64 = 1
-        /// Key and proposer of each token.
+        /// The key and the proposing worker of each token.
         var proposed: [UInt64: (key: [UInt8], worker: Int)] = [:]
         var done: [UInt64: UInt32] = [:]
         var unavailable: Set<UInt64> = []
         var unknown: Set<UInt64> = []
-        /// Open questions for all keys: least count by key, and the answers so far.
+        /// Pending queries over all keys. For each: the minimum expected count per key, and the
+        /// counts received so far.
         var asked: [UInt64: (least: [[UInt8]: Int], found: [[UInt8]: Int])] = [:]
-        /// Questions of which a part ended without an answer.
+        /// Queries for which at least one part completed without a response.
         var failed: Set<UInt64> = []
         var answered = 0
         var faults: [String] = []
@@ -95,7 +97,7 @@ struct LanesUnderFaultsTests {
             if isWhole { answered += 1 }
         }
 
-        /// The checker: what the engines hold against what was promised.
+        /// Compares the contents of the engines with the outcomes reported to the proposers.
         func check() {
             var seen: Set<UInt64> = []
             for (key, list) in net.stored {

@@ -3,7 +3,8 @@ import KV
 import RangeSimulation
 import Testing
 
-/// What a leader owes to nodes that answer questions beside it, and to those that it has not heard.
+/// A leader's obligations to lease holders, which serve queries without it, and to nodes that it
+/// has not yet heard from.
 @Suite("Leases and node liveness")
 struct LeaseTests {
     private static let longest = RangeLimits.leaseTime + RangeLimits.leaseMargin
@@ -24,7 +25,7 @@ struct LeaseTests {
         }
     }
 
-    /// A request of number 0 asks for nothing: it tells what is in force.
+    /// Request number 0 requests no lease. It only reports the holder's applied index.
     private func requestLease(
         _ number: UInt64, of node: UInt64 = 2, epoch: UInt64 = 1, applied: UInt64? = nil,
         from stage: LeaderStage
@@ -142,7 +143,7 @@ struct LeaseTests {
         #expect(stage.nextDeadline > stage.now)
     }
 
-    /// Numbers of the requests that the host has sent to node 2, which leads.
+    /// The numbers of the lease requests that the host has sent to the leader, node 2.
     private func requests(of stage: LeaderStage) throws -> [UInt64] {
         var numbers: [UInt64] = []
         for frame in stage.take(.leaseRequest, to: 2) {
@@ -190,7 +191,7 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
         stage.pass(RangeLimits.leaseRenewAfter)
         try grant(requests(of: stage).last, behind: stage.index + 1, to: stage)
-        // The first lease still runs.
+        // The first lease is still valid.
         #expect(try ask(stage) == .answered)
         for _ in 0..<4 {
             stage.pass(RangeLimits.leaseRenewAfter)
@@ -201,7 +202,7 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
     }
 
-    /// They may have been on workers that there are no more.
+    /// That state may refer to workers that no longer exist.
     @Test("queries are rejected until this node's earlier epochs are fenced in the range")
     func earlierLife() throws {
         let stage = LeaderStage(.dist)
@@ -209,7 +210,7 @@ struct LeaseTests {
         #expect(try ask(stage) == .answered)
         stage.endLife(1)
         #expect(try ask(stage) == .busy)
-        // It writes so as soon as it leads.
+        // The node writes the fence as soon as it becomes leader.
         stage.lead()
         #expect(try ask(stage) == .answered)
     }
@@ -231,7 +232,7 @@ struct LeaseTests {
         requestLease(1, epoch: 5, from: stage)
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
         stage.pass(RangeLimits.silenceMax)
-        // The cluster loop has not heard of it, this one just has.
+        // The cluster loop reports the node as silent, but this worker has just heard from it.
         requestLease(2, epoch: 5, from: stage)
         silence()
         requestLease(3, epoch: 5, from: stage)
@@ -245,7 +246,7 @@ struct LeaseTests {
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
     }
 
-    /// The leader of a range of sessions, in a cluster in which nodes 1 and 2 live.
+    /// Returns the new leader of an inbox range, in a cluster where nodes 1 and 2 are alive.
     private func newOwnerLeader() -> LeaderStage {
         let stage = LeaderStage(.inbox)
         let output = MachineOutput(sendBuffer: SendBuffer())
@@ -280,7 +281,7 @@ struct LeaseTests {
         }
     }
 
-    /// The roster that the host has is as new as its leadership.
+    /// Confirms that the host's node registry is at least as recent as its leadership.
     private func confirmNodeRegistry(to stage: LeaderStage) {
         stage.hear(.routeLease, from: stage.address) {
             LeaseUpdate(

@@ -3,7 +3,8 @@ import KV
 import Raft
 import Testing
 
-/// Who replicates a range, step by step: each change made is what the next one starts from.
+/// Step-by-step changes to a range's replica set. Each step starts from the result of the previous
+/// one.
 struct MembersTests {
     private static func request(_ voters: [UInt64], _ learners: [UInt64] = []) -> ReconfigureRequest
     {
@@ -12,7 +13,7 @@ struct MembersTests {
             learners: learners.map { NodeID($0) })
     }
 
-    /// Makes changes until nothing is left to do; returns the configurations on the way.
+    /// Applies changes until none is left. Returns the intermediate configurations.
     private static func run(
         _ members: inout GroupMembers, _ request: ReconfigureRequest, lost: Set<ReplicaID> = [],
         leader: UInt64 = 1

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Node registry: cluster membership and liveness")
 struct NodeRegistryTests {
-    /// A machine of the `system` range, and what it has told and stored.
+    /// A state machine of the `system` range, with its output and its stored state.
     private final class Rig {
         let output = MachineOutput(sendBuffer: SendBuffer())
         let engine = MemoryEngine()
@@ -43,7 +43,7 @@ struct NodeRegistryTests {
             output.removeAll()
         }
 
-        /// The same from what is stored, as a start or another node has it.
+        /// Rebuilds the machine from the stored state, as a restart or another node would.
         func reload() {
             machine = NodeRegistryMachine(loops: [])
             engine.scan(.all) { key, value in
@@ -56,7 +56,7 @@ struct NodeRegistryTests {
             .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: node))
         }
 
-        /// Nodes 1 to `count`, all living.
+        /// A bootstrapped cluster of nodes 1 to `count`, all alive.
         static func bootstrapped(_ count: UInt64 = 3) -> Rig {
             let rig = Rig()
             #expect(
@@ -117,7 +117,8 @@ struct NodeRegistryTests {
     func deathWhileLeaving() {
         let rig = Rig.bootstrapped(2)
         #expect(rig.apply(.leave(NodeID(1))) == .done)
-        // It was silent: the other one ends its life, and its word comes too late.
+        // Node 1 was unresponsive, so the other node fences its epoch. Its `left` command arrives
+        // too late.
         rig.end(1, 1)
         #expect(rig.apply(.left(NodeID(1))) == .dead)
         #expect(rig.machine.nodeRegistry[NodeID(1)]?.standing == .leaves)
@@ -334,7 +335,7 @@ struct NodeRegistryTests {
         let three = Rig.bootstrapped(3)
         let all = [absent, NodeID(2), NodeID(3)]
         #expect(Set(Self.address(three, 1, away: [absent], voting: all).voters) == Set(all))
-        // It has no vote to keep: nobody waits for it to get one.
+        // The absent node is not a voter, so placement does not wait to make it one.
         #expect(Self.address(three, 1, away: [absent], voting: [NodeID(2)]).voters.count == 2)
     }
 }

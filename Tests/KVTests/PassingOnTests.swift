@@ -5,7 +5,8 @@ import Testing
 
 @Suite("Messages to a range that has moved")
 struct PassingOnTests {
-    /// Plays a host that does not have the range; returns the message that it passes on.
+    /// Simulates a host that has no replica of the range. Returns the message that the host
+    /// forwards.
     private func pass(
         _ message: [UInt8], from sender: WorkerAddress, at address: WorkerAddress,
         to leader: WorkerAddress
@@ -17,7 +18,7 @@ struct PassingOnTests {
         let host = RangeHost(
             address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap([range]), seed: 1)
         host.receive(.inboxCredit, message.span.bytes, from: sender, now: Instant(nanoseconds: 1))
-        // Behind the frame's length and kind.
+        // Skip the frame's length and kind.
         return Array(sendBuffer.block(to: leader).bytes.array.dropFirst(5))
     }
 
@@ -74,12 +75,12 @@ struct PassingOnTests {
         hear(.inboxUnlogged, 101, of: addresses[2], by: addresses[3])
         hear(.inboxCredit, 0, of: addresses[1], by: addresses[3])
         #expect(machine.messages == 4)
-        // The author's node has started again, and counts anew.
+        // The author's node has restarted, so its serial numbers start again.
         hear(.inboxUnlogged, 201, of: addresses[1], by: addresses[1])
         #expect(machine.messages == 5 && host.metrics.overtaken == 1)
     }
 
-    /// A message with a megabyte to say, or nothing.
+    /// Builds a message with a payload of `byteCount` bytes, one megabyte by default.
     private func message(
         _ key: UInt8, to range: RangeDescriptor, byteCount: Int = 1 << 20
     ) -> [UInt8] {

@@ -4,17 +4,17 @@ import KV
 import RangeSimulation
 import Testing
 
-/// The proposer's promises, one story each: bounds, time limits, order, messages.
+/// The guarantees of `RangeClient`, one scenario each: limits, timeouts, ordering and messages.
 struct RangeClientTests {
     static let here = WorkerAddress(node: NodeID(7), worker: WorkerIndex(0))
 
-    /// A client whose frames go nowhere unless a test answers them.
+    /// A client without hosts. Its requests get a response only when a test supplies one.
     final class Lonely {
         let client: RangeClient
         let sendBuffer = SendBuffer()
         let completions = CompletionList()
         var now = Instant(nanoseconds: 1_000_000_000)
-        /// Who was sent the last proposal.
+        /// The destination of the last proposal.
         var receiver = here
 
         init(map: RangeMap? = nil) {
@@ -30,7 +30,7 @@ struct RangeClientTests {
             }
         }
 
-        /// Numbers of the proposals sent since the last call.
+        /// The numbers of the proposals sent since the last call.
         func sent() -> [UInt64] {
             var numbers: [UInt64] = []
             client.flush(sendBuffer, now: now)
@@ -48,7 +48,7 @@ struct RangeClientTests {
             return numbers
         }
 
-        /// The ranges that were sent questions since the last call.
+        /// The ranges that were sent queries since the last call.
         func asked() -> [RangeID] {
             var ranges: [RangeID] = []
             client.flush(sendBuffer, now: now)
@@ -112,7 +112,8 @@ struct RangeClientTests {
 
         func tick() { client.tick(now: now, completions: completions) }
 
-        /// Proposes, hears nothing until the deadline, and asks somebody else.
+        /// Sends a proposal, lets it time out without a response, and expects it to be resent to
+        /// another node.
         func proposeInVain() {
             #expect(propose(1) == nil)
             #expect(sent() == [1])
@@ -155,7 +156,7 @@ struct RangeClientTests {
         lonely.respond(2, .applied)
         #expect(lonely.sent() == [])
         lonely.respond(1, .applied)
-        // What waited meanwhile has become one batch.
+        // The commands that were waiting have been merged into one batch.
         #expect(lonely.sent() == [17])
         #expect(lonely.taken() == ["2 done", "1 done"])
     }
@@ -211,7 +212,7 @@ struct RangeClientTests {
         #expect(pause >= .seconds(4) && pause <= .seconds(5))
     }
 
-    /// Else the entry would never reach the other voters, and nothing behind it either.
+    /// Otherwise neither that entry nor any later one would reach the other voters.
     @Test("the largest command fits in a link block together with the entries sent before it")
     func largestCommand() {
         let entry = RangeLimits.commandBytesMax + RangeLimits.entryBytesMax
@@ -224,7 +225,8 @@ struct RangeClientTests {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
         let lonely = Lonely(map: RangeMap([range]))
-        // Node 8 is silent: node 9 is tried, which does not lead yet and does not answer either.
+        // Node 8 does not respond, so the client tries node 9. Node 9 is not yet leader and does
+        // not respond either.
         lonely.proposeInVain()
         range.leader = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         range.leaderTerm += 1
@@ -244,7 +246,7 @@ struct RangeClientTests {
         for _ in 0..<12 where lonely.receiver != Self.here || asked.isEmpty {
             if !lonely.sent().isEmpty {
                 asked.append(lonely.receiver.node.rawValue)
-                // Node 9 takes the dead node for the leader, which is node 7.
+                // Node 9 believes that the dead node is the leader. The real leader is node 7.
                 if lonely.receiver.node == NodeID(9) {
                     lonely.respond(1, .notLeader, hint: dead, from: lonely.receiver)
                 }
@@ -260,7 +262,7 @@ struct RangeClientTests {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8)]
         let lonely = Lonely(map: RangeMap([range]))
-        // Node 7 is slow: node 8 is tried.
+        // Node 7 is slow, so the client tries node 8.
         lonely.proposeInVain()
         lonely.respond(1, .applied)
         let key: [UInt8] = [1, 2]
@@ -323,7 +325,7 @@ struct RangeClientTests {
         lonely.learn([range])
         #expect(lonely.sent() == [1])
         #expect(lonely.receiver == range.leader)
-        // It still bears the version that it was numbered under.
+        // The batch still carries the boundary version under which it was numbered.
         lonely.respond(1, .applied, from: lonely.receiver)
         #expect(lonely.taken() == ["1 done"])
     }
@@ -343,7 +345,7 @@ struct RangeClientTests {
         lonely.now = lonely.now + RangeLimits.outcomeTimeMax
         lonely.tick()
         #expect(lonely.taken() == ["1 unknown"])
-        // The lane still needs the answer: nothing may overtake number 1.
+        // The lane still needs the response, because no batch may overtake number 1.
         #expect(lonely.propose(3) == nil)
         #expect(lonely.sent() == [1])
         lonely.respond(1, .applied)
@@ -358,7 +360,7 @@ struct RangeClientTests {
         let lonely = Lonely()
         #expect(lonely.propose(1) == nil)
         #expect(lonely.sent() == [1])
-        // Nothing follows a batch that was refused.
+        // The lane sends no new batch after a rejected one.
         lonely.respond(1, .busy)
         #expect(lonely.propose(2) == nil)
         lonely.now = lonely.now + RangeLimits.unproposedTimeMax / 2
@@ -379,7 +381,7 @@ struct RangeClientTests {
         }
         #expect(lonely.propose(0) == .tooManyWaiting)
         _ = lonely.sent()
-        // The window took sixteen full batches.
+        // Sixteen full batches have moved into the in-flight window.
         #expect(lonely.propose(0) == nil)
 
         let large = Lonely()
@@ -463,7 +465,7 @@ struct RangeClientTests {
         )
         (range.boundaryVersion, upper.boundaryVersion) = (2, 2)
         lonely.learn([range, upper])
-        // The leader dies before it has answered.
+        // The leader dies before it responds.
         range.leader = WorkerAddress(node: NodeID(8), worker: WorkerIndex(0))
         range.leaderTerm += 1
         lonely.learn([range])
@@ -511,7 +513,8 @@ struct RangeClientTests {
         for worker in net.workers {
             for range in worker.host.ranges { _ = worker.host.splitInMiddle(range.id) }
         }
-        // Sent by the old map in the very turn of the cut: passed on to the heir.
+        // These messages are routed by the old map in the same turn as the split. They are
+        // forwarded to the range that now owns the key.
         let sent = keys.filter { key in
             key.withRawSpan { key in
                 client.send(.inboxCredit, .inbox, key: key, sendBuffer: net.workers[0].sendBuffer) {

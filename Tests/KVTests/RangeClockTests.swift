@@ -55,7 +55,7 @@ struct RangeClockTests {
         #expect(stage.takeProposals().count == 1)
     }
 
-    /// A replica on a node whose clock is ahead; something is due in its range.
+    /// A replica on a node whose clock runs ahead. Its range has timed work scheduled.
     private final class FastNode {
         private let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         private let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
@@ -90,7 +90,7 @@ struct RangeClockTests {
             while host.turn(now: now, wallTime: RangeClockTests.wall(ahead + passed)) {}
         }
 
-        /// The leader, on another node, has heard that this one lives.
+        /// Applies an entry in which the leader, on another node, records that this node is alive.
         func observeOwnEpoch(at time: WallTime) {
             var entry = ByteWriter()
             entry.append(UInt8(1))
@@ -110,7 +110,7 @@ struct RangeClockTests {
             turn(after: 0)
         }
 
-        /// Takes the lead, and has something to write.
+        /// Makes this replica the leader and gives it an entry to propose.
         func lead(after passed: UInt64) {
             var update = ByteWriter()
             Leadership(range: state.descriptor.id, term: 3, isHere: true, leader: address.node)
@@ -122,7 +122,7 @@ struct RangeClockTests {
             turn(after: passed)
         }
 
-        /// The times of the entries that were proposed since this was last asked.
+        /// The timestamps of the entries proposed since the last call.
         func takeProposals() -> [WallTime] {
             var times: [WallTime] = []
             let block = sendBuffer.block(to: consensus)

@@ -66,7 +66,7 @@ struct RangeMapTests {
     @Test("updates in any order produce the same map", arguments: 1...20 as ClosedRange<UInt64>)
     func anyOrder(seed: UInt64) {
         var random = SeededRandom(seed: seed)
-        // A history of cuts, each announced with both of its halves.
+        // A sequence of splits. Each update contains both halves.
         var live = [range(1, [], nil)]
         var update = [live]
         for number in 2...12 {

@@ -5,7 +5,7 @@ import RangeSimulation
 import TestKit
 import Testing
 
-/// Ranges that have lost their majority for good.
+/// Recovery of ranges that have permanently lost their quorum.
 struct RecoveryTests {
     @Test(
         "recovered ranges keep all that a survivor had applied, even if recovery is interrupted",
@@ -43,7 +43,7 @@ struct RecoveryTests {
         #expect(names == ["dist keys from the first to the last"])
     }
 
-    /// Of five voters; it has applied entries of term 2.
+    /// The view of one of five voters. The replica has applied entries of term 2.
     private func view(_ node: UInt64, applied: UInt64, _ ends: EntryID...) -> ReplicaView {
         var view = ReplicaView(
             range: .system, node: NodeID(node), replica: ReplicaID(node),

@@ -4,7 +4,8 @@ import Raft
 import RangeSimulation
 import Testing
 
-/// One node's consensus over a log whose writes are done at once; the others are the test.
+/// One node's consensus machine, with a log whose writes complete immediately. The test acts as the
+/// other nodes.
 private final class LoneMachine {
     static let home = WorkerAddress(node: NodeID(2), worker: WorkerIndex(0))
     static let range = RangeID(store: .inbox, number: 1)
@@ -24,7 +25,8 @@ private final class LoneMachine {
             recovery: log.recovery, awaited: awaited)
     }
 
-    /// The home has the range up to an entry, or a snapshot has come.
+    /// Reports that the home worker has the range's state up to entry `index`, either loaded or
+    /// from a snapshot.
     func open(
         _ index: UInt64, term: UInt64, on nodes: [UInt64] = [1, 2, 3], learners: [UInt64] = [],
         of range: RangeID = LoneMachine.range
@@ -44,13 +46,13 @@ private final class LoneMachine {
         log.endTurn(of: machine)
     }
 
-    /// The log on disk has grown too long, because of the range.
+    /// Reports that this range's entries have made the log on disk too long.
     func moveTail() {
         machine.moveTails(of: [Self.range], logBytes: 1 << 30)
         log.endTurn(of: machine)
     }
 
-    /// An election timeout and more passes.
+    /// Advances time, by default by more than an election timeout.
     func wait(ticks: Int = 60) { for _ in 0..<ticks { machine.tick(wallTime: .zero) } }
 
     func take(_ message: RaftMessage) {
@@ -62,12 +64,12 @@ private final class LoneMachine {
             from: WorkerAddress(node: NodeID(message.from.rawValue), worker: .consensus))
     }
 
-    /// Whether another node is sent anything of the group.
+    /// Whether any message is queued for `node`.
     func writes(to node: NodeID) -> Bool {
         sendBuffer.blocks.contains { $0.address.node == node && !$0.bytes.isEmpty }
     }
 
-    /// Kinds of what waits for a place, in order.
+    /// The kinds of the messages queued for a worker address, in order.
     func mail(to address: WorkerAddress) -> [KV.MessageKind] {
         var kinds: [KV.MessageKind] = []
         for block in sendBuffer.blocks where block.address == address {
@@ -76,7 +78,7 @@ private final class LoneMachine {
         return kinds
     }
 
-    /// What a node is told of replicas that have gone.
+    /// The removed replicas named in the messages queued for a worker address.
     func departures(toldTo address: WorkerAddress) -> [ReplicaName] {
         var names: [ReplicaName] = []
         for block in sendBuffer.blocks where block.address == address {
@@ -89,7 +91,7 @@ private final class LoneMachine {
         return names
     }
 
-    /// Whether the replica votes for another; nil if it says nothing.
+    /// Whether the replica grants its vote to `candidate`, or nil if it does not respond.
     func votes(for candidate: UInt64, term: UInt64, index: UInt64) -> Bool? {
         let query = RaftMessage(
             .vote, to: ReplicaID(2), from: ReplicaID(candidate), term: term, index: index,
@@ -122,9 +124,9 @@ private final class LoneMachine {
     }
 }
 
-/// What a replica keeps of its log when a snapshot takes the place of its state.
+/// Checks which part of its log a replica keeps when a snapshot replaces its state.
 struct RejoinTests {
-    /// The second entry to the sixth, of the second term; the first one stands for what was before.
+    /// A disk with entries 2 to 6, all of term 2. The log is compacted up to entry 1.
     private static func diskWithEntries() throws -> SimulatedDisk {
         let disk = SimulatedDisk(seed: 1)
         let batch = LogBatch()
@@ -142,7 +144,8 @@ struct RejoinTests {
     @Test("a log that conflicts with the state's last entry is reset, and the vote is kept")
     func contradiction() throws {
         let disk = try Self.diskWithEntries()
-        // The power failed between the snapshot's taking its place and the log's being told.
+        // Power failed after the snapshot was installed and before the log recorded the
+        // installation.
         let machine = try LoneMachine(disk)
         machine.open(4, term: 3)
         let stored = try #require(machine.stored)
@@ -165,7 +168,7 @@ struct RejoinTests {
     func newcomerVotes() throws {
         let disk = SimulatedDisk(seed: 1)
         let machine = try LoneMachine(disk)
-        // The range may be about to be cut off one that is here.
+        // The range may be about to be split off from a local range.
         #expect(machine.votes(for: 1, term: 5, index: 60) == nil)
         machine.wait()
         #expect(machine.votes(for: 1, term: 5, index: 60) == true)
@@ -174,14 +177,15 @@ struct RejoinTests {
         #expect(next.votes(for: 3, term: 5, index: 60) == nil)
         next.wait()
         #expect(next.votes(for: 3, term: 5, index: 60) == false)
-        // The promise stays when the state comes.
+        // The vote still holds after the state has arrived.
         next.open(50, term: 4)
         #expect(next.votes(for: 3, term: 5, index: 60) == false)
         #expect(next.votes(for: 3, term: 6, index: 60) == true)
     }
 
-    /// The worker of a range loads it, while another passes on what the other nodes say. What is
-    /// awaited is the range itself, or the one that it is about to be cut off.
+    /// The range's home worker is still loading while another worker forwards messages from other
+    /// nodes. The awaited range is either the range itself or the range that it is about to be
+    /// split from.
     @Test(
         "a replica keeps its log however long its home takes to load",
         arguments: [1, 2] as [UInt64])
@@ -197,7 +201,8 @@ struct RejoinTests {
         #expect(machine.respond(toHeartbeatOf: 1, term: 3)?.kind == .heartbeatResponse)
     }
 
-    /// It was cut off another one since the last checkpoint, and the home has not come to the cut.
+    /// The range was split from another one after the last checkpoint, and the home worker has not
+    /// yet replayed the split.
     @Test("a replica with a log is abandoned only long after its home should have reopened it")
     func slowReplay() throws {
         for returns in [true, false] {
@@ -231,7 +236,8 @@ struct RejoinTests {
         #expect(range.firstIndex == 2 && range.entries.map(\.term) == [2, 2, 2, 2, 2])
     }
 
-    /// As one may that is not synced. The leader would wait for what it lacks for ever.
+    /// This can happen without fsync. The leader would wait forever for the replica's missing
+    /// entries.
     @Test("a replica whose disk lost acknowledged entries is removed so that it can be replaced")
     func lostEntries() throws {
         let machine = try LoneMachine(try Self.diskWithEntries())
@@ -248,7 +254,7 @@ struct RejoinTests {
         #expect(machine.mail(to: LoneMachine.home).last == .replicaRemoved)
     }
 
-    /// With a majority given up at once, the range would be lost for ever.
+    /// If a majority of the replicas were abandoned at once, the range would be lost permanently.
     @Test("a leader that relies on lost entries is ignored, and a node that has them is elected")
     func lostByMost() throws {
         let machine = try LoneMachine(try Self.diskWithEntries())
@@ -260,7 +266,7 @@ struct RejoinTests {
             .append, to: ReplicaID(2), from: ReplicaID(1), term: 3, index: 7, logTerm: 3)
         #expect(machine.respond(to: append) == nil)
         machine.wait(ticks: 40)
-        // What is sent first may be a question of its own.
+        // The first message that the replica sends may be a request of its own.
         for _ in 0..<2 { #expect(machine.votes(for: 3, term: 4, index: 6) == nil) }
         #expect(machine.votes(for: 1, term: 4, index: 7) == true)
         #expect(machine.respond(toHeartbeatOf: 1, term: 4)?.kind == .heartbeatResponse)
@@ -365,13 +371,14 @@ struct RejoinTests {
         #expect(machine.respond(toHeartbeatOf: 1, term: 5)?.kind == .heartbeatResponse)
     }
 
-    /// A split among those entries leaves the upper half here, which others may count on.
+    /// A split among those entries creates a local replica of the upper half, which other nodes may
+    /// depend on.
     @Test("committed entries are applied before a replica is abandoned")
     func appliesWhatItKnows() throws {
         let disk = try Self.diskWithEntries()
         let machine = try LoneMachine(disk)
         machine.open(1, term: 1)
-        // Others have entries of this term up to the fifth.
+        // The other replicas have entries of this term up to index 5.
         var history = TermHistory(from: LogPosition(index: 1, term: 1))
         history.note(LogPosition(index: 2, term: 2))
         history.note(LogPosition(index: 6, term: 3))
@@ -386,7 +393,8 @@ struct RejoinTests {
         #expect(mail.filter(known.contains) == known)
     }
 
-    /// Others may need to know that the change which removed it is in force.
+    /// Other replicas may need to learn that the configuration change which removed it is
+    /// committed.
     @Test("a removed replica reports its last position, even after a restart")
     func endAfterRestart() throws {
         let disk = try Self.diskWithEntries()
@@ -405,7 +413,7 @@ struct RejoinTests {
         #expect(machine.departures(toldTo: other) == [gone])
     }
 
-    /// It knows of one member, which is not itself.
+    /// The replica's configuration has a single member, which is another replica.
     @Test("a replica that has seen its own removal asks whether it is still a member")
     func asksAfterItsRemoval() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
@@ -420,14 +428,15 @@ struct RejoinTests {
         machine.take(message)
         let other = WorkerAddress(node: NodeID(1), worker: .consensus)
         #expect(!machine.mail(to: other).contains(.replicaQuery))
-        // Whoever has not heard of it wants its vote, and may have the shorter log.
+        // A peer that has not seen the removal requests the replica's vote, and may have the
+        // shorter log.
         _ = machine.votes(for: 1, term: 3, index: 1)
         #expect(machine.mail(to: other).contains(.replicaGone))
         for _ in 0..<20 { machine.wait() }
         #expect(machine.mail(to: other).contains(.replicaQuery))
     }
 
-    /// One that stays may not know of the change yet, and need their votes.
+    /// A remaining replica may not have seen the change yet, and may need their votes.
     @Test("replicas that were removed together do not confirm each other's removal")
     func removedTogether() throws {
         let machine = try LoneMachine(SimulatedDisk(seed: 1))
@@ -448,12 +457,12 @@ struct RejoinTests {
         let other = WorkerAddress(node: NodeID(3), worker: .consensus)
         machine.receive(.replicaQuery, writer.array, from: other)
         #expect(!machine.mail(to: other).contains(.replicaGone))
-        // It is removed itself: the test would prove nothing otherwise.
+        // Confirm that this replica has been removed too. Otherwise the test would prove nothing.
         _ = machine.votes(for: 3, term: 3, index: 1)
         #expect(machine.mail(to: other).contains(.replicaGone))
     }
 
-    /// Else it would need the votes of those who have left, for ever.
+    /// Otherwise it would forever need the votes of the removed replicas.
     @Test("a replica learns from a removed peer that the configuration change is committed")
     func learnsFromWhoeverLeft() throws {
         let disk = try Self.diskWithEntries()
@@ -468,7 +477,7 @@ struct RejoinTests {
         machine.receive(
             .replicaGone, writer.array, from: WorkerAddress(node: NodeID(3), worker: .consensus))
         let mail = machine.mail(to: LoneMachine.home)
-        // Not the fifth and sixth, which the other has not seen committed.
+        // Entries 5 and 6 are not applied, because the other replica has not seen them committed.
         #expect(mail.filter { $0 == .entryCommitted }.count == 3)
         #expect(!mail.contains(.replicaRemoved))
     }
@@ -493,7 +502,8 @@ struct RejoinTests {
         #expect(!recovery.damage.isEmpty)
         #expect(isFinal([[2]]) && isFinal([[1, 2, 3], [2]]))
         #expect(!isFinal([[1, 2, 3]]))
-        // It has seen its own removal; and every replica was given up already.
+        // First case: the replica has seen its own removal. Second case: all replicas have already
+        // been abandoned.
         #expect(!isFinal([[1]]) && !isFinal([]))
     }
 }

@@ -20,7 +20,7 @@ struct SendBufferTests {
     func inParts() {
         let sendBuffer = SendBuffer()
         let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(2))
-        // Frames of 15 bytes, and one of 105.
+        // Six frames of 15 bytes and one of 105.
         for number in UInt8(0)..<7 {
             sendBuffer.send(.delivery, to: address) {
                 $0.append([UInt8](repeating: number, count: number == 4 ? 100 : 10))

@@ -3,8 +3,8 @@ import KV
 import RangeSimulation
 import Testing
 
-/// The consensus of three nodes for one range. Logs are written at once, mail arrives with the next
-/// tick.
+/// The consensus machines of three nodes that replicate one range. Log writes complete immediately.
+/// Messages arrive on the next tick.
 private final class Trio {
     final class Member {
         let node: NodeID
@@ -13,7 +13,7 @@ private final class Trio {
         let log: PromptLog
         var isLeading = false
         var isDown = false
-        /// Proposals that were refused.
+        /// The number of rejected proposals.
         var refusals = 0
 
         init(_ node: NodeID) throws {
@@ -85,7 +85,7 @@ private final class Trio {
         }
     }
 
-    /// The leader's home wishes that a member leads.
+    /// Sends a request from the leader's home worker to make `member` the leader.
     func preferLeader(_ member: Member) {
         leader?.receive(.reconfigureRequest) {
             ReconfigureRequest(
@@ -94,14 +94,15 @@ private final class Trio {
         }
     }
 
-    /// Who leads, and nobody else does.
+    /// The leader, or nil unless exactly one member is leader.
     var leader: Member? {
         let leading = members.filter(\.isLeading)
         return leading.count == 1 ? leading[0] : nil
     }
 }
 
-/// A node that ends in good order: nobody has to notice that it is gone.
+/// Graceful shutdown: a node transfers its leadership, so its peers need not detect that it has
+/// stopped.
 struct EndingTests {
     @Test("a node that shuts down transfers leadership at once and does not take it back")
     func handsOver() throws {
@@ -179,7 +180,8 @@ struct EndingTests {
     }
 }
 
-/// A node whose disk does not answer: what it leads would stand still, though others have it all.
+/// A node whose disk hangs. Without a leadership transfer, the ranges that it leads would stall
+/// even though the other replicas have all entries.
 struct HangingDiskTests {
     @Test("a leader whose disk hangs transfers leadership and may lead again after it recovers")
     func handsOver() throws {
@@ -229,7 +231,7 @@ struct HangingDiskTests {
     }
 }
 
-/// A new leader whom a living node does not answer, though others may reach that one.
+/// A new leader gets no response from a live node that other nodes may be able to reach.
 struct ApartTests {
     private func recordSilence(to member: Trio.Member) {
         member.receive(.nodeSilent) { $0.append(bigEndian: UInt64(4)) }

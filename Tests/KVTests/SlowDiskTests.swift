@@ -3,7 +3,7 @@ import KV
 import RangeSimulation
 import Testing
 
-/// A state store that takes a checkpoint and is not done with it.
+/// A state store that accepts a checkpoint and never completes it.
 private final class StalledLogPort: StateStorePort {
     var checkpoints = 0
     var tickets: [UInt64] = []
@@ -16,19 +16,19 @@ private final class StalledLogPort: StateStorePort {
     func remove(_ range: RangeID, _ bounds: KeyBounds) {}
 }
 
-/// What a worker holds in memory while its disk is slow.
+/// Checks how much a worker keeps in memory while its disk is slow.
 struct SlowDiskTests {
     private static let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     private static let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
 
-    /// A host that leads one range; whatever it proposes is committed at once.
+    /// A host that leads one range. Every entry that it proposes is committed immediately.
     private final class Rig {
         let logPort = StalledLogPort()
         let sendBuffer = SendBuffer()
         let host: RangeHost
         let machine = JournalMachine()
         let range: RangeID
-        /// What became of questions.
+        /// The statuses of the query responses so far.
         private(set) var responses: [QueryStatus] = []
         private var index = AppliedState.firstIndex
         private var number: UInt64 = 1
@@ -54,7 +54,7 @@ struct SlowDiskTests {
             host.receive(kind, bytes.span.bytes, from: consensus, now: .zero)
         }
 
-        /// Proposes an append of a key with a kilobyte; returns what it was told.
+        /// Proposes an append to a one-kilobyte key. Returns the status of the response.
         func propose() -> ProposalStatus? {
             var key: [UInt8] = Array(repeating: 1, count: 1_000)
             key[0] = UInt8(truncatingIfNeeded: number)
@@ -74,7 +74,7 @@ struct SlowDiskTests {
             return status
         }
 
-        /// Asks a range for a list that only the disk may have.
+        /// Queries a range for a list that can only be on disk.
         func ask(_ range: RangeDescriptor) {
             hear(.query) { writer in
                 Query(
@@ -85,7 +85,7 @@ struct SlowDiskTests {
             }
         }
 
-        /// Three turns; returns what a proposal was told.
+        /// Runs three turns. Returns the status of the last proposal response, if any.
         func turns() -> ProposalStatus? {
             var status: ProposalStatus?
             for _ in 0..<3 {
@@ -130,7 +130,7 @@ struct SlowDiskTests {
         let limit = rig.host.layerBytesMax * RangeLimits.layersWaitingMax
         #expect(rig.logPort.checkpoints == 1)
         #expect(rig.host.layerBytes > limit && rig.host.layerBytes < limit + 5_000)
-        // The disk has caught up: the next checkpoint takes what has gathered.
+        // The disk has caught up. The next checkpoint takes the accumulated changes.
         rig.host.completeCheckpoint()
         #expect(rig.propose() == .busy || rig.logPort.checkpoints == 2)
         #expect(rig.propose() == .applied)
@@ -188,13 +188,14 @@ struct SlowDiskTests {
         }
         _ = rig.turns()
         #expect(rig.responses == [.notLeader])
-        // The machine's own answer comes late.
+        // The state machine's own response arrives late.
         rig.host.completeRead(rig.logPort.tickets[0], [nil])
         _ = rig.turns()
         #expect(rig.responses == [.notLeader])
     }
 
-    /// Its rows lie among those that the store takes for the replica's.
+    /// The new range's rows are within the bounds that the state store still attributes to the old
+    /// replica.
     @Test("a snapshot is not installed until the range split off from its replica is on disk")
     func replacesBehindTheCut() throws {
         let rig = Rig()
@@ -210,7 +211,7 @@ struct SlowDiskTests {
         rig.host.completeCheckpoint()
         _ = rig.turns()
         #expect(rig.logPort.installs == 1)
-        // What the replica's tenants hold is counted by the one that takes its place.
+        // The replacement replica takes over the accounting of the old replica's tenant usage.
         #expect(rig.machine.usageReturns == 0)
         var state = AppliedState(try #require(rig.host.ranges.first { $0.id == rig.range }))
         state.logIndex = 99
@@ -245,7 +246,7 @@ struct SlowDiskTests {
         #expect(rig.host.metrics.checkpoints < last)
         rig.host.completeCheckpoint()
         #expect(rig.host.metrics.checkpoints == last && !rig.host.isCovered)
-        // One that has begun already does not contain everything.
+        // A checkpoint that has already started does not contain the latest changes.
         rig.host.requestCheckpoint()
         _ = rig.propose()
         #expect(rig.host.requestCheckpoint() == last + 2)

@@ -4,9 +4,9 @@ import Raft
 import RangeSimulation
 import Testing
 
-/// A disk that has read a piece of a snapshot when the test says so.
+/// A snapshot port whose reads complete only when the test completes them.
 private final class DeferredSnapshotPort: SnapshotPort {
-    /// Snapshots of which a piece is wanted.
+    /// The numbers of the snapshots with a pending read.
     var numbers: [UInt64] = []
     func read(_ range: RangeID, number: UInt64, at offset: UInt64) { numbers.append(number) }
     func close(_ number: UInt64) {}
@@ -14,8 +14,8 @@ private final class DeferredSnapshotPort: SnapshotPort {
     func drop(_ range: RangeID) {}
 }
 
-/// One node's consensus, which leads ten ranges. Each has a learner on another node, whom the test
-/// plays for the first of them.
+/// One node's consensus machine, which leads ten ranges. Each range has a learner on another node.
+/// The test acts as the learner of the first range.
 private final class LoneLeader {
     static let range = RangeID(store: .inbox, number: 1)
     private static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
@@ -61,7 +61,7 @@ private final class LoneLeader {
         }
     }
 
-    /// What the learner has been sent of the log, from the beginning.
+    /// All append messages sent to the learner so far.
     var appends: [RaftMessage] {
         var found: [RaftMessage] = []
         for block in sendBuffer.blocks where block.address == Self.learner {
@@ -76,8 +76,8 @@ private final class LoneLeader {
         return found
     }
 
-    /// The learner has nothing, and is to have a snapshot. Returns the last entry that this must
-    /// contain.
+    /// Makes the learner reject an append as if its log were empty, so that it needs a snapshot.
+    /// Returns the last entry that the snapshot must contain.
     func beginSnapshot() throws -> LogPosition {
         let append = try #require(appends.last)
         var refusal = RaftMessage(
@@ -92,14 +92,14 @@ private final class LoneLeader {
         return LogPosition(index: append.index + 1, term: append.term)
     }
 
-    /// The state store contains everything up to an entry.
+    /// Reports that the state store contains all entries up to `last`.
     func cover(_ last: LogPosition) {
         receive(.entriesCovered, from: Self.home) {
             CoveredEntries(range: Self.range, index: last.index, term: last.term).encode(into: &$0)
         }
     }
 
-    /// The pieces that are wanted have been read. Returns the number of the last one's snapshot.
+    /// Completes the pending reads. Returns the snapshot number of the last one.
     @discardableResult
     func read(_ last: LogPosition) -> UInt64? {
         let numbers = logPort.numbers
@@ -120,7 +120,7 @@ private final class LoneLeader {
         }
     }
 
-    /// The other node sends the first piece of a range that is not here.
+    /// The other node sends the first part of a snapshot for a range that has no local replica.
     func offer(_ range: RangeID, number: UInt64) {
         let part = SnapshotPart(
             position: LogPosition(index: 9, term: 1), offset: 0, sum: 0, isLast: false, bytes: [7])
@@ -130,7 +130,7 @@ private final class LoneLeader {
         }
     }
 
-    /// How often the other node was told of a snapshot that it sends.
+    /// The number of snapshot status messages sent to the other node.
     var updateCount: Int {
         var count = 0
         for block in sendBuffer.blocks where block.address == Self.learner {
@@ -151,7 +151,8 @@ private final class LoneLeader {
 
 /// The leader's side of a snapshot.
 struct SnapshotSendingTests {
-    /// Four times the range's share of the memory, while nine others need nothing of theirs.
+    /// The entries take four times the range's share of log memory, while the nine other ranges use
+    /// none of theirs.
     @Test("after installing a snapshot, a replica gets the entries written meanwhile from the log")
     func catchesUp() throws {
         let leader = try LoneLeader()
@@ -166,7 +167,7 @@ struct SnapshotSendingTests {
         #expect(leader.machine.metrics.snapshotsBegun == 1)
     }
 
-    /// The sender would begin anew at once if it were told.
+    /// If the sender were notified, it would restart the transfer immediately.
     @Test("a snapshot that does not fit on disk is dropped without notifying the sender")
     func noRoom() throws {
         let node = try LoneLeader()

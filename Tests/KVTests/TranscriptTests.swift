@@ -1,7 +1,8 @@
 import Foundation
 import Testing
 
-/// Transcripts of a host: commands, a rule, what left it. A reviewer reads the difference.
+/// Transcript tests of a range host. A transcript has commands, a `----` line and the expected
+/// output. Changes are reviewed as diffs.
 struct TranscriptTests {
     @Test(
         "a host's responses match the transcript",

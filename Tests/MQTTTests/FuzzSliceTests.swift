@@ -2,7 +2,8 @@ import TestKit
 import Testing
 import fuzz
 
-/// A slice of each fuzz target in every test run; `swift run -c release fuzz` does the rest.
+/// Runs a few iterations of each fuzz target in every test run. `swift run -c release fuzz` does
+/// the long runs.
 @Suite("Short fuzz runs")
 struct FuzzSliceTests {
     @Test(

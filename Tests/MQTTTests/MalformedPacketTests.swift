@@ -3,7 +3,8 @@ import MQTT
 import TestKit
 import Testing
 
-/// What a server must refuse, as data: statement number, packet, fault.
+/// A table of packets that must be rejected. Each row has a statement number, a packet and the
+/// expected fault.
 @Suite("Malformed and forbidden packets")
 struct MalformedPacketTests {
     static let server5 = DecodeOptions.server(.v5)
@@ -384,7 +385,7 @@ struct MalformedPacketTests {
         #expect(
             decodeOne(bytes("30 05 ('a') 'xy'"), Self.server4, maximumPacketSize: 6).outcome
                 == .fault(.packetTooLarge))
-        // Also where the length takes two bytes: 203 in all.
+        // The limit also applies with a two-byte remaining length. This packet has 203 bytes.
         func isTooLarge(_ limit: Int) -> Bool {
             decodeOne(bytes("30 C8 01"), Self.server4, maximumPacketSize: limit).outcome
                 == .fault(.packetTooLarge)

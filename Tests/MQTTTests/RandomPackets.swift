@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// Random correct packets, as the values that senders make.
+/// Generates random valid packets, as the value types that senders encode.
 struct RandomPackets {
     var random: SeededRandom
 
@@ -37,7 +37,7 @@ struct RandomPackets {
         return codes[random.below(codes.count)]
     }
 
-    /// Properties that a server passes on, encoded.
+    /// Encoded properties that a server forwards to subscribers.
     mutating func forwarded() -> [UInt8] {
         var writer = ByteWriter()
         if chance() { writer.append([0x01, UInt8(random.below(2))]) }

@@ -35,7 +35,7 @@ struct RecordTests {
         #expect(Self.record(Self.fields) == expected)
     }
 
-    /// The fault of a record, or nil.
+    /// Returns the fault from decoding a record, or nil if the record is valid.
     func fault(_ record: [UInt8]) -> MessageRecordFault? {
         record.withRawSpan { span in
             do throws(MessageRecordFault) {

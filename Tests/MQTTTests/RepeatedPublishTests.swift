@@ -5,11 +5,11 @@ import Testing
 
 @Suite("Fast path for repeated PUBLISH packets")
 struct RepeatedPublishTests {
-    /// What a decoding of two packets in one buffer gave.
+    /// The result of decoding two packets from one buffer.
     struct Outcome {
-        /// The second, read with the first as its pattern.
+        /// The second packet, decoded on the fast path with the first as its pattern.
         var short: PublishPacket?
-        /// The second, read in full.
+        /// The second packet, decoded by the full decoder.
         var full: PublishPacket?
         var isRepeatable: Bool
     }

@@ -3,10 +3,10 @@ import MQTT
 import TestKit
 import Testing
 
-/// What is encoded is decoded to the same value: random packets of every type and version.
+/// Random packets of every type and version decode to the value that was encoded.
 @Suite("Round trips")
 struct RoundTripTests {
-    /// Encodes, finds the frame, decodes; records an issue if that is not possible.
+    /// Encodes a packet, parses its fixed header and decodes it. Records an issue if a step fails.
     func decode<T>(
         _ options: DecodeOptions, _ encode: (inout ByteWriter) -> Void,
         _ decode: (FixedHeader, RawSpan, DecodeOptions) throws(DecodeFault) -> T

@@ -19,7 +19,7 @@ struct TopicTests {
         }
     }
 
-    /// The fault of a filter, or nil.
+    /// Returns the fault from parsing a filter, or nil if the filter is valid.
     func fault(_ filter: [UInt8], _ limits: TopicLimits = limits) -> TopicFault? {
         filter.withRawSpan { span in
             do throws(TopicFault) {
@@ -174,7 +174,7 @@ struct TopicTests {
         #expect(isSubset(inner, outer) == expected)
     }
 
-    /// All texts of one to three levels over a small alphabet.
+    /// All non-empty strings of one to `depth` levels, with each level taken from `levels`.
     static func texts(_ levels: [String], depth: Int) -> [String] {
         var all: [String] = []
         var last = levels
@@ -212,7 +212,7 @@ struct TopicTests {
 
     @Test("a filter is a subset of another if and only if the other matches all its topics")
     func subsetEqualsModel() {
-        // One level deeper than the filters, with a level that no filter names.
+        // The topics are one level deeper than the filters and use a level that no filter contains.
         let topics = Self.texts(["a", "$s", "", "z"], depth: 4)
         let filters = Self.texts(["a", "$s", "+", "#"], depth: 3)
             .filter { fault(Array($0.utf8)) == nil }
@@ -235,7 +235,7 @@ struct TopicTests {
         var random = SeededRandom(seed: seed.value)
         for count in 1...254 {
             let name = (0..<count).map { _ -> UInt8 in
-                // Bytes beside the slash, with and without the top bit, are likely too.
+                // Include the byte values next to the slash, and bytes with the top bit set.
                 let choices: [UInt8] = [0x2F, 0x2E, 0x30, 0xAF, 0x61, 0xC3]
                 return choices[random.below(choices.count)]
             }

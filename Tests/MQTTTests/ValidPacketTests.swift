@@ -119,7 +119,7 @@ struct ValidPacketTests {
             Issue.record("\(outcome)")
             return
         }
-        // Canonical bytes mean the same packet and stay as they are.
+        // The canonical encoding decodes to the same packet and re-encodes unchanged.
         #expect(decodeOne(canonical, vector.options).outcome == outcome)
         #expect(decodeOne(canonical, vector.options).size == canonical.count)
     }

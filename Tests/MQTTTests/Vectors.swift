@@ -3,14 +3,14 @@ import MQTT
 import TestKit
 import Testing
 
-/// A packet as data: what it is called, who reads it, its bytes, and what must come of it.
+/// A test vector: its name, the decode options, the packet bytes and the expected fault, if any.
 struct Vector: CustomTestStringConvertible, Sendable {
     var name: String
     var options: DecodeOptions
     var packet: [UInt8]
     var fault: DecodeFault?
 
-    /// `body` follows the first byte; the remaining length is put in front of it.
+    /// Builds the packet from the first byte, the computed remaining length and `body`.
     init(
         _ name: String, _ options: DecodeOptions, first: UInt8, _ body: String,
         _ fault: DecodeFault? = nil
@@ -22,7 +22,7 @@ struct Vector: CustomTestStringConvertible, Sendable {
         self.fault = fault
     }
 
-    /// The bytes are the whole packet.
+    /// `raw` is the whole packet, including the fixed header.
     init(_ name: String, _ options: DecodeOptions, raw: String, _ fault: DecodeFault? = nil) {
         self.name = name
         self.options = options
@@ -33,7 +33,8 @@ struct Vector: CustomTestStringConvertible, Sendable {
     var testDescription: String { name }
 }
 
-/// What a packet decodes to, independent of where it stood: its canonical bytes, or the fault.
+/// The result of decoding a packet, independent of its offset in the buffer: its canonical encoding
+/// or the fault.
 enum Outcome: Equatable {
     case packet([UInt8])
     case fault(DecodeFault)
@@ -64,19 +65,21 @@ func decodeOne(
 }
 
 extension Packet {
-    /// The version that a CONNECT names.
+    /// The protocol version of a CONNECT, or nil for other packets.
     var version: ProtocolVersion? {
         if case .connect(let packet) = self { return packet.version }
         return nil
     }
 }
 
-/// Decodes whole, byte by byte and many at once; all three must agree.
+/// Decodes the packet whole, from every prefix, and three times back to back. The results must
+/// agree.
 func decodeEveryWay(_ packet: [UInt8], _ options: DecodeOptions) -> Outcome {
     let whole = decodeOne(packet, options)
     for count in 0..<packet.count {
         let part = decodeOne(Array(packet.prefix(count)), options).outcome
-        // A header can be wrong before its packet is whole; else nothing is said before the end.
+        // An invalid header can be reported before the packet is complete. Any other prefix must
+        // give `needMore`.
         #expect(part == .needMore || part == whole.outcome, "\(count) of \(packet.count) bytes")
     }
     if whole.size > 0 {

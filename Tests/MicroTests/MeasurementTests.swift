@@ -51,12 +51,12 @@ struct MeasurementTests {
         defer { box.release() }
         let cost = Measurement.counts(
             { count in
-                // Apart, or the optimiser takes both away.
+                // Use separate loops, or the optimiser removes both calls.
                 for _ in 0..<count { _ = box.retain() }
                 for _ in 0..<count { box.release() }
                 return UInt64(count)
             }, 100)
-        // At least: without optimisation there may be more.
+        // An unoptimised build may count more.
         #expect(cost.retains >= 1)
         #expect(cost.releases >= 1)
         #expect(cost.retains == cost.releases)

@@ -63,7 +63,7 @@ import Testing
         ("{\"brokers\":[BROKER,\"loops\":\"2\"]}", "f: brokers[0].loops has the wrong type"),
     ])
     func `a mistake in the file is reported`(text: String, words: String) {
-        // Fields after BROKER are fields of it.
+        // The fields after BROKER are inserted into that broker's object.
         var text = text
         if let position = text.range(of: "BROKER,\"") {
             let end = text.lastIndex(of: "]") ?? text.endIndex

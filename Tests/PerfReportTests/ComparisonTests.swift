@@ -5,7 +5,7 @@ import Synchronization
 import TestKit
 import Testing
 
-/// Brokers here are a few words of Perl that listen and do nothing else.
+/// The brokers in these tests are short Perl scripts that only accept connections.
 @Suite(.serialized, .enabled(if: FileManager.default.fileExists(atPath: "/usr/bin/perl")))
 struct ComparisonTests {
     static let listen = """
@@ -32,7 +32,7 @@ struct ComparisonTests {
                 directory: directory.path))
     }
 
-    /// Gone, or dead and waiting for a parent that is not this program.
+    /// Whether the process has exited. A zombie that waits for another parent counts as exited.
     static func isGone(_ pid: Int32) -> Bool {
         guard let text = try? String(contentsOfFile: "/proc/\(pid)/stat", encoding: .utf8) else {
             return true

@@ -16,7 +16,7 @@ import Testing
     }
 
     @Test func `ratios are taken round by round`() throws {
-        // In the order of A B, B A: the second run of each is the second round.
+        // The order is A B, B A. Each broker's second run belongs to the second round.
         let table = RatioTable([
             Self.run("a", 100, 8), Self.run("b", 300, 1), Self.run("b", 100, 2),
             Self.run("a", 200, 8), Self.run("a", 100, nil), Self.run("b", 100, 4),

@@ -3,13 +3,13 @@ import PerfReport
 import Testing
 
 @Suite struct ReportPageTests {
-    /// Pages by name: to be checked here, and to be looked at in a browser.
+    /// The names of the sample pages, which are checked here and can also be viewed in a browser.
     static let names = [
         "none", "one", "two", "eight", "repeated", "faults", "idle", "load", "scaling", "long",
         "hostile", "absurd", "cut",
     ]
 
-    /// Runs of a page that is checked here and can be looked at in a browser.
+    /// The runs of the sample page with this name.
     static func runs(_ name: String) -> [RunRecord] {
         switch name {
         case "one": [SampleRuns.run("apus")]
@@ -201,9 +201,9 @@ import Testing
     }
 }
 
-/// Follows the tags of a page.
+/// Checks that the HTML tags of a page are balanced.
 enum Tags {
-    /// What is wrong with the first tag that does not fit; nil if all do.
+    /// Describes the first unbalanced tag, or returns nil if all tags are balanced.
     static func unbalanced(in html: String) -> String? {
         var open: [Substring] = []
         var rest = html.dropFirst("<!DOCTYPE html>".count)

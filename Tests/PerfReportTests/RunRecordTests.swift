@@ -168,7 +168,8 @@ import Testing
     @Test func `an externally started broker is described from its process`() throws {
         let process = try ChildProcess(path: "/bin/sleep", arguments: ["1000"])
         defer { process.terminate() }
-        // Until it is sleep it is a copy of this program, and for a moment neither.
+        // Before exec, the child is a copy of this program, and during exec it is briefly neither
+        // program.
         var description = BrokerDescription()
         let deadline = ContinuousClock.now + Patience.span
         while description.name != "sleep" || description.configuration != "/bin/sleep 1000" {

@@ -1,9 +1,9 @@
 import Foundation
 import PerfReport
 
-/// Runs that look like real ones, for tests of what is made of them.
+/// Realistic run records for the tests of reports.
 enum SampleRuns {
-    /// A run of so many seconds against a broker that answers in about `latency` microseconds.
+    /// A run of `seconds` seconds against a broker with a latency of about `latency` microseconds.
     static func run(
         _ broker: String, name: String = "pair-q1", rate: Double? = nil, seconds: Int = 30,
         latency: Double = 120, loops: Int? = nil, perSecond: Double = 10_000
@@ -49,7 +49,8 @@ enum SampleRuns {
         return head
     }
 
-    /// Waves, so that curves can be told apart; no randomness, so that pages stay the same.
+    /// The values follow a sine wave, so that curves are distinguishable and pages are
+    /// deterministic.
     private static func sample(_ second: Int, _ latency: Double, _ rate: Double) -> RunSample {
         let wave = 1 + 0.08 * sin(Double(second) / 3 + latency)
         var sample = RunSample()
@@ -87,7 +88,7 @@ enum SampleRuns {
         return end
     }
 
-    /// Connections are opened, no message is sent.
+    /// A run that opens connections and sends no messages.
     static func idle(_ broker: String, bytesEach: Int) -> RunRecord {
         var run = RunRecord(head: head(broker, name: "idle"))
         run.head.scenario = "idle"
@@ -162,7 +163,7 @@ enum SampleRuns {
         "</text></title></style><script>alert(1)</script>\"' onload=\"x\u{202E}gnp\u{0}&amp; "
         + String(repeating: "M", count: 300)
 
-    /// Every text is an attack.
+    /// A run in which every string is an HTML injection attempt.
     static func hostile() -> RunRecord {
         var record = faulty()
         let text = hostileText
@@ -190,7 +191,7 @@ enum SampleRuns {
         return record
     }
 
-    /// Figures that nothing should have written.
+    /// A run with impossible values.
     static func absurd() -> RunRecord {
         var record = run("apus", name: "absurd", seconds: 3)
         record.head.offeredPerSecond = -.infinity

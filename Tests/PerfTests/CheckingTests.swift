@@ -12,7 +12,7 @@ extension LoadOptions {
         var options = LoadOptions(target: TargetOptions(addresses: [address]))
         options.warmUp = .zero
         options.duration = .milliseconds(120)
-        // Ends as soon as all has come; a busy machine may take its time.
+        // The drain ends as soon as all messages have arrived. The limit is high for busy hosts.
         options.drain = .seconds(60)
         options.publishers = 3
         options.subscribers = 3
@@ -22,7 +22,7 @@ extension LoadOptions {
     }
 }
 
-/// Does something when a run begins to measure, and keeps what came out.
+/// Runs an action when the measured phase begins, and records the run's outcome.
 private final class Interruption: RunObserver {
     private let action: () -> Void
     private(set) var outcome: LoadOutcome?
@@ -52,9 +52,10 @@ struct CheckingTests {
             .misroute: end.misrouted ?? 0,
         ]
         for (kind, count) in found {
-            // What went to somebody else is missing where it belongs.
+            // A misrouted message is also lost for its intended subscriber.
             let isMeant = kind == fault || fault == .misroute && kind == .loss
-            // A message that is held at the very end has nothing to be late behind.
+            // A message that is held back at the very end is never sent, so it counts as lost and
+            // not as out of order.
             let span = isMeant ? tenth - 4...tenth + 1 : 0...(fault == .order ? 3 : 0)
             #expect(span.contains(count), "\(kind): \(count) of \(end.sent)")
         }
@@ -81,11 +82,11 @@ struct CheckingTests {
     func unacknowledged() throws {
         let broker = try FaultyBroker(.none)
         var options = LoadOptions.brief(broker.address)
-        // Which this broker does not know.
+        // This broker does not implement QoS 2.
         options.qos = .exactlyOnce
         options.subscribeQoS = .atMostOnce
         options.limit = 15
-        // Ends with the last message.
+        // The run ends with the last message.
         options.duration = .seconds(60)
         options.drain = .seconds(1)
         let memory = RunMemory()
@@ -145,7 +146,7 @@ struct CheckingTests {
         #expect(first.received == 60)
         options.seed = 2
         var groups = TrafficShape.pair.groups(options)
-        // Publishes under the first seed's tag would be 1; a subscriber of seed 2 ignores them.
+        // A subscriber of seed 2 ignores messages that are tagged with seed 1.
         groups.removeLast()
         options.limit = 0
         options.drain = .zero
@@ -176,7 +177,7 @@ struct CheckingTests {
             #expect(end.received == sent)
             #expect(end.lost == 1)
         } else {
-            // What is lost behind the last message that came is not known.
+            // Losses after the last received message cannot be detected.
             #expect((sent / 10 - 4...sent / 10 + 1).contains(end.lost), "\(end.lost) of \(sent)")
         }
     }
@@ -202,7 +203,7 @@ struct CheckingTests {
         var options = LoadOptions.brief(broker.address)
         options.limit = 60
         options.warmUp = .seconds(1)
-        // Ends with the last message.
+        // The run ends with the last message.
         options.duration = .seconds(60)
         let end = try Throughput(.pair, options).run(RunMemory())
         #expect(end.latency?.count == 60)

@@ -17,7 +17,7 @@ struct FairnessTests {
         options.victims = 3
         options.aggressors = 2
         options.subscribers = 40
-        // Other tests want the processors, too.
+        // Other tests compete for the CPUs.
         options.usesIdleScheduling = false
         options.stallMax = Patience.span
         options.noisyPerSecond = aggression == .fanOut ? 200 : 2_000
@@ -37,7 +37,8 @@ struct FairnessTests {
         #expect(found.phases.map(\.head.name) == ["quiet", "noisy", "noisy", "quiet"])
         for phase in found.phases {
             let end = try #require(phase.end)
-            // 90 are intended in a phase, give or take one for each end of it and publisher.
+            // A phase has 90 scheduled messages, plus or minus one per publisher at each phase
+            // boundary.
             #expect((84...96).contains(end.latency?.count ?? 0), "\(phase.head.name)")
             #expect(end.lost == 0 && end.duplicates == 0 && end.orderViolations == 0)
             #expect((end.brokerCPUCores ?? 0) > 0)

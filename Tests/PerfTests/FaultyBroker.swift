@@ -2,7 +2,7 @@ import Base
 import EventLoops
 import MQTT
 
-/// What a broker may do to a message that it must not.
+/// A delivery fault that `FaultyBroker` injects.
 enum MessageFault: String, CaseIterable, Sendable {
     case none
     case loss
@@ -12,9 +12,9 @@ enum MessageFault: String, CaseIterable, Sendable {
     case misroute
 }
 
-/// A broker for QoS 0 and 1 that does one thing wrong with every tenth delivery at each QoS.
+/// A QoS 0 and 1 broker that injects one kind of fault into every tenth delivery at each QoS.
 ///
-/// One loop on a thread of its own; ends with its owner.
+/// It runs one event loop on its own thread, and stops when it is deallocated.
 final class FaultyBroker {
     private let group: LoopGroup
     let address: ListenerAddress
@@ -23,7 +23,7 @@ final class FaultyBroker {
         try self.init { FaultyHandler(fault, $0) }
     }
 
-    /// A broker that does what the handler does.
+    /// Creates a broker with a custom handler.
     init(makeHandler: @escaping @Sendable (EventLoop) -> any LoopHandler) throws {
         let loopback = ListenerAddress.ip(PeerAddress(.v4Loopback, port: 0))
         var options = LoopOptions(poller: .epoll, workers: 1)
@@ -44,10 +44,10 @@ private final class FaultyHandler: LoopHandler {
     private let fault: MessageFault
     private unowned let loop: EventLoop
     private var filters: [(connection: ConnectionID, filter: [UInt8], qos: QoS)] = []
-    /// By the subscription's QoS: in one count, a load that mixes them at fixed rates may never
-    /// have its QoS 1 in the tenth place.
+    /// The delivery count per subscription QoS. With a single counter, a load that mixes QoS levels
+    /// at fixed rates might never have a QoS 1 message in tenth position.
     private var deliveries: [QoS: Int] = [:]
-    /// Held back to be sent behind the next one.
+    /// The packets that are held back to be sent after the next one.
     private var held: [ConnectionID: [UInt8]] = [:]
 
     init(_ fault: MessageFault, _ loop: EventLoop) {

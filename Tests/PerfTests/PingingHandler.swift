@@ -2,7 +2,8 @@ import Base
 import EventLoops
 import WebSocket
 
-/// A WebSocket server that pings its clients at once, and greets those alone who answer.
+/// A WebSocket server that pings each client immediately, and sends CONNACK only to clients that
+/// respond.
 final class PingingHandler: LoopHandler {
     private unowned let loop: EventLoop
     private static let payload = Array("still there?".utf8)
@@ -24,7 +25,7 @@ final class PingingHandler: LoopHandler {
         _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
         let all = Array(bytes)
-        // No frame begins like a request.
+        // No WebSocket frame starts like an HTTP request.
         if all.first == UInt8(ascii: "G") { return upgrade(connection, all) }
         var rest = all[...]
         while let header = rest.withUnsafeBytes({ FrameHeader($0) }),

@@ -173,7 +173,7 @@ struct ProbeTests {
     func own() {
         #expect(ProcessProbe.own.cpuSeconds > 0)
         #expect((ProcessProbe.own.memoryBytes ?? 0) > 0)
-        // All mappings are read: together they are what the kernel adds up.
+        // All mappings are read, so their sum corresponds to the kernel's total.
         let owners = MemoryOwners.read(ProcessProbe.own.pids).filter { !$0.key.hasPrefix("sock") }
         let sum = owners.values.reduce(0, +)
         #expect(sum > (ProcessProbe.own.memoryBytes ?? .max) / 2)
@@ -188,7 +188,7 @@ struct ProbeTests {
         #expect(abs(uneven.cores - 0.96) < 1e-9)
         #expect(uneven.isLimit)
         #expect(!span.busiest(seconds: 10, ["1": 900, "2": 840, "3": 800]).isLimit)
-        // A tick is as long as the span.
+        // The span is only one clock tick long.
         #expect(!span.busiest(seconds: 0.01, ["1": 102, "2": 40]).isLimit)
         #expect(!ThreadSpan.ticksNow().isEmpty)
     }
@@ -221,7 +221,8 @@ struct ServerFrameTests {
         return bytes + payload
     }
 
-    /// Presents a stream in pieces; the reader takes what it likes.
+    /// Feeds a stream in random pieces, and consumes a random amount of the decoded bytes each
+    /// time.
     private func plain(
         _ stream: [UInt8], _ random: inout SeededRandom
     ) -> (plain: [UInt8], pings: Int, last: ServerFrameWindow.Event) {

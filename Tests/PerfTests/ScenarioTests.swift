@@ -8,7 +8,7 @@ import TestKit
 import Testing
 import WebSocket
 
-/// A node of Apus in this process, with a listener for each transport.
+/// An in-process Apus node, with a listener for each transport.
 struct LiveNode: Sendable {
     enum Transport: String, CaseIterable, Sendable {
         case tcp, tls, ws, wss
@@ -17,7 +17,7 @@ struct LiveNode: Sendable {
     let addresses: [ListenerAddress]
     let authority: String
 
-    /// Serves until the process ends.
+    /// A node that runs until the process exits.
     static let shared: LiveNode? = try? LiveNode()
 
     nonisolated(unsafe) private static var kept: [(Node, TemporaryDirectory)] = []
@@ -198,10 +198,10 @@ struct ScenarioTests {
         options.perSecond = 0
         options.drain = .seconds(3)
         let memory = RunMemory()
-        // What the second publisher left is not asked for.
+        // The filter does not match the second publisher's retained messages.
         let end = try Stored(.retained(messages: 100, filter: "1/#"), options).run(memory)
         #expect(end.lost > 0)
-        // The last sample is taken when the silence is over.
+        // The last sample is taken after the drain timeout.
         let waited = try #require(memory.record?.samples.last?.atSeconds)
         #expect(end.durationSeconds + 3 <= waited)
     }
@@ -231,7 +231,7 @@ struct ScenarioTests {
         options.qos = .atLeastOnce
         options.storesSessions = true
         options.publishers = 1
-        // All are at the first one until their sessions are to be forgotten.
+        // All clients use the first address until their sessions are cleaned up.
         options.target.addresses.append(.ip(PeerAddress(.v4Loopback, port: 1)))
         options.target.retries = retries
         options.target.retryDelay = .milliseconds(10)

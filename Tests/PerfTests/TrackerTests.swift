@@ -5,7 +5,7 @@ import PerfLoad
 
 @Suite("Stream tracking")
 struct TrackerTests {
-    /// The same by a set: slow and obvious.
+    /// A slow and obviously correct model of `StreamTracker`, based on a set.
     struct NaiveTracker {
         var seen: Set<UInt32> = []
         var next: UInt32 = 0

@@ -23,7 +23,7 @@ struct AccessRuleTests {
         allow subscribe          loud/#           qos=2
         """
 
-    /// Client, action, whether it is allowed.
+    /// Each row has a client, an action and whether the action is allowed.
     static let verdicts: [(client: ClientIdentity, action: AccessAction, isAllowed: Bool)] = [
         (client("c1"), .publish(topic: "devices/c1/t", qos: 0, retain: false), true),
         (client("c1"), .publish(topic: "devices/c1", qos: 2, retain: true), true),
@@ -73,7 +73,7 @@ struct AccessRuleTests {
         (client("c1"), .publish(topic: "100%/x", qos: 0, retain: false), true),
         (client("c1"), .subscribe(filter: "loud/#", qos: 1), false),
         (client("c1"), .subscribe(filter: "loud/#", qos: 2), true),
-        // A subscription of QoS 2 brings messages of every QoS.
+        // A QoS 2 subscription receives messages of every QoS.
         (client("c1"), .receive(topic: "loud/x", qos: 0), true),
         (client("c1"), .receive(topic: "news/all day", qos: 2), false),
     ]
@@ -194,7 +194,7 @@ struct AccessRuleTests {
 
     private static let invalid = "not a valid topic filter"
 
-    /// Contents, line and words of the error.
+    /// Each row has the file contents, the expected line number and a part of the error message.
     static let faults: [(text: String, line: Int?, words: String)] = [
         ("allow publish #\n", nil, "has no default"), ("default maybe", 1, "not a valid default"),
         ("default deny\ndefault deny", 2, "second time"),

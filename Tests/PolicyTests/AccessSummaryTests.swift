@@ -14,7 +14,8 @@ struct AccessSummaryTests {
         "listeners.tls=:1 listeners.tls.certificates=a listeners.tls.keys=b "
         + "listeners.tls.clientCertificate=required listeners.tls.authorities=c"
 
-    /// Options, and words of the only warning; empty for none.
+    /// Each row has the options and a part of the single expected warning, or an empty string for
+    /// no warning.
     static let cases: [(arguments: String, words: String)] = [
         ("loops=1", ""), ("listeners.tcp=0.0.0.0:1", "refuses every client that is not local"),
         ("listeners.tcp=:1 authentication.anonymous=everywhere", "anyone who reaches"),

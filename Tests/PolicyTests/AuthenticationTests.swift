@@ -65,7 +65,7 @@ struct AuthenticationTests {
         #expect(ask(authenticator, "mallory", "secret") == .refused(0x86))
         #expect(ask(authenticator, "acme/bob", "secret") == .accepted("bob"))
         #expect(ask(authenticator, nil, nil) == .notMine)
-        // Remembered: answered at once, without the pool.
+        // The password is cached now, so the response is immediate and does not need the pool.
         pool.stop()
         #expect(ask(authenticator, "alice", "secret") == .accepted("alice"))
         #expect(ask(authenticator, "alice", "wrong") == .refused(0x89))
@@ -96,7 +96,7 @@ struct AuthenticationTests {
         let changed = try line("bob", "other")
         try directory.write(alice + changed, to: "users")
         try access.reload(configuration)
-        // What is remembered needs no pool.
+        // Stop the pool: only cached passwords can still be verified.
         access.stop()
         #expect(ask(access, "alice", "secret") == .accepted("alice"))
         #expect(ask(access, "bob", "secret") == .refused(0x89))
@@ -203,7 +203,8 @@ struct AuthenticationTests {
         return ask(authenticator, request)
     }
 
-    /// Waits for an answer that comes from another thread.
+    /// Authenticates and, if the result is asynchronous, waits for it to arrive from another
+    /// thread.
     private func ask(
         _ authenticator: any Authenticator, _ request: AuthenticationRequest
     ) -> Response {
@@ -219,7 +220,7 @@ struct AuthenticationTests {
     }
 }
 
-/// Says "not mine" from elsewhere, as a webhook may.
+/// Returns `notMine` through the completion handler, as a webhook may.
 private struct Later: Authenticator {
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
@@ -229,7 +230,7 @@ private struct Later: Authenticator {
     }
 }
 
-/// A result in a form that can be compared.
+/// An `Equatable` summary of an authentication result.
 private enum Response: Equatable, Sendable {
     case accepted(String)
     case refused(UInt8)

@@ -2,7 +2,7 @@ import TestKit
 import Testing
 import fuzz
 
-/// A slice of each file reader's fuzz target; `make fuzz-files` runs them for longer.
+/// Runs a few iterations of each file parser's fuzz target. `make fuzz-files` runs them for longer.
 @Suite("Short fuzz runs of the file parsers")
 struct FuzzSliceTests {
     @Test(

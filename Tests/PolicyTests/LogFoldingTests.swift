@@ -13,7 +13,7 @@ struct LogFoldingTests {
         return record
     }
 
-    /// The number that follows `label` in a line; 0 without one.
+    /// Returns the number that follows `label` in `line`, or 0 if there is none.
     private static func number(after label: String, in line: String) -> Int {
         guard let range = line.firstRange(of: label) else { return 0 }
         return Int(line[range.upperBound...].prefix(while: \.isNumber)) ?? 0

@@ -23,7 +23,7 @@ struct OperatorFileTests {
             }
         }
 
-        /// Whether the file loads with the meaning of `sample`.
+        /// Returns true if `bytes` loads and has the same effect as `sample`.
         func meansSample(_ bytes: [UInt8]) throws(PolicyFileError) -> Bool {
             switch self {
             case .rules, .mosquitto:

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Options")
 struct OptionTests {
-    /// A tree as a file with one value per line would give it.
+    /// Builds the option tree of a configuration file that has one value per line.
     static func file(_ pairs: [(String, String)]) -> OptionValue {
         let entries = pairs.enumerated().map { index, pair in
             let mark = OptionOrigin.file(path: "apus.yml", line: index + 1)
@@ -23,7 +23,7 @@ struct OptionTests {
         return OptionEntry(name: path.first ?? "", mark: mark, value: inner)
     }
 
-    /// Groups of one name become one; two values of one name stay two.
+    /// Merges groups that have the same name. Two scalar values with the same name stay separate.
     private static func merged(_ entries: [OptionEntry]) -> [OptionEntry] {
         var result: [OptionEntry] = []
         for entry in entries {
@@ -81,7 +81,7 @@ struct OptionTests {
     }
     static let listenerNames = OptionTable.listenerRows.map(\.name)
 
-    /// Name, text, whether it is accepted.
+    /// Each row has an option name, a value and whether the value is accepted.
     static let values: [(name: String, text: String, isValid: Bool)] = [
         ("loops", "auto", true), ("loops", "4", true), ("loops", "-1", false),
         ("loops", "2000", false), ("poller", "io_uring", true), ("poller", "kqueue", false),
@@ -104,7 +104,7 @@ struct OptionTests {
         if !isValid { #expect(outcome.errors[0].description.hasPrefix("apus.yml:1: ")) }
     }
 
-    /// A wrong name and what is suggested.
+    /// Each row has an unknown option name and the expected suggestion.
     static let wrongNames: [(name: String, suggestion: String?)] = [
         ("dataDirectroy", "dataDirectory"), ("limits.conections", "limits.connections"),
         ("drainTimeout", "shutdown.drainTimeout"), ("listner.tcp", "listeners"), ("zzz", nil),
@@ -125,7 +125,7 @@ struct OptionTests {
         if let suggestion { #expect(text.contains("did you mean '\(suggestion)'")) }
     }
 
-    /// Text of an address and how it reads.
+    /// Each row has an address and its formatted form after parsing, or nil if it is invalid.
     static let addressTexts: [(text: String, expected: String?)] = [
         ("127.0.0.1:1883", "127.0.0.1:1883"), ("localhost:0", "127.0.0.1:0"),
         (":1883", "[::]:1883"), ("*:1883", "[::]:1883"), ("[::1]:80", "[::1]:80"),
@@ -141,7 +141,7 @@ struct OptionTests {
         #expect(ListenAddress(text)?.description == expected)
     }
 
-    /// What is said of listeners, and which there are.
+    /// Each row has listener options and the names of the resulting listeners.
     static let listenersLeft: [(pairs: [(String, String)], names: [String])] = [
         ([("listeners.ws", "off")], ["tcp", "http"]),
         ([("listeners.links", "127.0.0.1:7947")], ["tcp", "ws", "http", "links"]),
@@ -228,7 +228,7 @@ struct OptionTests {
         #expect(!outcome.configuration.fsync.inbox)
     }
 
-    /// Options that contradict each other, and words of the error.
+    /// Each row has contradictory options and a part of the error message.
     static let contradictions: [(pairs: [(String, String)], words: String)] = [
         ([("listeners.tls", ":8883")], "certificates: is required"),
         ([("listeners.tls.certificates", "a.pem")], "keys: must list"),

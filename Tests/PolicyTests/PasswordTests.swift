@@ -58,7 +58,7 @@ struct PasswordTests {
         #expect(PasswordEntry(text: text) == nil)
     }
 
-    /// Contents, line and words of the error.
+    /// Each row has the file contents, the expected line number and a part of the error message.
     static let broken: [(text: String, line: Int?, words: String)] = [
         ("alice\n", 1, "has no 'user:'"), (":$7$", 1, "has no 'user:'"),
         ("# ok\nalice:plain\n", 2, "no hashed password"),

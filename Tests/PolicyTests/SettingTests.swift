@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Tenant settings")
 struct SettingTests {
-    /// Default and one refused value of every setting of the reference system.
+    /// The default and one rejected value for every setting that Apus shares with BifroMQ.
     static let reference: [(name: String, standard: String, refused: String)] = [
         ("MQTT3Enabled", "true", "1"), ("MQTT4Enabled", "true", ""), ("MQTT5Enabled", "true", "2"),
         ("NoLWTWhenServerShuttingDown", "auto", "maybe"), ("DebugModeEnabled", "false", "-"),

@@ -181,21 +181,21 @@ struct ThrottlingTests {
         }
         #expect(table.count == AddressTable.entriesMax)
         for address in kept { #expect(table.connections(of: address) == 1) }
-        // Later the strangers are idle and make room.
+        // A minute later the other addresses are idle, so they are evicted to make room.
         #expect(table.connect(IPAddress(v4: 1), limits, at(60_000)) == .accepted)
         #expect(table.count == 101)
         for address in kept { #expect(table.connections(of: address) == 1) }
     }
 }
 
-/// Refuses subscriptions whatever the settings say.
+/// A throttler that refuses transient subscriptions regardless of the settings.
 private struct NoSubscriptions: Throttler {
     func hasResource(_ resource: ResourceType, amount: Int, tenant: TenantName) -> Bool {
         resource != .totalTransientSubscriptions
     }
 }
 
-/// A table behind a reference, so that an expectation can call what changes it.
+/// Wraps an `AddressTable` in a class, so that `#expect` can call its mutating methods.
 private final class AddressesUnderTest {
     private var table = AddressTable(seed: 42)
 
@@ -212,7 +212,7 @@ private final class AddressesUnderTest {
     func connections(of address: IPAddress) -> Int { table.connections(of: address) }
 }
 
-/// A bucket behind a reference, so that an expectation can call what changes it.
+/// Wraps a `TokenBucket` in a class, so that `#expect` can call its mutating methods.
 private final class BucketUnderTest {
     private var bucket = TokenBucket()
 

@@ -3,7 +3,7 @@ import Raft
 import TestKit
 import Testing
 
-/// Messages from outside never stop a replica, whatever they say and whenever they come.
+/// No external message crashes a replica, whatever its content and timing.
 struct HostileTests {
     @Test("no message can crash a replica", arguments: Seed.series(30))
     func anyMessage(seed: Seed) {
@@ -25,7 +25,7 @@ struct HostileTests {
         #expect(refused > 100, "\(seed)")
     }
 
-    /// A message whose numbers lie near those of the replica, or at the end of what they can hold.
+    /// Builds a message whose numbers are either close to the replica's own or extreme values.
     private static func message(
         to number: Int, _ node: borrowing RaftNode, _ random: inout SeededRandom
     ) -> RaftMessage {

@@ -2,7 +2,8 @@ import RaftSimulation
 import TestKit
 import Testing
 
-/// Groups under faults: first safety, then liveness. `make simulate-groups` runs more.
+/// Simulates Raft groups under faults, checking safety first and then liveness. `make
+/// simulate-groups` runs more seeds.
 struct SafetyTests {
     @Test("three replicas keep Raft's guarantees under faults", arguments: Seed.series(40))
     func threeReplicas(seed: Seed) { run(seed, count: 3) }

@@ -2,11 +2,13 @@ import Foundation
 import TestKit
 import Testing
 
-/// Replays scripts: commands, a rule, and the transcript that they must give, byte for byte.
+/// Replays scripts. A script has commands, each followed by a `----` line and the transcript that
+/// the command must produce byte for byte.
 ///
-/// The common scripts lie in `../shared/raft-scripts`, or where `APUS_RAFT_SCRIPTS` says. With
-/// `APUS_RAFT_DIFF=1` every difference is printed line by line. `APUS_WRITE_SCRIPTS=1` writes what
-/// our own scripts give into them: read the difference before you commit it.
+/// The shared scripts are in `../shared/raft-scripts`, or in the directory that `APUS_RAFT_SCRIPTS`
+/// names. `APUS_RAFT_DIFF=1` prints every difference line by line. `APUS_WRITE_SCRIPTS=1`
+/// overwrites the transcripts in this project's own scripts with the actual output. Review the diff
+/// before you commit it.
 struct ScriptTests {
     private static let environment = ProcessInfo.processInfo.environment
 
@@ -40,7 +42,8 @@ struct ScriptTests {
         return files.filter { $0.pathExtension == "txt" }.sorted { $0.path < $1.path }
     }
 
-    /// The family of a script is told by its commands, so that a folder may hold any of them.
+    /// Chooses the interpreter from the script's commands, so that a directory may contain any kind
+    /// of script.
     private func player(for commands: [ScriptCommand]) -> (ScriptCommand) -> String {
         let names = Set(commands.map(\.name))
         if names.isSubset(of: ["committed", "vote"]) { return QuorumScript.play }

@@ -3,8 +3,8 @@ import KV
 import Retain
 import Testing
 
-/// An outbox retains its messages one after the other; a node that leads its range no more may
-/// still have an old one under way.
+/// An outbox sets its retained messages one at a time. A node that no longer leads the outbox's
+/// range may still have an older one in flight.
 @Suite("Retained messages of one outbox")
 struct OutboxOrderTests {
     private let bench = RetainBench()
@@ -31,7 +31,7 @@ struct OutboxOrderTests {
     @Test("an older message neither replaces a newer one nor restores a cleared topic")
     func overtaken() {
         #expect(set(1, source(1))?.code == .stored)
-        // The next leader sends it again.
+        // The next leader resends the message.
         #expect(set(1, source(1))?.code == .replaced)
         #expect(set(2, source(2))?.code == .replaced)
         #expect(set(1, source(1)) == RetainResult(code: .overtaken, version: 1))
@@ -47,7 +47,7 @@ struct OutboxOrderTests {
         #expect(set(1, source(9))?.code == .stored)
         #expect(set(2, source(1, of: 8))?.code == .replaced)
         #expect(set(3, nil)?.code == .replaced)
-        // Its next life counts anew.
+        // The outbox's next incarnation restarts its sequence numbers.
         let next = OutboxSource(identity: 7, origin: 4, sequence: 1)
         #expect(set(4, next)?.code == .replaced)
         #expect(set(5, source(10))?.code == .overtaken)

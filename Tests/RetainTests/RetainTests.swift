@@ -12,7 +12,7 @@ final class RetainBench {
     let engine = MemoryEngine()
     var time: WallTime = WallTime(milliseconds: 1_000_000)
     var index: UInt64 = 0
-    /// Records that were read from the store for questions.
+    /// The number of records read from the store for queries.
     var recordsRead = 0
 
     var position: ApplyPosition {
@@ -46,7 +46,8 @@ final class RetainBench {
         output.removeAll()
     }
 
-    /// All records where they lie, page by page; nil if one came twice or was not found.
+    /// Walks all matching records in place, page by page. Returns nil if a record appeared twice or
+    /// was not found.
     func walk(_ tenant: [UInt8], _ filter: [UInt8], messagesMax: Int) -> [[UInt8]: UInt64]? {
         var records: [[UInt8]: UInt64] = [:]
         var walk = RetainWalk(
@@ -66,7 +67,7 @@ final class RetainBench {
         }
     }
 
-    /// One answer; reads that it needs are served from the pairs.
+    /// Runs one query and returns its response. Any reads that it needs are served from `pairs`.
     func ask(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
         var query = ByteWriter()
         write(&query)
@@ -81,7 +82,7 @@ final class RetainBench {
         return response
     }
 
-    /// All pages: record by record.
+    /// Collects the records of all pages of a match.
     func match(
         _ tenant: [UInt8], _ filter: [UInt8], messagesMax: UInt32 = 1_000,
         bytesMax: UInt32 = 1 << 20
@@ -198,7 +199,8 @@ struct RetainTests {
             let hash = Array("#".utf8)
             #expect(again.match(tenant, hash).records == bench.match(tenant, hash).records)
         }
-        // Versions of cleared topics are forgotten: a restart takes longer than a millisecond.
+        // The versions of cleared topics are not stored. That is safe because a restart takes
+        // longer than a millisecond.
         again.time.milliseconds += 1
         #expect(again.apply { $0.clear(tenant: [0], topic: [65]) }[0].version > last)
         bench.time.milliseconds += 100_000_000

@@ -126,7 +126,7 @@ struct DataDirectoryTests {
         let path = directory.file("data")
         _ = try Self.open(path)
         let piece = try directory.write("rows", to: "data/state/incoming/1.sst")
-        // Nothing can be written, as on a full disk.
+        // Make the start's first write fail, as it would on a full disk.
         try directory.write("", to: "data/identity.new/file")
         #expect(Self.refusal(path) != nil)
         #expect(!FileManager.default.fileExists(atPath: piece))

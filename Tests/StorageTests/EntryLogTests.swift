@@ -13,7 +13,7 @@ struct EntryLogTests {
         StoredVote(replica: replica, term: term, vote: replica, commit: 0)
     }
 
-    /// A batch of entries of one byte each, all of one term.
+    /// A batch of one-byte entries that all have the same term.
     static func batch(from first: UInt64, term: UInt64, _ values: [UInt8]) -> LogBatch {
         let batch = LogBatch()
         batch.beginEntries(of: range, at: first)
@@ -84,7 +84,7 @@ struct EntryLogTests {
         let end = LogPosition(index: 5, term: 2)
         batch.remove(Self.range, replica: 1, applied: end)
         try log.append([batch])
-        // By the record, then by the summary of the next segment.
+        // The first open reads the removal record. The second reads the next segment's summary.
         for _ in 0..<2 {
             let (_, recovery) = try EntryLog.open(disk, as: Self.identity)
             #expect(recovery.ranges.isEmpty && recovery.removed == [Self.range: 1])
@@ -110,7 +110,8 @@ struct EntryLogTests {
         _ = try Self.filled(disk)
         let newest = disk.segments().last ?? 0
         let whole = try disk.read(newest)
-        // Its number is another's, but none of these is long enough to have a checksum.
+        // The copied header has the wrong segment number, but none of these prefixes is long enough
+        // to include the checksum.
         try disk.create(newest + 1, beginningWith: Array(whole.prefix(size)), reserve: 0)
         let recovery = try EntryLog.inspect(disk, as: Self.identity)
         #expect(recovery.damage.isEmpty && recovery.cut != nil)
@@ -138,7 +139,7 @@ struct EntryLogTests {
                     let isAnyWhole = recovery.ranges.contains { !$0.isDamaged }
                     #expect(!isAnyWhole, "bit \(bit) of segment \(segment)")
                 } catch {
-                    // The version itself has changed.
+                    // The flipped bit was in the format version.
                     #expect(error.kind == .newerFormat)
                 }
             }

@@ -4,8 +4,8 @@ import KV
 import RangeSimulation
 import Testing
 
-/// A node's range over a log and a state store that share one small disk, on one thread. The first
-/// thing that cannot be written ends it, as it ends the process.
+/// A single-threaded node with one range, whose log and state store share a small disk. The first
+/// failed write stops the node, just as it would stop the process.
 private final class SmallNode: LogPort, StateStorePort {
     static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let consensusAddress = WorkerAddress(node: NodeID(1), worker: .consensus)
@@ -53,10 +53,10 @@ private final class SmallNode: LogPort, StateStorePort {
         for _ in 0..<20 { turn() }
     }
 
-    /// Lets go of its files, as the end of a process does.
+    /// Releases the node's files, as a process exit would.
     func stop() { (host, consensus) = (nil, nil) }
 
-    // MARK: The disk
+    // MARK: Disk
 
     func write(_ batch: LogBatch) {
         guard end == nil else { return }
@@ -132,11 +132,11 @@ private final class SmallNode: LogPort, StateStorePort {
         acknowledged.insert(response.number)
     }
 
-    /// Appends a number to a key of its own that no compression makes small.
+    /// Appends a number to a unique, incompressible key.
     func append(_ number: UInt64, _ random: inout SeededRandom) {
         var key = [UInt8(truncatingIfNeeded: number >> 8), UInt8(truncatingIfNeeded: number)]
         key += (0..<8_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
-        // Or it may look like the row of a timer.
+        // Without this padding the key could be mistaken for a timer row.
         key += Array(repeating: 0, count: 20)
         var command = ByteWriter()
         JournalMachine.append(key, number, into: &command)

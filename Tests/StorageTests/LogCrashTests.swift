@@ -57,7 +57,7 @@ struct LogCrashTests {
     func flippedBits(seed: Seed) throws {
         var story = LogStory(seed: seed.value)
         _ = try story.live(groups: 60)
-        // A life that ends cleanly, so that the last write is known to be synced.
+        // Open and close the log cleanly, so that the last write is known to be synced.
         let (log, whole) = try EntryLog.open(
             story.disk, as: EntryLogTests.identity, segmentBytesMax: LogStory.segmentBytesMax)
         try log.close()

@@ -9,7 +9,7 @@ import Testing
 struct LogDamageTests {
     static let identity = EntryLogTests.identity
 
-    /// A folder with a log of two segments on a real disk.
+    /// Creates a directory on a real disk with a log of two segments.
     private static func folder() throws -> (TemporaryDirectory, FileDisk) {
         let directory = try TemporaryDirectory()
         let disk = FileDisk(folder: directory.path)
@@ -23,8 +23,8 @@ struct LogDamageTests {
         return (directory, disk)
     }
 
-    /// After a sync that failed, the system may take for written what lies in memory alone. Here a
-    /// hole shows what was written anew: it is filled.
+    /// After a failed fsync, the kernel may treat data that is only in memory as written. The test
+    /// detects the rewrite with a sparse file: rewriting fills the hole.
     @Test("the tail of a log is rewritten before a start relies on it")
     func writesAnew() throws {
         let directory = try TemporaryDirectory()
@@ -68,7 +68,7 @@ struct LogDamageTests {
     func truncated() throws {
         let (directory, disk) = try Self.folder()
         let size = try disk.read(1).count
-        // At the end of a group, where nothing looks wrong by itself.
+        // Truncate at a group boundary, where the segment by itself still looks valid.
         try disk.truncate(1, to: size - 21)
         var recovery = try EntryLog.inspect(disk, as: Self.identity)
         #expect(recovery.damage.map(\.path) == [disk.path(of: 1)])
@@ -88,7 +88,7 @@ struct LogDamageTests {
         batch.compact(EntryLogTests.range, through: LogPosition(index: 5, term: 1))
         try log.append([batch])
         try log.close()
-        // In the last group: a vote might have been there.
+        // Corrupt the last group, which could have contained a vote.
         disk.flipBit((try disk.read(1).count - 30) * 8, of: 1)
         for _ in 0..<3 {
             let (log, recovery) = try EntryLog.open(disk, as: Self.identity)

@@ -2,7 +2,7 @@ import Base
 import KV
 import RangeSimulation
 
-/// What a log should hold, kept in plain dictionaries.
+/// A reference model of a log's contents, in plain dictionaries.
 struct LogModel: Equatable {
     struct Range: Equatable {
         var vote: StoredVote
@@ -25,7 +25,7 @@ struct LogModel: Equatable {
         removed = recovery.removed
     }
 
-    /// Does something at random to a range, here and in the batch.
+    /// Makes a random change to a range, both in the model and in `batch`.
     mutating func change(_ id: RangeID, _ batch: LogBatch, _ random: inout SeededRandom) {
         guard var range = ranges[id] else {
             let vote = StoredVote(replica: (removed[id] ?? 0) + 1, term: 1, vote: 0, commit: 0)
@@ -58,7 +58,7 @@ struct LogModel: Equatable {
             batch.beginEntries(of: id, at: range.lastIndex + 1)
             for _ in 0...random.below(4) {
                 let size = random.chance(percent: 5) ? 3_000 : random.below(60)
-                // Now and then all zeros, as what a crash leaves out reads.
+                // Some entries are all zeros, because data lost in a crash also reads as zeros.
                 let byte = random.chance(percent: 20) ? 0 : UInt8(random.below(256))
                 let entry = LogRecovery.Entry(
                     term: range.vote.term, kind: UInt8(random.below(4)),
@@ -71,13 +71,13 @@ struct LogModel: Equatable {
     }
 }
 
-/// A log under a random load, on a disk that may lose its power at any moment.
+/// A log under a random workload, on a disk that may lose power at any moment.
 struct LogStory {
     let disk: SimulatedDisk
     var random: SeededRandom
-    /// What the log may hold: the last state that was synced, and every later one.
+    /// The states that the log may have after a crash: the last synced state and every later one.
     var possible = [LogModel()]
-    /// Segments removed, over all lives.
+    /// The number of segments removed, across all restarts.
     var removals = 0
 
     static let segmentBytesMax = 2_000
@@ -88,7 +88,8 @@ struct LogStory {
         random = SeededRandom(seed: seed)
     }
 
-    /// One life: opens the log, says what it found, and writes `groups` groups.
+    /// Simulates one process run: opens the log and writes `groups` groups. Returns what recovery
+    /// found.
     mutating func live(groups: Int) throws(StoreError) -> LogRecovery {
         let (log, recovery) = try EntryLog.open(
             disk, as: EntryLogTests.identity, segmentBytesMax: Self.segmentBytesMax)

@@ -5,9 +5,9 @@ import RangeSimulation
 import TestKit
 import Testing
 
-/// Counts what comes back from the writer, and lets a test wait for it.
+/// Collects the log writer's completions and errors, and lets a test wait for them.
 final class CompletionCount: @unchecked Sendable {
-    // Guarded by the condition.
+    // Guarded by `condition`.
     private let condition = NSCondition()
     private var tokens: [UInt64] = []
     private var errors: [StoreError] = []

@@ -5,7 +5,7 @@ import RangeSimulation
 import TestKit
 import Testing
 
-/// A node of one worker and one range over real files, driven by hand.
+/// A node with one worker and one range on real files. The test runs its turns.
 private final class HandNode: LogPort {
     static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let cluster = WorkerIndex(1)
@@ -75,7 +75,7 @@ private final class HandNode: LogPort {
         }
     }
 
-    /// Appends to a key, and waits until that is answered.
+    /// Appends to a key and waits for the response.
     func append(_ key: [UInt8]) {
         number += 1
         var command = ByteWriter()
@@ -111,7 +111,7 @@ struct NodeStoreTests {
         node.store.limitLog()
         while node.store.log.status.byteCount > 1 << 20 { node.turn() }
         #expect(node.host.metrics.checkpoints == 1)
-        // Below the limit nobody is asked.
+        // Below the limit, no checkpoint is requested.
         node.store.limitLog()
         for _ in 0..<100 { node.turn() }
         #expect(node.host.metrics.checkpoints == 1)
@@ -148,7 +148,7 @@ struct NodeStoreTests {
         while !node.host.isReady { node.turn() }
         let file = node.store.directory.path + "/nodes"
         let nodes = { (port: UInt16) in [NodeID(1): ListenAddress.ip(.v4Loopback, port: port)] }
-        // No file can take the place of a directory.
+        // Make the writes fail: a file cannot replace a directory.
         try Directory.create(file)
         for port in 1...1_000 as ClosedRange<UInt16> { node.store.remember(nodes(port)) }
         node.append([1, 2, 3])

@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Applied state on a faulty disk")
 struct RocksDamageTests {
-    /// What the store held after each of its checkpoints, first nothing.
+    /// Writes three checkpoints. Returns the store's contents after each, preceded by the empty
+    /// state.
     private static func fill(_ path: String) throws -> [[[UInt8]]] {
         let store = try RocksStateStore(path)
         var states: [[[UInt8]]] = [[]]
@@ -45,8 +46,8 @@ struct RocksDamageTests {
                 do {
                     let read = try RocksStateStore(copy).all(
                         .all, ScanLimits(bytesMax: 1 << 20, rowsMax: 1_000))
-                    // Of the manifest the end may be lost, and with it whole checkpoints: the
-                    // applied indexes then tell.
+                    // The end of the manifest may be lost, and whole checkpoints with it. The
+                    // applied indexes then reveal the loss.
                     let isRight =
                         name.hasPrefix("MANIFEST") ? states.contains(read) : read == states.last
                     #expect(isRight, "bit \(bit) of \(name)")
@@ -61,7 +62,7 @@ struct RocksDamageTests {
 
     @Test("an unwritable directory is rejected with its path in the error")
     func readOnly() throws {
-        // The system's own files: nobody can write there, not even root.
+        // No user can write under `/proc/self`, not even root.
         let error = #expect(throws: StoreError.self) { try RocksStateStore("/proc/self/state") }
         #expect(error?.path.hasPrefix("/proc/self/state") == true)
         let data = #expect(throws: StoreError.self) {
@@ -82,7 +83,8 @@ struct RocksDamageTests {
     }
 }
 
-/// A small disk of its own, if this process may mount one.
+/// A small, dedicated tmpfs file system. The initializer returns nil if this process may not mount
+/// one.
 final class SmallDisk {
     let directory: TemporaryDirectory
     var path: String { directory.path }

@@ -4,7 +4,7 @@ import RangeSimulation
 import TestKit
 import Testing
 
-/// A range on its way from one node's state store to another's.
+/// Transfers a range from one node's state store to another's.
 @Suite("Snapshots of ranges")
 struct SnapshotStageTests {
     static let range = RangeID(store: .inbox, number: 7)
@@ -41,7 +41,7 @@ struct SnapshotStageTests {
         let to: any StateStore
         let source: SnapshotStage
         let target: SnapshotStage
-        /// Rows of the range, as the sender has them.
+        /// The range's rows on the sender.
         let rows: [(key: [UInt8], value: [UInt8])]
 
         init(_ choice: StoreChoice) throws {
@@ -51,7 +51,7 @@ struct SnapshotStageTests {
             source = SnapshotStage(from)
             target = SnapshotStage(to)
             let store = StoreKind.inbox.rawValue
-            // One row is larger than a piece.
+            // One row is larger than a snapshot part.
             rows = (0..<40).map { number in
                 let size = number == 20 ? 3 * SnapshotLimits.partBytesMax : 20_000
                 return ([store, 0x20, UInt8(number)], Array(repeating: UInt8(number), count: size))
@@ -88,7 +88,7 @@ struct SnapshotStageTests {
         for part in parts.dropLast() {
             #expect(try rig.target.take(part, of: Self.range, number: 5) == .more)
         }
-        // Nothing has changed as long as something is missing.
+        // The target store is unchanged until the last part has arrived.
         #expect(try rig.to.get([store, 0x39]) == [9])
         #expect(
             try rig.target.take(parts[parts.count - 1], of: Self.range, number: 5)
@@ -107,7 +107,7 @@ struct SnapshotStageTests {
         let rig = try Rig(choice)
         let first = try #require(try rig.source.read(Self.range, number: 5, at: 0))
         try Self.fill(rig.from, [], rig.rows.map { ($0.key, [0]) })
-        // A piece that was lost is the same once more.
+        // Reading a lost part again returns the same part.
         #expect(try rig.source.read(Self.range, number: 5, at: 0) == first)
         #expect(try rig.source.read(Self.range, number: 5, at: 1) == nil)
         for part in try rig.parts() {
@@ -133,7 +133,7 @@ struct SnapshotStageTests {
             case 1: damaged.insert(damaged[position], at: position)
             default: damaged.remove(at: position)
             }
-            // The first piece may come twice: it begins anew.
+            // The first part may arrive twice, which restarts the transfer.
             if damaged == parts || damaged.dropFirst() == parts[...] { continue }
             for part in damaged {
                 if case .refused = try rig.target.take(part, of: Self.range, number: 5) { break }

@@ -4,7 +4,7 @@ import RangeSimulation
 import TestKit
 import Testing
 
-/// One of the two stores, each to be held to the same contract.
+/// Selects one of the two state store implementations. Both must meet the same contract.
 enum StoreChoice: CaseIterable, Sendable {
     case memory, rocks
 
@@ -17,7 +17,7 @@ enum StoreChoice: CaseIterable, Sendable {
 }
 
 extension StateStore {
-    /// Everything in the bounds, read page by page.
+    /// All keys and values within the bounds, read page by page.
     func all(_ bounds: KeyBounds = .all, _ limits: ScanLimits = .init(bytesMax: 100, rowsMax: 7))
         throws -> [[UInt8]]
     {

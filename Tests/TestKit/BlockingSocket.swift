@@ -1,11 +1,11 @@
 import Glibc
 
-/// A TCP connection to a port of the loopback address that blocks, as long as `Patience` lasts.
+/// A blocking TCP connection to a loopback port. Its calls time out after `Patience.span`.
 package final class BlockingSocket {
-    /// What came of waiting.
+    /// The result of `receive`.
     package enum Reception {
         case bytes([UInt8])
-        /// The other side has ended the connection, or broken it.
+        /// The peer has closed or reset the connection.
         case end
         case nothing
     }
@@ -38,7 +38,7 @@ package final class BlockingSocket {
         setsockopt(descriptor, level, name, &value, socklen_t(MemoryLayout<Value>.size))
     }
 
-    /// Sends everything; a broken connection shows when it is read.
+    /// Sends all bytes. A broken connection is reported by the next `receive`.
     package func send(_ bytes: [UInt8]) {
         var rest = bytes[...]
         while !rest.isEmpty {
@@ -58,7 +58,8 @@ package final class BlockingSocket {
         guard descriptor >= 0 else { return .end }
         var buffer = [UInt8](repeating: 0, count: 65_536)
         while true {
-            // A program that was stopped for a moment is told of an interruption.
+            // `poll` can be interrupted if the process was briefly suspended, so recompute the
+            // timeout.
             let left = max((deadline - ContinuousClock.now) / .milliseconds(1), 0)
             var poll = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
             let ready = Glibc.poll(&poll, 1, Int32(left))
@@ -70,7 +71,7 @@ package final class BlockingSocket {
         }
     }
 
-    /// Nothing follows; the answer can still be read.
+    /// Shuts down the sending side. The response can still be read.
     package func endSending() { shutdown(descriptor, Int32(SHUT_WR)) }
 
     package func close() {

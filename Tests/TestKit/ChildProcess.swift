@@ -1,18 +1,20 @@
 import Foundation
 import Glibc
 
-/// A program that a test starts, watches and ends.
+/// A program that a test starts, observes and stops.
 ///
-/// Every wait has a bound. Whatever the test does, the process is gone when the owner lets go.
-/// Servers are told to listen on port 0 and say which port they got, in their output or a file.
+/// Every wait has a timeout. The process is killed when this object is deinitialized, whatever the
+/// test does. Servers should listen on port 0 and report the assigned port in their output or in a
+/// file.
 ///
-/// Two threads serve it, one that reads its output and one that waits for its end. (Foundation's
-/// `Process` would do, but closing a pipe that it watches races with its own event loop, and takes
-/// the test program with it once in a few hundred starts.)
+/// Each instance uses two threads: one reads the output, and one waits for the exit. Foundation's
+/// `Process` is not used because closing a pipe that it watches races with its event loop, which
+/// crashes the test program once in a few hundred starts.
 package final class ChildProcess {
     package let pid: Int32
     private let state: State
-    /// Output beyond this is dropped: a runaway child must not take the test with it.
+    /// Output beyond this size is dropped, so that a runaway child cannot exhaust the test's
+    /// memory.
     fileprivate static let outputBytesMax = 16 << 20
 
     /// Starts the program; standard output and standard error are collected together.
@@ -21,7 +23,8 @@ package final class ChildProcess {
     ) throws {
         let whole = ProcessInfo.processInfo.environment.merging(environment) { $1 }
         var ends: [Int32] = [-1, -1]
-        // A pair of sockets, not a pipe: it is closed in other children from its first moment.
+        // Use a socket pair instead of a pipe, because it is created with close-on-exec already set
+        // and so cannot leak into other children.
         let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
         guard socketpair(AF_UNIX, kind, 0, &ends) == 0 else {
             throw ChildProcessError(call: "socketpair", code: errno)
@@ -50,14 +53,16 @@ package final class ChildProcess {
         state.condition.withLock { String(decoding: state.collected, as: UTF8.self) }
     }
 
-    /// Does nothing once the process has ended: its number may be another's then.
+    /// Sends a signal. Does nothing once the process has been reaped, because its PID may have been
+    /// reused.
     package func send(signal: Int32) {
         state.condition.withLock {
             if !state.isReaped { Glibc.kill(pid, signal) }
         }
     }
 
-    /// The exit status (negative: the signal that ended it), or nil if it runs on after `span`.
+    /// Returns the exit status, or nil if the process is still running after `span`. A negative
+    /// status is the signal that killed the process.
     package func waitForExit(within span: Duration = Patience.span) -> Int32? {
         _ = wait(within: span) { state.status != nil }
         return state.condition.withLock { state.status }
@@ -70,8 +75,8 @@ package final class ChildProcess {
         }
     }
 
-    /// The contents of a file once it exists and is not empty; nil if that takes longer than `span`
-    /// or the process ends before.
+    /// Returns the contents of a file once it exists and is not empty. Returns nil if that takes
+    /// longer than `span` or the process exits first.
     package func waitForFile(_ path: String, within span: Duration = Patience.span) -> String? {
         let watch = DirectoryWatch(URL(fileURLWithPath: path).deletingLastPathComponent().path)
         let deadline = ContinuousClock.now + span
@@ -84,7 +89,8 @@ package final class ChildProcess {
         }
     }
 
-    /// Asks it to end, and kills it if it does not within `span`. Gives the exit status.
+    /// Sends SIGTERM, and SIGKILL if the process has not exited within `span`. Returns the exit
+    /// status.
     @discardableResult
     package func terminate(within span: Duration = Patience.span) -> Int32? {
         send(signal: SIGTERM)
@@ -107,15 +113,15 @@ package final class ChildProcess {
     }
 }
 
-/// What the two threads of a child tell its owner.
+/// The state that a child's two threads share with the owner of the `ChildProcess`.
 private final class State: @unchecked Sendable {
-    /// Guards everything here and signals news.
+    /// Guards all fields and signals changes to them.
     let condition = NSCondition()
     var collected: [UInt8] = []
     var hasOutputEnded = false
-    /// Its number is free for another process.
+    /// True once the process has been reaped, after which its PID may be reused.
     var isReaped = false
-    /// The exit status, negative for the signal that ended it.
+    /// The exit status, or the negated number of the signal that killed the process.
     var status: Int32?
 
     func read(_ descriptor: Int32) {
@@ -137,7 +143,8 @@ private final class State: @unchecked Sendable {
     }
 
     func awaitEnd(of pid: Int32) {
-        // The number stays taken until `isReaped` is known.
+        // Wait without reaping, so that the PID stays reserved until `isReaped` can be set under
+        // the lock.
         var ended = siginfo_t()
         while waitid(P_PID, id_t(pid), &ended, WEXITED | WNOWAIT) < 0, errno == EINTR {}
         condition.lock()
@@ -145,7 +152,8 @@ private final class State: @unchecked Sendable {
         var word: Int32 = 0
         while waitpid(pid, &word, 0) < 0, errno == EINTR {}
         isReaped = true
-        // What it printed is complete first, unless a child of its own keeps the pipe open.
+        // Publish the status only after the output is complete, unless a grandchild keeps the
+        // socket open.
         let deadline = Date(timeIntervalSinceNow: 1)
         while !hasOutputEnded, condition.wait(until: deadline) {}
         status = word & 0x7F == 0 ? word >> 8 & 0xFF : -(word & 0x7F)
@@ -172,7 +180,8 @@ private enum Spawn {
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
-        // Threads of the test runner block every signal; a child would not hear TERM.
+        // The test runner's threads block every signal. A child that inherited that mask would not
+        // receive SIGTERM.
         var signals = sigset_t()
         sigemptyset(&signals)
         posix_spawnattr_setsigmask(&attributes, &signals)

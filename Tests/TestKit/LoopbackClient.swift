@@ -1,19 +1,19 @@
 import Base
 import Glibc
 
-/// The other end of a connection in tests: a non-blocking stream socket that is sent to and read
-/// from between turns, so that one thread can play both sides.
+/// A non-blocking client socket for tests. A test writes to it and reads from it between turns, so
+/// that one thread can drive both the client and the server.
 package final class LoopbackClient {
     private var descriptor: Int32
     /// Everything read so far that `take` has not removed.
     package private(set) var received: [UInt8] = []
-    /// The server has ended its side.
+    /// Whether the server has closed its sending side.
     package private(set) var isEnded = false
     /// The errno with which the connection broke.
     package private(set) var failure: Int32?
 
-    /// Connects to a port of the loopback address; `receiveBuffer` bounds what the kernel takes
-    /// for a client that does not read.
+    /// Connects to a loopback port. `receiveBuffer` limits how much the kernel buffers for a client
+    /// that does not read.
     package init(port: UInt16, isIPv6: Bool = false, receiveBuffer: Int? = nil) {
         let family = isIPv6 ? AF_INET6 : AF_INET
         descriptor = socket(
@@ -60,7 +60,7 @@ package final class LoopbackClient {
         setsockopt(descriptor, level, name, &value, socklen_t(MemoryLayout<Int32>.size))
     }
 
-    /// Sends what the kernel takes; returns how many bytes that was.
+    /// Sends as many bytes as the kernel accepts and returns their number.
     @discardableResult
     package func send(_ bytes: some Collection<UInt8>) -> Int {
         let bytes = [UInt8](bytes)
@@ -72,7 +72,7 @@ package final class LoopbackClient {
         return count
     }
 
-    /// Reads what is there, at most `limit` bytes.
+    /// Reads the available bytes, at most `limit`.
     package func read(atMost limit: Int = .max) {
         var buffer = [UInt8](repeating: 0, count: 65536)
         var left = limit
@@ -96,7 +96,7 @@ package final class LoopbackClient {
         return received
     }
 
-    /// Ends the sending side only.
+    /// Shuts down the sending side only.
     package func endSending() { shutdown(descriptor, Int32(SHUT_WR)) }
 
     /// Breaks the connection: the server sees a reset.

@@ -1,5 +1,6 @@
-/// Whether a filter matches a topic, level by level as the specification says it: the model that
-/// the structures are compared with. The filter is one that was checked.
+/// Returns whether a filter matches a topic, comparing level by level as the specification
+/// describes. This is the reference model for the optimized data structures. The filter must be
+/// valid.
 package func naiveMatches(_ filter: [UInt8], _ topic: [UInt8]) -> Bool {
     let slash = UInt8(ascii: "/")
     let levels = filter.split(separator: slash, omittingEmptySubsequences: false).map(Array.init)

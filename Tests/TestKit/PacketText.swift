@@ -1,11 +1,12 @@
-/// Bytes from hexadecimal text. `'abc'` stands for its UTF-8, `(...)` for its content behind a
-/// 16-bit length, `{...}` for its content behind a variable byte integer; blanks are skipped.
+/// Parses bytes from hexadecimal text. `'abc'` stands for its UTF-8 bytes. `(...)` prefixes its
+/// content with a 16-bit length, and `{...}` with its length as a variable byte integer. Blanks are
+/// skipped.
 package func bytes(_ text: String) -> [UInt8] {
     var rest = Substring(text)
     return group(&rest)
 }
 
-/// A packet: the first byte, then the body behind its length.
+/// Builds a packet from its first byte, the remaining length and the body.
 package func packet(_ first: UInt8, _ body: String) -> [UInt8] {
     let body = bytes(body)
     return [first] + variable(body.count) + body

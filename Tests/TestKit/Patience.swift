@@ -1,19 +1,19 @@
 import Glibc
 
-/// How long tests wait for what must come.
+/// The timeout for events that a test expects to happen.
 ///
-/// It decides only how late a failure shows, never whether a test passes: machines that run tests
-/// are slow at times, or stand still.
+/// The timeout is generous because test machines can be slow or stall. It determines only how late
+/// a failure is reported, never whether a test passes.
 package enum Patience {
     package static let seconds = 120
     package static var span: Duration { .seconds(seconds) }
 
-    /// Asks again and again until the answer is yes; false once patience is at its end.
+    /// Polls until `isTrue` returns true. Returns false on timeout.
     package static func waits(until isTrue: () throws -> Bool) rethrows -> Bool {
         let end = ContinuousClock.now + span
         while try !isTrue() {
             guard ContinuousClock.now < end else { return false }
-            // Another thread has to do something first.
+            // Sleep for a millisecond so that other threads can make progress.
             poll(nil, 0, 1)
         }
         return true

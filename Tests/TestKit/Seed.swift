@@ -1,11 +1,11 @@
 import Base
 import Foundation
 
-/// The seed of a random test, which says how to run the same again.
+/// The seed of a randomized test. Its description is the command that replays the test.
 ///
-/// Give a test a series of them as its argument: a failure then prints the description, and with it
-/// the command. `APUS_SEED` in the environment puts one seed in the place of every series, and
-/// `APUS_SEED_COUNT` makes series longer (or shorter) than the tests ask for.
+/// Pass a series of seeds as a test's arguments, so that a failure prints the replay command. The
+/// environment variable `APUS_SEED` replaces every series with that one seed. `APUS_SEED_COUNT`
+/// overrides the length of every series.
 ///
 ///     @Test("…", arguments: Seed.series(20))
 ///     func survives(seed: Seed) { var random = seed.random() … }
@@ -18,7 +18,7 @@ package struct Seed: Hashable, Sendable, CustomStringConvertible {
         self.test = test
     }
 
-    /// `count` seeds, the same in every run, different in every file.
+    /// Returns `count` seeds that are the same in every run and differ between files.
     package static func series(_ count: Int, test: String = #fileID) -> [Seed] {
         if let only = number("APUS_SEED") { return [Seed(only, test: test)] }
         let length = number("APUS_SEED_COUNT").map { Int(clamping: $0) } ?? count
@@ -26,7 +26,7 @@ package struct Seed: Hashable, Sendable, CustomStringConvertible {
         return (0..<max(length, 1)).map { _ in Seed(random.next() >> 16, test: test) }
     }
 
-    /// A source of randomness that begins at this seed.
+    /// Returns a random number generator initialized with this seed.
     package func random() -> SeededRandom { SeededRandom(seed: value) }
 
     package var description: String {

@@ -1,12 +1,14 @@
 import Foundation
 
-/// Files that lie beside the checkout, in `../shared`, and are not part of the repository.
+/// Files in `../shared`, next to the checkout. They are not part of the repository.
 ///
-/// `APUS_SHARED` names another place. Tests that need them are skipped elsewhere, with the reason:
+/// `APUS_SHARED` overrides the location. A test that needs these files is skipped, with a reason,
+/// if they are missing:
 ///
 ///     @Test("…", .enabled(if: SharedFiles.has("scripts"), "needs ../shared/scripts"))
 package enum SharedFiles {
-    /// The file or folder, or nil (with a printed reason) if it is not there.
+    /// Returns the file or folder. If it does not exist, prints the reason for skipping and returns
+    /// nil.
     package static func require(_ path: String) -> URL? {
         let url = folder.appendingPathComponent(path)
         if FileManager.default.fileExists(atPath: url.path) { return url }

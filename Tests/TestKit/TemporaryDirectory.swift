@@ -1,6 +1,7 @@
 import Foundation
 
-/// A directory of its own for one test, removed with everything in it when the owner lets go.
+/// A private directory for one test. It is removed with its contents when this object is
+/// deinitialized.
 package final class TemporaryDirectory: Sendable {
     package let url: URL
 
@@ -20,7 +21,7 @@ package final class TemporaryDirectory: Sendable {
     /// Path of a file inside; nothing is created.
     package func file(_ name: String) -> String { url.appendingPathComponent(name).path }
 
-    /// Writes a file inside and gives its path.
+    /// Writes a file in the directory and returns its path.
     @discardableResult
     package func write(_ text: String, to name: String) throws -> String {
         let target = url.appendingPathComponent(name)

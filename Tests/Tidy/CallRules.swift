@@ -1,41 +1,42 @@
-/// Calls and keywords that do not occur in the sources.
+/// Rules that ban certain calls and keywords from the sources.
 enum CallRules {
-    /// A token that is not to be written, where it may stand all the same, and what to write.
+    /// A banned token, with its exceptions and the remedy to suggest.
     struct Ban: Sendable {
         let token: String
-        /// Paths (prefixes) of the sources where the token may stand.
+        /// The path prefixes under which the token is allowed.
         var allowed: [String] = []
-        /// The ban ends below this floor.
+        /// The ban applies only to layers below this one.
         var belowFloor = 10
         /// Whether the token is banned in Tests and Perf too.
         var inTests = false
         let remedy: String
     }
 
-    /// Files that may read a clock: they hand the time on as an argument.
+    /// The files that may read a clock. They pass the time on as an argument.
     static let clockReaders = ["Sources/EventLoops/", "Sources/apus/"]
-    /// Files that may ask the system for randomness: they hand a seed on as an argument.
+    /// The files that may use system randomness. They pass a seed on as an argument.
     static let randomReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/Base/Crypto/"]
-    /// Files that may hold a lock: none of them on the data plane.
+    /// The files that may use a lock. None of them is on the data plane.
     static let lockHolders = [
         "Sources/Base/Diagnostics/Log", "Sources/Base/Threads/", "Sources/Policy/Shell/",
         "Sources/EventLoops/LoopHandle", "Sources/EventLoops/LateAnswers",
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketKeys",
-        // What other threads hand to a loop, and take from it at start and end.
+        // State that other threads pass to a loop, or read from it at startup and shutdown.
         "Sources/Broker/Shell/AccessDoor", "Sources/Broker/Shell/NodeHandle",
         "Sources/Broker/Shell/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",
         "Sources/Broker/Shell/QueryDoor", "Sources/Broker/Shell/SysTopicPublisher",
         "Sources/Broker/Shell/Neighbours",
-        // What loops hand to the threads of storage, once a turn; stores that several threads read.
+        // Work that loops pass to the storage threads once per turn, and stores that several
+        // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore",
         "Sources/Admin/", "Sources/apus/",
-        // Answers of seeds, from the starting thread to a worker.
+        // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/Broker/Shell/SeedSearch",
     ]
-    /// Where the process may be stopped on purpose.
+    /// The files that may stop the process on purpose.
     static let stoppers = ["Sources/Base/Diagnostics/"]
-    /// What talks to a person on a terminal.
+    /// The files that may print to the terminal.
     static let printers = ["Sources/apus/"]
     /// Tests that run against real processes and real time.
     static let realTimeTests = ["Tests/Conformance/"]
@@ -64,7 +65,7 @@ enum CallRules {
 
     private static let concurrency =
         ["DispatchQueue", "DispatchSource", "DispatchSemaphore", "DispatchGroup"].map {
-            // The log's thread says so when it has written what was waiting at the end.
+            // The log thread uses Dispatch to signal that it has flushed pending lines at exit.
             Ban(
                 token: $0, allowed: ["Sources/apus/ProcessLog"],
                 remedy: "run on a loop, or on Admin's own event loops")
@@ -127,7 +128,8 @@ enum CallRules {
         return floor < ban.belowFloor
     }
 
-    /// A method of ours may bear a banned name (`metrics.dump()`): only the free call is meant.
+    /// Finds the uses of a banned token. For a call, only the free function counts, because a
+    /// method may have the same name (`metrics.dump()`).
     private static func lines(of ban: Ban, in file: SourceFile) -> [Int] {
         let isCall = ban.token.hasSuffix("(")
         return file.linesWithToken(ban.token).filter { line in
@@ -143,7 +145,8 @@ enum CallRules {
         token.hasSuffix("(") ? String(token.dropLast()) : token
     }
 
-    /// `.random(in:)`, `.shuffled()` and their kin draw from the system unless told otherwise.
+    /// `.random(in:)`, `.shuffled()` and similar calls use system randomness unless they are given
+    /// a generator.
     static let unseededRandom = Rule.perFile(
         "random generators are passed as arguments", where: { $0.isSwift && $0.isInSources }
     ) { file in
@@ -159,7 +162,7 @@ enum CallRules {
         }
     }
 
-    /// What the compiler is told to believe about threads is explained where it is told.
+    /// Every unchecked claim of thread safety must have a comment that justifies it.
     static let unchecked = Rule.perFile(
         "unchecked thread safety has a comment", where: { $0.isSwift && $0.isInSources }
     ) { file in

@@ -1,8 +1,9 @@
-/// Blanks comments and string literals of Swift text; everything else keeps its place.
+/// Replaces the comments and string literals in Swift source with spaces. All other text keeps its
+/// position.
 ///
-/// Knows nested block comments, raw and multi-line strings, and interpolations (blanked with the
-/// string they stand in: the rules lose nothing that matters). Regular-expression literals are
-/// not used in this house.
+/// Handles nested block comments, raw and multi-line strings, and interpolations. An interpolation
+/// is blanked with its string, which hides nothing that the rules need. Regular-expression literals
+/// are not handled, because this repository does not use them.
 struct CodeMask {
     private let bytes: [UInt8]
     private var output: [UInt8]
@@ -67,7 +68,7 @@ struct CodeMask {
         } while depth > 0 && index < bytes.count
     }
 
-    /// The number of `#` before a quote that opens a string here.
+    /// If a string literal starts here, the number of `#` characters before its quote.
     private func stringStart() -> Int? {
         var pounds = 0
         while index + pounds < bytes.count, bytes[index + pounds] == UInt8(ascii: "#") {

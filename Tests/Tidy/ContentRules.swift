@@ -15,7 +15,7 @@ enum ContentRules {
         }
     }
 
-    /// Notes to oneself. Put together here, so that this file passes its own rule.
+    /// Markers of unfinished work. They are concatenated so that this file passes its own rule.
     static let unfinished = ["TO" + "DO", "FIX" + "ME", "X" + "XX", "HA" + "CK"]
 
     static let marks = Rule.perFile("nothing is left unfinished", where: { _ in true }) { file in
@@ -26,7 +26,7 @@ enum ContentRules {
         }
     }
 
-    /// Paths in back quotes: of a file, such as `Docs/DECISIONS.md`, or of a folder.
+    /// A file or folder path in backquotes, such as `Docs/DECISIONS.md`, must exist.
     static let paths = Rule(name: "pages name files that exist") { repository in
         var known = Set(repository.files.map(\.path))
         for file in repository.files {
@@ -45,8 +45,9 @@ enum ContentRules {
 
     static let mapPage = "Docs/ARCHITECTURE.md"
 
-    /// A name in back quotes on the map, such as `AdminGateway` or `Worker+Drain`, is that of a
-    /// file, a folder or a module; so is one with a plus on any page and in the sources.
+    /// A type name in backquotes on the architecture page, such as `AdminGateway` or
+    /// `Worker+Drain`, must be the name of a file, a folder or a module. The same applies to a name
+    /// with a plus sign on any page and in the sources.
     static let map = Rule(name: "ARCHITECTURE.md names sources that exist") { repository in
         var known = Set(Layers.rows.map(\.module) + Layers.shims)
         for file in repository.files {
@@ -64,7 +65,8 @@ enum ContentRules {
             }
     }
 
-    /// A capital first and small letters behind it.
+    /// Whether the name is alphanumeric, starts with an uppercase letter and contains a lowercase
+    /// one.
     private static func isTypeName(_ name: some StringProtocol) -> Bool {
         name.first?.isUppercase == true && name.contains(where: \.isLowercase)
             && name.allSatisfy { $0.isLetter || $0.isNumber }

@@ -1,20 +1,21 @@
-/// Which of the things that need a test have one, by the tags in the tests' titles.
+/// Finds which requirements have a test, from the tags in test titles.
 ///
-/// A tag is a bracket in a string of a test: `[MQTT-3.1.2-3]` for a statement of MQTT 5.0,
-/// `[v3 MQTT-3.1.2-3]` for 3.1.1, `[refusal C05]` for a row of Docs/REFUSALS.md. One bracket may
-/// hold several of a kind: `[MQTT-4.3.3-8, MQTT-4.3.3-11]`, `[refusal P01, P02]`.
+/// A tag is a bracketed ID in a string literal of a test: `[MQTT-3.1.2-3]` for a statement of MQTT
+/// 5.0, `[v3 MQTT-3.1.2-3]` for 3.1.1, `[refusal C05]` for a row of Docs/REFUSALS.md. One pair of
+/// brackets may hold several IDs of the same kind: `[MQTT-4.3.3-8, MQTT-4.3.3-11]`, `[refusal P01,
+/// P02]`.
 struct Coverage: Sendable {
-    /// Where a tag stands.
+    /// The source location of a tag.
     struct Location: Sendable, CustomStringConvertible {
         let path: String
         let line: Int
-        /// The string with the tag, without its tags.
+        /// The string that contains the tag, with all tags removed.
         let title: String
 
         var description: String { "\(path):\(line)" }
     }
 
-    /// Places by id: `MQTT-3.1.2-3`, `v3 MQTT-3.1.2-3`, `refusal C05`.
+    /// The locations of each ID, such as `MQTT-3.1.2-3`, `v3 MQTT-3.1.2-3` or `refusal C05`.
     private(set) var locations: [String: [Location]] = [:]
 
     init(of repository: Repository) {
@@ -28,10 +29,11 @@ struct Coverage: Sendable {
         }
     }
 
-    /// Ids of `required` that no test names.
+    /// The IDs in `required` that no test references.
     func missing(of required: [String]) -> [String] { required.filter { locations[$0] == nil } }
 
-    /// Ids with the prefix that stand in a test and not in `known`: misspelt or outdated.
+    /// The IDs with this prefix that a test references but that are not in `known`. They are
+    /// misspelt or outdated.
     func unknown(prefix: String, known: Set<String>) -> [(id: String, position: Location)] {
         locations.filter { $0.key.hasPrefix(prefix) && !known.contains($0.key) }
             .flatMap { id, locations in locations.map { (id, $0) } }
@@ -68,7 +70,8 @@ struct Coverage: Sendable {
         return words.dropFirst().map { "\(first) \($0)" }
     }
 
-    /// The line; where it is part of a string of several lines, the whole string on one.
+    /// The line at `index` or, if it is part of a multi-line string, the whole string joined into
+    /// one line.
     private static func string(around index: Int, of lines: [String]) -> String {
         guard !lines[index].contains("\"") else { return lines[index] }
         func isFence(_ line: String) -> Bool {

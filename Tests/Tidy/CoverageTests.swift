@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What every listed thing has: a statement its test, a refusal its test.
+/// Checks that every listed statement, refusal, attack, setting and event has a test.
 @Suite("Coverage")
 struct CoverageTests {
     static let writesDocs = ProcessInfo.processInfo.environment["APUS_WRITE_DOCS"] == "1"
@@ -98,7 +98,8 @@ struct CoverageTests {
         #expect(written == page, "Docs/CONFORMANCE.md is out of date: make docs")
     }
 
-    /// The common part: the list is real, tests name only what is on it, the rest is reported.
+    /// Checks that the list was read, that tests reference only listed IDs, and that every listed
+    /// ID has a test.
     private func check(_ what: String, tag: String, required: [String]) throws {
         #expect(required.count > 30, "the list of \(what) was not read")
         #expect(Set(required).count == required.count, "duplicate entry in the list of \(what)")

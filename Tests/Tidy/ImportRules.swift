@@ -1,8 +1,8 @@
-/// Who may import whom.
+/// Rules for imports and module layering.
 enum ImportRules {
     static let all: [Rule] = [imports, core, folders, manifest, testable]
 
-    /// The module an import line names.
+    /// The module that an import line names, or nil for any other line.
     static func importedModule(_ line: String) -> String? {
         let words = Tokens.words(line)
         guard let position = words.firstIndex(of: "import"),
@@ -107,7 +107,7 @@ enum ImportRules {
         }
     }
 
-    /// The rows `module("Name", ["Import", …])` of the manifest.
+    /// Checks the `module("Name", ["Import", …])` rows of the manifest.
     static let manifest = Rule(name: "Package.swift matches the module layers") { repository in
         guard let file = repository.file("Package.swift") else { return [] }
         return moduleRows(of: file).flatMap { entry -> [Violation] in

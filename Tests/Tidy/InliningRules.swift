@@ -1,9 +1,9 @@
-/// What crosses a module is inlined only if its type may be.
+/// Rules for inlining across modules, which works only if the enclosing type allows it.
 enum InliningRules {
     static let all: [Rule] = [members]
 
-    /// The compiler says nothing of it: `@inlinable` on a member of a package type that is not
-    /// `@usableFromInline` has no effect (Docs/DECISIONS.md 31).
+    /// `@inlinable` has no effect on a member of a package type that is not `@usableFromInline`,
+    /// and the compiler does not warn about it (Docs/DECISIONS.md 31).
     static let members = Rule(name: "@inlinable members are in @usableFromInline types") {
         repository in
         let hidden = Set(repository.sources.flatMap(hiddenTypes))
@@ -19,7 +19,7 @@ enum InliningRules {
         }
     }
 
-    /// Names of types, with their modules, that are neither public nor marked.
+    /// The module-qualified names of the types that are neither public nor `@usableFromInline`.
     private static func hiddenTypes(_ file: SourceFile) -> [String] {
         file.code.indices.compactMap { index in
             guard let type = NamingRules.declaredType(file.code[index]) else { return nil }
@@ -31,7 +31,8 @@ enum InliningRules {
         }
     }
 
-    /// Lines with the attribute, and the innermost type or extension around each, by indentation.
+    /// The lines with `@inlinable`, each with its innermost enclosing type or extension, found by
+    /// indentation.
     private static func inlinableMembers(of file: SourceFile) -> [(line: Int, type: String)] {
         var found: [(line: Int, type: String)] = []
         var around: [(indent: Int, name: String)] = []

@@ -1,7 +1,8 @@
-/// The table of modules: which floor each stands on and what it may import.
+/// The table of modules, with each module's layer and allowed imports.
 ///
-/// The one place to change when a module is added. `Docs/ARCHITECTURE.md` explains it; a test
-/// proves that no row looks sideways or up, and another that `Package.swift` agrees.
+/// This is the only table to change when a module is added. `Docs/ARCHITECTURE.md` explains it. One
+/// test checks that modules import only lower layers, and another that `Package.swift` matches the
+/// table.
 enum Layers {
     /// One module of `Sources`.
     struct Row: Sendable {
@@ -44,8 +45,8 @@ enum Layers {
 
     static let shims: Set<String> = ["CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount"]
 
-    /// Modules of the toolchain and libraries, by the first floor that may use them. Below, the C
-    /// library is reached through CLinux alone, so that there is one place to look for a call.
+    /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
+    /// reach the C library only through CLinux, so that all calls are in one place.
     static let librariesFromFloor8: Set<String> = [
         "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization", "Logging",
         "Hummingbird", "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
@@ -54,30 +55,31 @@ enum Layers {
     ]
     static let librariesOfExecutable: Set<String> = ["ArgumentParser"]
 
-    /// Imports that a test or a performance program may have besides modules of the house.
+    /// The imports that a test or performance program may use in addition to this repository's
+    /// modules.
     static let librariesOfTests: Set<String> = [
         "Testing", "Foundation", "FoundationEssentials", "FoundationNetworking", "TestKit",
         "Synchronization", "Glibc", "Histogram", "ArgumentParser",
-        // A slice of every fuzz target runs with the tests of its module.
+        // The tests of each module run a short sample of its fuzz targets.
         "fuzz",
-        // The micro-benchmarks, whose ceilings and counting are tested.
+        // The micro-benchmarks, whose ceilings and counters are tested.
         "apus_bench",
-        // The rig that simulator and tests of the broker share.
+        // The simulators, which the broker's tests also use.
         "Simulation", "RaftSimulation", "RangeSimulation", "GossipSimulation",
-        // Histories of clients, and what they prove of a broker.
+        // The history checker.
         "Checker",
-        // Records of runs and what is made of them; what loads a broker.
+        // Run records and their reports, and the load generator.
         "PerfReport", "PerfLoad",
         "HummingbirdTesting", "AsyncHTTPClient", "Logging", "HTTPTypes", "NIOCore", "Yams",
     ]
 
-    /// From this floor up a module has a folder `Core` and a folder `Shell`.
+    /// Modules in this range of layers have a `Core` folder and a `Shell` folder.
     static let firstFloorWithCore = 4
     static let lastFloorWithCore = 7
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 
-    /// What a file under a `Core` folder may not import whatever its module's row says.
+    /// The modules that a file under `Core` may never import, regardless of its module's row.
     static let forbiddenInCore: Set<String> = [
         "EventLoops", "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "Glibc", "Foundation",
         "Synchronization",

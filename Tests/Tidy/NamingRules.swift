@@ -1,8 +1,8 @@
-/// Names and documentation of types.
+/// Rules for the names and documentation of types.
 enum NamingRules {
     static let all: [Rule] = [endings, documentation, inlinable]
 
-    /// Endings that say nothing about what a type decides or holds.
+    /// Suffixes that say nothing about what a type does or holds.
     static let forbiddenEndings = [
         "Helper", "Helpers", "Util", "Utils", "Impl",
     ]
@@ -57,9 +57,9 @@ enum NamingRules {
         }
     }
 
-    /// The compiler takes `@inlinable` in a `package` type without a word, and inlines nothing of
-    /// it in other modules unless the type is `@usableFromInline` (measured: 20 per cent of the
-    /// instructions of a QoS 1 message).
+    /// The compiler accepts `@inlinable` in a `package` type without a warning, but does not inline
+    /// the member in other modules unless the type is `@usableFromInline`. The measured cost is 20
+    /// percent of the instructions of a QoS 1 message.
     static let inlinable = Rule.perFile(
         "the type of an inlinable member is usable from inline",
         where: { $0.isSwift && $0.isInSources }

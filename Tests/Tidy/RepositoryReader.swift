@@ -4,14 +4,15 @@ import Foundation
 enum RepositoryReader {
     static let current = read(root: root)
 
-    /// Three folders above this file: the path is the compiler's, so no working directory matters.
+    /// The repository root, three levels above this file. The path comes from the compiler, so the
+    /// working directory does not matter.
     static let root: URL = {
         var url = URL(fileURLWithPath: #filePath)
         for _ in 0..<3 { url.deleteLastPathComponent() }
         return url
     }()
 
-    /// What tools write beside the sources and git ignores.
+    /// Top-level files and folders that tools generate and git ignores.
     private static let ignored: Set<String> = [".git", "Package.resolved", "data"]
     private static let textEndings: Set<String> = [
         "swift", "c", "h", "md", "yml", "yaml", "sh", "txt", "json", "js", "html", "css", "py",

@@ -1,7 +1,7 @@
-/// What must have a test, read from where it is declared.
+/// Reads the IDs that must have a test from the files that declare them.
 enum RequiredIDs {
-    /// The ids of the first column of the tables in Docs/REFUSALS.md: a letter and two digits.
-    /// Rows that one node alone cannot show are marked instead.
+    /// The IDs in the first column of the tables in Docs/REFUSALS.md: a letter and two digits. Rows
+    /// that are marked as not testable on a single node are skipped.
     static func refusals(in page: SourceFile) -> [String] {
         page.lines.compactMap { line in
             guard line.hasPrefix("| "), !line.contains("*cluster*"), !line.contains("*storage*")
@@ -14,7 +14,7 @@ enum RequiredIDs {
         }
     }
 
-    /// The numbers of Tests/Conformance/attacks.
+    /// The attack numbers in Tests/Conformance/attacks.
     static func attacks(in list: SourceFile) -> [String] {
         list.lines.compactMap { line in
             let number = line.prefix { $0 != " " }
@@ -34,7 +34,7 @@ enum RequiredIDs {
         }
     }
 
-    /// Events that nothing can raise yet, each with the reason; every other one needs a test.
+    /// The events that nothing can raise yet, each with the reason. Every other event needs a test.
     static let eventsWithoutCause = [
         "staleServed": "on a single node, ranges respond immediately, so no lease can expire"
     ]
@@ -48,7 +48,7 @@ enum RequiredIDs {
 }
 
 extension String {
-    /// The parts behind each occurrence of a marker.
+    /// The text after each occurrence of `marker`, up to the next one.
     fileprivate func components(of marker: String) -> [String] {
         var parts: [String] = []
         var rest = self[...]

@@ -1,6 +1,6 @@
 import Testing
 
-/// One thing the house insists on and a machine can see.
+/// A repository convention that can be checked automatically.
 struct Rule: Sendable, CustomTestStringConvertible {
     let name: String
     let check: @Sendable (Repository) -> [Violation]
@@ -13,7 +13,7 @@ struct Rule: Sendable, CustomTestStringConvertible {
 
     static func named(_ name: String) -> Rule? { all.first { $0.name == name } }
 
-    /// A rule that looks at one file at a time.
+    /// Creates a rule that checks one file at a time.
     static func perFile(
         _ name: String, where applies: @escaping @Sendable (SourceFile) -> Bool,
         _ check: @escaping @Sendable (SourceFile) -> [Violation]
@@ -29,8 +29,8 @@ extension SourceFile {
         Violation(path: path, line: line, problem: problem, remedy: remedy)
     }
 
-    /// Numbers (from 1) of the lines whose code contains a token, with word boundaries at those
-    /// ends of it that are letters.
+    /// The numbers, from 1, of the lines whose code contains a token. Where the token starts or
+    /// ends with a word character, it must match at a word boundary.
     func linesWithToken(_ token: String) -> [Int] {
         let wanted = Array(token.utf8)
         return code.indices.filter { index in
@@ -39,7 +39,7 @@ extension SourceFile {
     }
 }
 
-/// Search for words in code.
+/// Searches lines of code for tokens.
 enum Tokens {
     static func isWord(_ byte: UInt8) -> Bool {
         switch byte {

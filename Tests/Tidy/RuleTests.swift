@@ -1,14 +1,14 @@
 import Testing
 
-/// A rule, text that it must refuse, and text that it must let pass.
+/// A rule, with one text that it must reject and one that it must accept.
 struct RuleSample: Sendable, CustomTestStringConvertible {
     let rule: Rule
     let path: String
     let bad: String
     let good: String
-    /// Line of the bad text that the rule must point at.
+    /// The line of the bad text that the rule must report.
     var line = 1
-    /// Where the good text lies, if not at the same path.
+    /// The path of the good text, if it differs from `path`.
     var goodPath: String?
 
     var testDescription: String { "\(rule.name) (\(path))" }

@@ -1,4 +1,4 @@
-/// How long a file, a function and a line may be.
+/// Rules for the maximum length of files, functions and lines.
 enum SizeRules {
     static let fileLinesMax = 800
     static let functionLinesMax = 70
@@ -85,7 +85,7 @@ enum FunctionScanner {
         return Array(line.utf8)[offset - 1] == UInt8(ascii: ".")
     }
 
-    /// Index of the line with the brace that closes the body; nil without a body.
+    /// The index of the line whose brace closes the body, or nil if the declaration has no body.
     private static func closingLine(of start: Int, in code: [String]) -> Int? {
         var depth = 0
         var parentheses = 0

@@ -1,12 +1,12 @@
 import Foundation
 
-/// One text file of the repository, as written and as code alone.
+/// One text file of the repository, both as written and with only its code.
 ///
-/// Read once, shared by all rules. `code` has the same lines and columns as `lines`, with comments
-/// and the contents of string literals turned to spaces, so that a rule that looks for a call does
-/// not stumble over prose.
+/// The file is read once and shared by all rules. `code` has the same lines and columns as `lines`,
+/// with comments and the contents of string literals replaced by spaces, so that a rule that
+/// searches for a call does not match prose.
 struct SourceFile: Sendable {
-    /// From the top of the repository, with `/`.
+    /// The path relative to the repository root, with `/` as separator.
     let path: String
     let lines: [String]
     let code: [String]
@@ -23,7 +23,7 @@ struct SourceFile: Sendable {
     /// Folder names and file name.
     var components: [String] { path.split(separator: "/").map(String.init) }
 
-    /// The module of a file under `Sources`, the target's folder of one under `Tests`.
+    /// The module of a file under `Sources`, or the target's folder for a file under `Tests`.
     var module: String? {
         let parts = components
         return parts.count > 2 && (parts[0] == "Sources" || parts[0] == "Tests") ? parts[1] : nil
@@ -39,7 +39,7 @@ struct SourceFile: Sendable {
     }
 }
 
-/// A fault in one place, with what to do about it.
+/// A violation of a rule at one line, with its remedy.
 struct Violation: CustomStringConvertible, Sendable {
     let path: String
     let line: Int
@@ -49,10 +49,10 @@ struct Violation: CustomStringConvertible, Sendable {
     var description: String { "\(path):\(line): \(problem); \(remedy)" }
 }
 
-/// Everything the rules may look at.
+/// The files and top-level names that the rules check.
 struct Repository: Sendable {
     var files: [SourceFile]
-    /// Names at the top that are not empty directories.
+    /// The names at the top level, except empty directories.
     var topLevel: [String]
 
     /// A repository made of samples, for the tests of the rules.

@@ -1,8 +1,8 @@
-/// The list of normative statements: which bind a server, and what each asks in short.
+/// The list of normative MQTT statements, each with a summary and the party that it applies to.
 struct Statements: Sendable {
     static let path = "Tests/Conformance/statements"
 
-    /// Whom a statement binds.
+    /// The party that a statement applies to.
     enum Role: String, Sendable {
         case server
         case both
@@ -26,7 +26,7 @@ struct Statements: Sendable {
         let summary: String
         let remark: String
 
-        /// As the tags of tests spell it.
+        /// The ID as it is written in test tags.
         var id: String { version == "5.0" ? number : "v3 \(number)" }
     }
 
@@ -78,7 +78,7 @@ struct Statements: Sendable {
 
     var idsThatNeedTests: [String] { rows.filter(\.role.needsTest).map(\.id) }
 
-    /// The page Docs/CONFORMANCE.md.
+    /// Generates the page Docs/CONFORMANCE.md.
     func page(_ coverage: Coverage) -> String {
         let needed = idsThatNeedTests
         let tested = needed.count - coverage.missing(of: needed).count
@@ -105,7 +105,8 @@ struct Statements: Sendable {
         return text
     }
 
-    /// Without line numbers: the page changes with the tests' titles, not with every edit.
+    /// The test column of a row. It has no line numbers, so the page changes only when test titles
+    /// do.
     private func cell(_ row: Row, _ coverage: Coverage) -> String {
         guard row.role.needsTest else { return row.remark }
         guard let locations = coverage.locations[row.id] else { return "**none yet**" }

@@ -1,9 +1,9 @@
-/// Switches over our own enums name every case.
+/// Requires switches over this repository's enums to list every case.
 ///
-/// A text scanner does not know types. It knows every enum that the sources declare, and calls a
-/// `default` wrong when some enum of ours declares all the cases that the switch names: then the
-/// compiler could have checked the rest. A switch over a foreign enum that happens to look the same
-/// carries `// foreign enum` on the line of its default.
+/// A text scanner does not know types. It collects every enum that the sources declare, and reports
+/// a `default` if one of those enums declares all the cases that the switch names, because the
+/// compiler could then check exhaustiveness. A switch over an external enum that happens to match
+/// needs `// foreign enum` on the line of its `default`.
 enum SwitchRules {
     static let all: [Rule] = [defaults]
     static let excuse = "foreign enum"
@@ -29,7 +29,7 @@ enum SwitchRules {
         var cases: Set<String>
     }
 
-    /// A switch with the names behind its `case .`, and the line of its `default`.
+    /// A switch, with the case names in its patterns and the line of its `default`.
     struct FoundSwitch {
         var cases: Set<String> = []
         var defaultLine: Int?
@@ -49,7 +49,8 @@ enum SwitchRules {
         }
     }
 
-    /// `case a, b(Int), c = 3` of a declaration; a pattern begins with `case .` or `case let`.
+    /// The names that a line such as `case a, b(Int), c = 3` declares. Lines that begin with `case
+    /// .` or `case let` are patterns and declare none.
     static func declaredCases(_ line: String) -> [String] {
         let trimmed = line.drop { $0 == " " }
         let words = Tokens.words(line)
@@ -102,7 +103,7 @@ enum SwitchRules {
         }
     }
 
-    /// `.a, .b(let x), .c:` to a, b, c.
+    /// Extracts a, b and c from `.a, .b(let x), .c:`.
     private static func patternNames(_ pattern: String) -> [String] {
         var names: [String] = []
         var depth = 0
@@ -123,7 +124,8 @@ enum SwitchRules {
         return names.filter { !$0.isEmpty }
     }
 
-    /// The lines directly inside the braces that open on a line, without deeper blocks.
+    /// Calls `body` with each line directly inside the block that opens at line `start`, skipping
+    /// nested blocks.
     private static func forEachLine(
         ofBlockAt start: Int, in code: [String], _ body: (Int, String) -> Void
     ) {

@@ -7,7 +7,7 @@ import WebSocket
 struct FrameTests {
     @Test("the masked sample of RFC 6455 unmasks to its text")
     func sampleMask() {
-        // Section 5.7, as binary instead of text.
+        // The sample from section 5.7, with the binary opcode instead of text.
         let frame: [UInt8] = [
             0x82, 0x85, 0x37, 0xfa, 0x21, 0x3d, 0x7f, 0x9f, 0x4d, 0x51, 0x58,
         ]
@@ -37,7 +37,7 @@ struct FrameTests {
             var work = [UInt8](repeating: 0, count: shift) + bytes
             work.withUnsafeMutableBytes { buffer in
                 guard let base = buffer.baseAddress else { return }
-                // Downward and overlapping, as the decoder does it.
+                // Copy to a lower, overlapping address, as the decoder does.
                 Mask.apply(Mask.rotated(key, by: turn), from: base + shift, to: base, count: count)
             }
             #expect(Array(work[..<count]) == expected, "\(seed), count \(count)")

@@ -1,21 +1,21 @@
 import Base
 import WebSocket
 
-/// The part of a connection that the frame decoder leaves to others, as simple as can be.
+/// A minimal version of the connection code around the frame decoder.
 struct Receiver {
     var decoder = FrameDecoder()
     var limits = FrameLimits()
-    /// Unconsumed bytes, in the decoder's shape.
+    /// Unconsumed input, in the layout that the decoder expects.
     var buffer: [UInt8] = []
-    /// Plain bytes consumed so far.
+    /// The unmasked payload bytes consumed so far.
     var plain: [UInt8] = []
     var pings: [[UInt8]] = []
     var fault: CloseCode?
     var closed: CloseCode?
     var controls = 0
-    /// Most bytes kept between two calls.
+    /// The largest number of bytes buffered between two calls.
     var keptMax = 0
-    /// How many of the ready bytes the packet decoder takes.
+    /// Given the number of available payload bytes, returns how many the MQTT decoder consumes.
     var consumption: (Int) -> Int = { $0 }
 
     init(limits: FrameLimits = FrameLimits()) { self.limits = limits }
@@ -90,7 +90,7 @@ struct Traffic {
 }
 
 extension SeededRandom {
-    /// A part of `count` that depends on nothing but the two numbers.
+    /// Returns a number in `0...count` that depends only on `count` and `seed`.
     static func pick(_ count: Int, from seed: UInt64) -> Int {
         var random = SeededRandom(seed: seed &+ UInt64(count))
         return random.below(count + 1)

@@ -4,7 +4,7 @@ import Glibc
 import TestKit
 import Testing
 
-/// Nodes of a cluster as processes, told what to do as an operator tells them.
+/// Runs the nodes of a cluster as processes and controls them as an operator would.
 @Suite("A cluster of apus serve processes", .serialized)
 struct ClusterProcessTests {
     private let directory: TemporaryDirectory
@@ -23,7 +23,7 @@ struct ClusterProcessTests {
             ] + arguments, environment: [:])
     }
 
-    /// Where the node listens, by the listener's name.
+    /// Returns the node's listening addresses by listener name.
     private func listeners(_ name: String, _ process: ChildProcess) throws -> [String: String] {
         let text = try #require(
             process.waitForFile(directory.file("ready-" + name)),
@@ -54,7 +54,8 @@ struct ClusterProcessTests {
         return (response.body as? [String: Any])?["nodes"] as? [[String: Any]] ?? []
     }
 
-    /// Whether every node has a vote in every range: two may then go on without the third.
+    /// Returns whether all three nodes are voters in every range, so that two can continue without
+    /// the third.
     private func isSafe(at address: String?) throws -> Bool {
         let nodes = try nodes(at: address)
         let ranges = nodes.reduce(0) { $0 + ($1["rangesLed"] as? Int ?? 0) }
@@ -170,8 +171,8 @@ struct ClusterProcessTests {
         #expect(second.terminate() == 0)
     }
 
-    /// Three nodes. `prepare` gets the third and where it listens; then it stands still until the
-    /// others have gone on without it, and `check` sees what becomes of it.
+    /// Starts three nodes and calls `prepare` with the third and its listeners. Then suspends the
+    /// third until the others have declared it down, resumes it and calls `check`.
     private func holdUp(
         _ arguments: [String], prepare: (ChildProcess, [String: String]) throws -> Void,
         check: (ChildProcess) throws -> Void
@@ -200,7 +201,7 @@ struct ClusterProcessTests {
         withExtendedLifetime((first, second)) {}
     }
 
-    /// Processors that the main thread may run on, and signals that it blocks.
+    /// Returns the main thread's CPU affinity and its blocked signals.
     private func traits(of process: ChildProcess) throws -> [String] {
         let status = try FileBytes.read("/proc/\(process.pid)/status")
         return String(decoding: status, as: UTF8.self).split(separator: "\n").map(String.init)
@@ -210,7 +211,7 @@ struct ClusterProcessTests {
     @Test("a node that restarts in place keeps its CPU affinity and signal mask")
     func beginAnew() throws {
         var before: [String] = []
-        // As many loops as processors: each is bound to one.
+        // With as many loops as processors, each loop is pinned to one.
         let loops = ProcessInfo.processInfo.activeProcessorCount
         try holdUp(["--set", "loops=\(loops)"]) { node, _ in
             before = try traits(of: node)
@@ -231,7 +232,7 @@ struct ClusterProcessTests {
         try holdUp(slowly.flatMap { ["--set", $0] }) { node, addresses in
             let port = try #require(
                 addresses["tcp"]?.split(separator: ":").last.flatMap { UInt16($0) })
-            // CONNECT of MQTT 3.1.1, up to the client id of two digits.
+            // An MQTT 3.1.1 CONNECT without its two-digit client ID.
             let connect: [UInt8] = [0x10, 14, 0, 4, 77, 81, 84, 84, 4, 2, 0, 0, 0, 2]
             for number in 0..<100 as Range<UInt8> {
                 let client = BlockingSocket(port: port)

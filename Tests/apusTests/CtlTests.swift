@@ -4,7 +4,7 @@ import Glibc
 import TestKit
 import Testing
 
-/// `apus ctl` against nodes that are processes: `a`, `b` and `c`, all with the same seeds.
+/// Runs `apus ctl` against the node processes `a`, `b` and `c`, which all have the same seeds.
 @Suite("apus ctl", .serialized)
 struct CtlTests {
     private let directory: TemporaryDirectory
@@ -14,7 +14,7 @@ struct CtlTests {
     private func links(_ name: String) -> String { "unix:" + directory.file("links-" + name) }
     private func http(_ name: String) -> String { directory.file("http-" + name) }
 
-    /// Returns once its HTTP port answers.
+    /// Starts a node and returns once its HTTP port responds.
     private func serve(_ name: String, _ more: [String] = []) throws -> ChildProcess {
         unlink(directory.file("ready-" + name))
         let settings = [
@@ -72,7 +72,7 @@ struct CtlTests {
         try #require(hasCome, "no '\(text)' in: \(last)")
     }
 
-    /// A figure of a node, as `b` lists it.
+    /// Returns a numeric field of a node from the cluster status reported by `b`.
     private func metric(_ field: String, of name: String) throws -> Int? {
         let text = try ctl("cluster status --json", at: "b")
         let response = try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any]
@@ -80,7 +80,7 @@ struct CtlTests {
         return nodes?.first { $0["address"] as? String == links(name) }?[field] as? Int
     }
 
-    /// A client of node `a` that has sent CONNECT: level 4 is MQTT 3.1.1.
+    /// Connects a client to node `a` and sends CONNECT. Level 4 is MQTT 3.1.1.
     private func connect(_ node: ChildProcess, level: UInt8 = 5) throws -> BlockingSocket {
         let text = try #require(node.waitForFile(directory.file("ready-a")), "\(node.output)")
         let report = try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any]
@@ -92,7 +92,8 @@ struct CtlTests {
         return client
     }
 
-    /// Of the next packet, a short CONNACK or DISCONNECT: its reason, and the nodes that it names.
+    /// Reads the next packet, a short CONNACK or DISCONNECT. Returns its reason code and the nodes
+    /// that it refers to.
     private func verdict(_ client: BlockingSocket) -> String {
         guard case .bytes(let bytes) = client.receive(), bytes.count > 2 else { return "nothing" }
         let text = String(decoding: bytes, as: UTF8.self)
@@ -108,7 +109,7 @@ struct CtlTests {
     func initialize() throws {
         var nodes = [try serve("a"), try serve("b")]
         #expect(try ctl("cluster status", at: "a", ends: 2).contains("starting"))
-        // It waits under another id after each start.
+        // A waiting node has a different ID after each start.
         #expect(nodes[0].waitForOutput("waiting for"))
         _ = nodes[0].terminate()
         nodes[0] = try serve("a")

@@ -3,7 +3,7 @@ import Glibc
 import TestKit
 import Testing
 
-/// The program with TLS files, other nodes and probes around it.
+/// Tests the program with TLS files, other nodes and health probes.
 @Suite("apus serve on the network", .serialized)
 struct NetworkProcessTests {
     private let directory: TemporaryDirectory
@@ -89,7 +89,8 @@ struct NetworkProcessTests {
         }
     }
 
-    /// The first bytes of the answer on a Unix socket; none if the connection is refused.
+    /// Sends a request on a Unix socket and returns the first bytes of the response. The result is
+    /// empty if the connection is refused.
     private func exchange(_ name: String, _ request: [UInt8]) -> [UInt8] {
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         defer { close(descriptor) }

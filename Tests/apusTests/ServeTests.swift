@@ -3,14 +3,14 @@ import Glibc
 import TestKit
 import Testing
 
-/// The program itself, as an operator starts it.
+/// Tests the program as an operator starts it.
 @Suite("apus serve")
 struct ServeTests {
     private let directory: TemporaryDirectory
 
     init() throws { directory = try TemporaryDirectory("serve") }
 
-    /// The program lies where the tests do.
+    /// The path of the program, which is in the same directory as the test executable.
     static var program: String {
         URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent()
             .appendingPathComponent("apus").path
@@ -164,7 +164,7 @@ struct ServeTests {
             Self.anyPort,
             environment: ["NOTIFY_SOCKET": socket.path, "WATCHDOG_USEC": "300000"])
         var first = socket.receive()
-        // A slow start reports its status before.
+        // A slow start sends status messages first.
         while first.contains("STATUS=") { first = socket.receive() }
         #expect(first == "READY=1\n")
         #expect(socket.receive() == "WATCHDOG=1\n")
@@ -240,7 +240,7 @@ private final class NotifySocket {
 
     deinit { close(descriptor) }
 
-    /// The next message, or nothing if none comes while tests wait.
+    /// Returns the next message, or an empty string on timeout.
     func receive() -> String {
         var bytes = [UInt8](repeating: 0, count: 256)
         let count = recv(descriptor, &bytes, bytes.count, 0)

@@ -7,7 +7,7 @@ import Policy
 import TestKit
 import Testing
 
-/// A node and its HTTP port in the test process, on ports that the kernel chose.
+/// A node and its HTTP port in the test process, on ports chosen by the kernel.
 final class AdminRig {
     let node: Node
     let server: AdminServer
@@ -51,7 +51,7 @@ final class AdminRig {
         server.stop()
     }
 
-    /// One request on a connection of its own.
+    /// Sends one request on a new connection.
     func request(
         _ method: String, _ target: String, json: String? = nil, headers: [String] = []
     ) -> HTTPReply? {
@@ -77,7 +77,7 @@ final class AdminRig {
     }
 }
 
-/// As much of an MQTT client as these tests need.
+/// A minimal MQTT client for these tests.
 final class MQTTConnection {
     private let connection: HTTPConnection
 

@@ -1,7 +1,7 @@
 import Base
 import TestKit
 
-/// An answer as it came over the wire.
+/// An HTTP response as received.
 struct HTTPReply: Sendable {
     var status: Int
     /// Names in lower case.
@@ -11,7 +11,7 @@ struct HTTPReply: Sendable {
     var text: String { String(decoding: body, as: UTF8.self) }
 }
 
-/// A blocking TCP connection for tests, which says exactly the bytes that it is told to.
+/// A blocking TCP connection for tests, which sends exactly the given bytes.
 final class HTTPConnection {
     private let socket: BlockingSocket
     private var received: [UInt8] = []
@@ -22,21 +22,21 @@ final class HTTPConnection {
 
     func send(_ text: String) { send(Array(text.utf8)) }
 
-    /// False at the end, or if nothing came in time.
+    /// Reads some bytes into the buffer. Returns false at the end of the stream or on timeout.
     private func fill() -> Bool {
         guard case .bytes(let bytes) = socket.receive() else { return false }
         received += bytes
         return true
     }
 
-    /// Bytes until `count` of them are there; nil at the end.
+    /// Reads exactly `count` bytes. Returns nil if the stream ends first.
     func read(_ count: Int) -> [UInt8]? {
         while received.count < count { if !fill() { return nil } }
         defer { received.removeFirst(count) }
         return Array(received[..<count])
     }
 
-    /// Whether the other side has ended the connection, what it said before left aside.
+    /// Returns whether the peer has closed the connection. Any data before the close is discarded.
     func isEnded() -> Bool {
         while true {
             switch socket.receive() {
@@ -47,7 +47,8 @@ final class HTTPConnection {
         }
     }
 
-    /// The next answer, informational ones left out; nil if the connection ends before.
+    /// Returns the next response, skipping informational ones. Returns nil if the connection closes
+    /// first.
     func reply(hasBody: Bool = true) -> HTTPReply? {
         while true {
             guard let head = readHead() else { return nil }

@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-/// Runs each test on a thread of its own: these tests wait in blocking calls for a server whose
-/// handlers need the few threads of Swift's pool, on which tests run otherwise.
+/// Runs each test on a dedicated thread. These tests block while they wait for a server whose
+/// handlers need the few threads of Swift's cooperative pool, where tests would otherwise run.
 struct OwnThreads: SuiteTrait, TestTrait, TestScoping {
     var isRecursive: Bool { true }
 
@@ -17,7 +17,7 @@ extension Trait where Self == OwnThreads {
     static var ownThreads: OwnThreads { OwnThreads() }
 }
 
-/// A thread for every job.
+/// An executor that starts a new thread for every job.
 private final class ThreadExecutor: TaskExecutor {
     static let shared = ThreadExecutor()
 

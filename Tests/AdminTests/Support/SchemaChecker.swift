@@ -1,7 +1,7 @@
 import Admin
 
-/// Checks values against the part of JSON Schema that the OpenAPI document uses. A keyword that it
-/// does not know is a fault of the document: nobody would check it.
+/// Validates values against the subset of JSON Schema that the OpenAPI document uses. An unknown
+/// keyword is reported as an error in the document, because nothing would check it.
 struct SchemaChecker {
     let document: JSONValue
 
@@ -9,7 +9,7 @@ struct SchemaChecker {
         "description", "default", "contentEncoding", "pattern",
     ]
 
-    /// What `$ref` leads to.
+    /// Returns the target of the value's `$ref`, or the value itself if it has none.
     func resolve(_ value: JSONValue) -> JSONValue {
         guard let path = value["$ref"]?.text else { return value }
         var found = document
@@ -19,7 +19,7 @@ struct SchemaChecker {
         return found
     }
 
-    /// Everything that is wrong with a value.
+    /// Returns all schema violations of a value.
     func faults(of value: JSONValue, _ schema: JSONValue, at position: String = "body") -> [String]
     {
         guard let members = resolve(schema).members else { return ["\(position): no schema"] }

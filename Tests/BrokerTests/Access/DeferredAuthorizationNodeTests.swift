@@ -5,10 +5,11 @@ import MQTT
 import Policy
 import Testing
 
-/// The same over real sockets: input is held by a loop and handed out again.
+/// Like `DeferredAuthorizationTests`, but over real sockets, where the event loop holds the input
+/// and delivers it again.
 @Suite("Per-action authorization over sockets", .serialized)
 struct AskedNodeTests {
-    /// Answers from a thread of its own, always later.
+    /// Always responds asynchronously, from a separate thread.
     private final class ThreadedAuthoriser: Authoriser {
         var epoch: UInt64 { 1 }
 

@@ -5,13 +5,13 @@ import Policy
 import Simulation
 import Testing
 
-/// An authoriser that is asked for every single action.
+/// Tests an authoriser that is queried for every action.
 @Suite("Per-action authorization")
 struct AskedTests {
     private typealias Script = ScriptedAuthoriser
 
-    /// What is asked about a topic or filter that begins with `slow/` is answered later, and so on;
-    /// everything else is allowed at once.
+    /// Chooses the response by the first level of the topic or filter: `slow/` is allowed later,
+    /// and so on. Everything else is allowed immediately.
     private static let byName: @Sendable (AccessAction) -> ScriptedAuthoriser.Response = { action in
         let name =
             switch action {
@@ -150,7 +150,7 @@ struct AskedTests {
         _ = older.unsubscribe(["denied"])
         access.settle(all) { older.link == nil }
         #expect(access.count(.unsubActionDisallow) == 2)
-        // The subscription stands.
+        // The subscription still exists.
         let publisher = access.client("publisher")
         publisher.publish("silent", "x")
         authoriser.change { _ in .now(Script.free) }
@@ -231,7 +231,7 @@ struct AskedTests {
         publisher.publish("slow/a", "x")
         publisher.publish("denied/a", "y", qos: .atLeastOnce)
         access.settle([publisher]) { authoriser.waitingCount == 1 }
-        // The loop is late: it drops QoS 0.
+        // Make the loop lag, so that it drops QoS 0.
         access.rig.rigWorkers[0].worker.recordTurnDuration(.max)
         authoriser.respond()
         access.settle([publisher]) { publisher.sending.isEmpty }

@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-/// Rules that change under live sessions.
+/// Tests access rules that change while sessions are connected.
 @Suite("Access rule changes")
 struct RuleChangeTests {
     private static let open = "default allow\n"
@@ -45,7 +45,7 @@ struct RuleChangeTests {
         }
         access.settle(clients) { clients.allSatisfy(\.isConnected) }
         authoriser.reload(try RigStage.table("deny connect user=even\ndefault allow\n"))
-        // The last of them all acts before its turn.
+        // The last client publishes before it has been re-authorized.
         let last = clients[clients.count - 1]
         last.publish("a", "last", qos: .atLeastOnce)
         access.settle(clients) {

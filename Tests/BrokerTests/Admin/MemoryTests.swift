@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Memory of an idle connection")
 struct MemoryTests {
-    /// A part of what each connection costs, and how large it may be.
+    /// One component of the memory cost of a connection, with its size limit.
     struct Part: CustomTestStringConvertible, Sendable {
         var name: String
         var bytes: Int
@@ -35,7 +35,7 @@ struct MemoryTests {
             """)
     }
 
-    /// Bytes by owner over all workers.
+    /// Returns the bytes used per memory metric, summed over all workers.
     private func memory(_ admin: RigAdminClient, workers: Int) -> [MetricID: Int] {
         var sums: [MetricID: Int] = [:]
         for worker in 0..<workers {
@@ -68,7 +68,7 @@ struct MemoryTests {
         stage.pass(clients)
         let held = memory(admin, workers: 2)
         func more(_ metric: MetricID) -> Int { (held[metric] ?? 0) - (before[metric] ?? 0) }
-        // A chunk more for each worker is in order, and arrays that have doubled.
+        // The bounds allow for one extra chunk per worker and for arrays that have doubled.
         for (metric, least, most) in [
             (MetricID.memorySessions, IdleSizes.session, IdleSizes.session * 3 / 2 + 8),
             (.memoryNames, 32, 48), (.memoryTimers, 32, 48), (.memorySubscriptions, 40, 110),

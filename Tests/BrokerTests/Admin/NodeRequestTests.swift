@@ -26,7 +26,8 @@ struct NodeRequestTests {
         return .publish(AdminPublish(tenant: .standard, message: message))
     }
 
-    /// A rig with connected clients: transient ones and one stored, each on another worker.
+    /// Creates a rig with three connected clients, each on its own worker: two with clean sessions
+    /// and one with a persistent session.
     private func serving(
         _ seed: UInt64, _ options: RigOptions = RigOptions()
     ) -> (rig: Rig, admin: RigAdminClient, clients: [RigClient]) {
@@ -242,7 +243,7 @@ struct NodeRequestTests {
             #expect(connection.version == .v5)
             #expect(connection.peer.hasPrefix("127.0.0.1:"))
             #expect(connection.connectedAt >= 1_700_000_000_000)
-            // Elsewhere it is not.
+            // Other workers do not have the connection.
             #expect(admin.ask(.connection(name), worker: (position + 1) % 3) == .refused(.moved))
         }
         #expect(admin.ask(.session(name("nobody"))) == .refused(.notFound))
@@ -284,7 +285,7 @@ struct NodeRequestTests {
         }
     }
 
-    // MARK: Subscriptions on behalf
+    // MARK: Subscriptions on behalf of a client
 
     @Test(
         """
@@ -324,7 +325,8 @@ struct NodeRequestTests {
             }
             #expect(unsubscribe() == .done)
             #expect(unsubscribe() == .refused(.notFound))
-            // The route goes a moment later; a message on it reaches nobody.
+            // The route is removed slightly later. Until then, a message that matches it reaches no
+            // client.
             #expect(
                 rig.settle(clients) {
                     admin.ask(publish("on/behalf/1", "y")) == .published(.noMatchingSubscribers)
@@ -365,7 +367,8 @@ struct NodeRequestTests {
                 == .subscribed(maximumQoS: .atLeastOnce, isNew: true))
     }
 
-    /// Whether an inbox of a worker has recorded a change that nobody has completed.
+    /// Returns whether an inbox on the worker has recorded a subscription change that is not yet
+    /// complete.
     private func hasUnfinished(_ rigWorker: RigWorker) -> Bool {
         var unfinished = 0
         rigWorker.worker.host.forEachMachine { _, machine in
@@ -374,7 +377,7 @@ struct NodeRequestTests {
         return unfinished > 0
     }
 
-    /// The first of a hundred names that a worker leads the range of.
+    /// Returns the first of a hundred candidate names whose range the worker leads.
     private func name(
         ledBy address: RigWorker, _ store: StoreKind, _ key: ([UInt8]) -> [UInt8]
     ) throws -> String {
@@ -404,7 +407,7 @@ struct NodeRequestTests {
         }
         client.connect(to: 2, cleanStart: false, expirySeconds: 300)
         #expect(rig.settle([client]) { client.isConnected })
-        // Another change of one filter is recorded, and stays unfinished for now.
+        // Record another change to one of the filters, and leave it unfinished for now.
         let other = AdminSubscription(
             filter: Array("busy".utf8), options: SubscriptionOptions(rawValue: 1))
         _ = RigAdminClient(rig).post(.subscribe(name(clientID), other), to: 1)
@@ -412,7 +415,7 @@ struct NodeRequestTests {
         rig.isolated = [1]
         _ = client.subscribe([free, "busy"])
         wait(.seconds(1))
-        // The inbox answers the next try when the connection has gone.
+        // The inbox responds to the next retry only after the connection has closed.
         rig.isolated = [0, 1]
         wait(.milliseconds(500))
         client.cut()
@@ -439,7 +442,8 @@ struct NodeRequestTests {
         let other = rig.connect("other", to: near)
         #expect(rig.subscribe(other, "other/#") == "0x1")
         rigWorkers[far].worker.host.fault = FaultKnob(percent: 100, splitsMax: 0, seed: 1)
-        // What the range was sent it will get in the end; what waits behind that is given up.
+        // The proposal that was already sent to the range eventually arrives. Commands queued
+        // behind it time out.
         #expect(rig.unsubscribe(other, "other/#") == "0x0")
         rig.pass(5_000)
         let admin = RigAdminClient(rig.rig)
@@ -468,7 +472,7 @@ struct NodeRequestTests {
             rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: key) })
         let carrier = (home + 1) % rig.rigWorkers.count
         let first = admin.post(.subscribe(name("stored"), wanted(1)), to: carrier)
-        // The inbox has the change; who is to carry it out never hears of that.
+        // The inbox has recorded the change, but the worker that must complete it is not notified.
         try #require(rig.run { hasUnfinished(rig.rigWorkers[home]) })
         rig.isolated = [carrier]
         let start = rig.now
@@ -514,7 +518,7 @@ struct NodeRequestTests {
         #expect(rig.settle(clients) { clients[0].received.map(\.payload) == ["waiting"] })
     }
 
-    // MARK: Figures
+    // MARK: Metrics
 
     @Test("metrics reflect the sessions, and health reports that all ranges have a leader")
     func snapshot() {

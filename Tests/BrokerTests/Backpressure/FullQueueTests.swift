@@ -55,7 +55,7 @@ struct FullQueueTests {
         publisher.resumeSending()
         #expect(rig.settle { publisher.sending.isEmpty })
         #expect(publisher.acknowledged["1"] == .quotaExceeded)
-        // The refusal has freed the packet id for a new message.
+        // The rejection has freed the packet ID for a new message.
         publisher.sendRaw(
             ConnectOutcome.publish("q", Array("2".utf8), qos: .exactlyOnce, packetID: packetID))
         rig.pass(60)

@@ -67,7 +67,7 @@ struct ClusterTests {
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
         let asked = subscriber.subscribe(["a"])
         #expect(rig.settle(all) { subscriber.responses[asked] != nil })
-        // By then each node has heard what time it is for messages.
+        // After one lease period, every node has received the cluster's message time.
         let start = rig.now
         #expect(rig.settle(all, 20_000) { rig.now - start > RangeLimits.leaseTime })
         var writer = ByteWriter()
@@ -98,7 +98,7 @@ struct ClusterTests {
         let stale = rigWorker.worker.metrics.publishesStale
         publish()
         #expect(rigWorker.worker.metrics.publishesStale == stale)
-        // The process stood still after the turn had begun.
+        // Simulate a process stall after the turn has begun.
         rigWorker.worker.recordRead(at: rig.now + .seconds(60))
         publish()
         #expect(rigWorker.worker.metrics.publishesStale == stale + 1)
@@ -146,7 +146,7 @@ struct ClusterTests {
         "a closed connection with unread output does not hide the current owner from a new leader")
     func unreadEnd() throws {
         let rig = Self.rig(3)
-        // The range of its client id is led by a node that it is not connected to.
+        // Choose a client ID whose range is led by a node that the client does not connect to.
         let name = try #require(
             (0..<100).map { "client-\($0)" }.first { name in
                 let key = InboxKeys.routingKey(
@@ -236,7 +236,7 @@ struct ClusterTests {
         let rig = Self.rig(3)
         rig.kill(2, losesPower: false)
         rig.setClock(of: 2, byMilliseconds: 600_000)
-        // Others lead by then, and keep the time.
+        // After this wait, the other nodes lead the ranges, so their clocks set the range time.
         let start = rig.now
         #expect(rig.run(20_000) { rig.now - start > .seconds(5) })
         rig.revive(2)
@@ -247,7 +247,8 @@ struct ClusterTests {
         publisher.connect(to: 0)
         subscriber.connect(to: 4)
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
-        // At some distance the message is committed between the route and the replay.
+        // For some `distance`, the message is committed after the route is added and before the
+        // replay.
         for distance in 0..<20 {
             let topic = "\(distance)"
             _ = subscriber.subscribe([topic])
@@ -258,7 +259,8 @@ struct ClusterTests {
         #expect(subscriber.received.compactMap { Int($0.payload) }.sorted() == Array(0..<20))
     }
 
-    /// Only two come back, so that the fast one leads some ranges before it has heard their time.
+    /// Only two nodes restart, so the node with the fast clock leads some ranges before it has
+    /// learned their range time.
     @Test(
         """
         after a restart of all nodes, sessions expire by the majority's clocks, not by one fast \
@@ -280,7 +282,7 @@ struct ClusterTests {
         _ = rig.settle(all, 500) { false }
         for node in 0..<3 {
             rig.kill(node, losesPower: false)
-            // They are off for a minute.
+            // The nodes are down for a minute.
             rig.setClock(of: node, byMilliseconds: node == fast ? 660_000 : 60_000)
         }
         for node in 0..<2 { rig.revive(node) }
@@ -313,7 +315,8 @@ struct ClusterTests {
         subscriber.connect(to: 0)
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
         rig.cutOff = [2]
-        // Its leases run out: from then on it does not know who receives a message.
+        // The partitioned node's route leases expire, so it can no longer determine a message's
+        // receivers.
         #expect(rig.settle(all) { !rig.rigWorkers[4].worker.isReady })
         publisher.publish("a", "1", qos: .atLeastOnce)
         let asked = subscriber.subscribe(["a"])
@@ -346,7 +349,7 @@ struct ClusterTests {
         #expect(rig.settle([new, other], 20_000) { other.received.map(\.payload) == ["gone"] })
     }
 
-    /// The name of a `$share` group for `jobs` whose inbox that node leads.
+    /// Returns the name of a `$share` group for `jobs` whose inbox is led by `node`.
     private static func group(ledBy node: NodeID, _ rig: Rig) throws -> String {
         try #require(
             (0..<100).map { "group-\($0)" }.first { group in
@@ -395,7 +398,7 @@ struct ClusterTests {
         let publisher = RigClient(rig, "publisher")
         let all = members + [publisher]
         for (worker, member) in members.enumerated() { member.connect(to: worker) }
-        // What a stored session publishes with QoS 2 goes through the group's inbox.
+        // A QoS 2 message from a persistent session goes through the group's inbox.
         publisher.connect(to: 0, cleanStart: false, expirySeconds: 3_600)
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
         for member in members {
@@ -509,7 +512,7 @@ struct ClusterTests {
     func simulated(seed: Seed) {
         var options = SimulationOptions()
         options.nodes = 3
-        // So many that some worker has two of a topic.
+        // Enough subscribers that some worker has two for the same topic.
         options.subscribers = 12
         options.splitsMax = 0
         options.hostFaultPercent = 0

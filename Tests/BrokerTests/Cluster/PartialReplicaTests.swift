@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Nodes without a local replica")
 struct PartialReplicaTests {
-    /// Five nodes with a worker each, of which the first three keep the routes.
+    /// Five nodes with one worker each. The first three replicate the routes.
     private static func rig() -> Rig {
         var options = RigOptions()
         options.nodes = 5
@@ -28,7 +28,7 @@ struct PartialReplicaTests {
         return client
     }
 
-    /// What is published at a node after a SUBACK at another one arrives.
+    /// Checks that a message published at `node` after a SUBACK at another node is delivered.
     private static func checkDelivery(_ rig: Rig, from node: Int, _ topic: String) {
         let publisher = client(rig, "publisher", at: node)
         let subscriber = client(rig, topic, at: 1)
@@ -86,7 +86,7 @@ struct PartialReplicaTests {
         let heir = Self.client(rig, "heir", at: 0)
         let asked = heir.subscribe(["state"])
         #expect(rig.settle([heir]) { heir.responses[asked] != nil })
-        // Lost questions are asked again after half a second.
+        // Lost queries are retried after half a second.
         rig.setHostFaults(percent: 30)
         for round in 1...20 {
             let device = RigClient(rig, "device-\(round)")

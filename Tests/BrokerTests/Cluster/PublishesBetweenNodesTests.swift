@@ -7,7 +7,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// What `PublishBatchTests` says of one node, for receivers at another.
+/// The counterpart of `PublishBatchTests` for receivers on another node.
 @Suite("Batches of publishes between nodes")
 struct PublishesBetweenNodesTests {
     private let rig: Rig
@@ -30,7 +30,7 @@ struct PublishesBetweenNodesTests {
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
         let asked = receiver.subscribe(["a/b"], qos: .exactlyOnce)
         #expect(rig.settle(all) { receiver.responses[asked] != nil })
-        // Whom it goes to is known from here on.
+        // The first publish caches the topic's receivers.
         publisher.sendRaw(PublishBatchTests.publishes(.v311, "a/b", qos, 0..<1))
         #expect(rig.settle(all) { receiver.received.count == 1 })
     }
@@ -87,7 +87,7 @@ struct PublishesBetweenNodesTests {
         var random = SeededRandom(seed: 34)
         for _ in 0..<3_000 {
             var frame = whole
-            // Behind the frame's own length and kind, the flags, and the tokens of filters.
+            // Corrupt a byte after the frame's length and kind, the flags and the filter tokens.
             let at = 16 + random.below(frame.count - 16)
             frame[at] ^= UInt8(1 + random.below(255))
             if random.chance(percent: 20) {

@@ -42,8 +42,9 @@ struct TakeoverTests {
         }
     }
 
-    /// A client whose SUBSCRIBE the authoriser ponders says DISCONNECT behind it, and comes back at
-    /// another worker. What is published of it by then, and how long it took to be let in.
+    /// A client sends a SUBSCRIBE whose authorization is delayed, then DISCONNECT, and reconnects
+    /// to another worker. Returns the wills that were published and how long the new connection
+    /// waited for CONNACK.
     private func comeBack(
         _ response: @escaping @Sendable (AccessVerdict) -> ScriptedAuthoriser.Response
     ) throws -> (wills: [String], waited: Duration) {
@@ -65,7 +66,7 @@ struct TakeoverTests {
         let start = stage.rig.now
         stage.connect(newer, to: 1)
         for _ in 0..<100 {
-            // Without anything to do, the next turn would be that of the next timer.
+            // Keep the rig busy. Otherwise its clock would jump to the next timer.
             watcher.publish("elsewhere", "")
             stage.pass([newer, watcher], turns: 1)
         }
@@ -106,7 +107,8 @@ struct TakeoverTests {
             }
         }
         stage.rig.setHostFaults(percent: 100)
-        // What the range was sent it will get in the end; what waits behind that is given up.
+        // The proposal that was already sent to the range eventually arrives. Commands queued
+        // behind it time out.
         clients[0].cut()
         stage.pass([watcher], turns: 60)
         clients[1].cut()
@@ -130,7 +132,7 @@ struct TakeoverTests {
         let stage = try RigStage()
         let client = stage.client("same", expiry: 600)
         #expect(stage.subscribe(client, "a/b", qos: .atMostOnce) == [.grantedQoS0])
-        // The addition of a route with QoS 2 and an identifier, much too late.
+        // Inject a very late intent to add a route with QoS 2 and a subscription identifier.
         let worker = stage.rig.rigWorkers[0].worker
         let sendBuffer = SendBuffer()
         sendBuffer.send(.intentReady, to: worker.address) {

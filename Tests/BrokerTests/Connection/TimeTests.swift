@@ -6,7 +6,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// What takes time, with a clock that the test moves.
+/// Tests time-dependent behaviour with a simulated clock.
 @Suite("Deadlines and rates")
 struct TimeTests {
     @Test(
@@ -50,7 +50,7 @@ struct TimeTests {
         #expect(client.isConnected)
         rig.skip(.seconds(3))
         #expect(rig.settle([client]) { client.link == nil })
-        // Time goes on by itself while nothing moves.
+        // The simulated clock advances by itself while the rig is idle.
         #expect(rig.now - began < .seconds(100))
         #expect(client.disconnect?.reasonCode == (isOld ? nil : .keepAliveTimeout))
     }
@@ -62,7 +62,7 @@ struct TimeTests {
         client.connect(to: 1) { $0.keepAlive = 2 }
         #expect(rig.settle([client]) { client.isConnected })
         rig.skip(.seconds(60))
-        // The turn that finds the timer late has not come to this connection's bytes yet.
+        // The turn that sees the late timer has not read this connection's input yet.
         rig.step()
         #expect(client.link.map(rig.isOpen) == true)
         client.sendRaw([0xC0, 0])

@@ -6,7 +6,7 @@ import Simulation
 import Synchronization
 import Testing
 
-/// How much of a loop's turn one client, and one tenant, may have.
+/// Tests how much of a loop's turn one client or one tenant may use.
 @Suite("Per-turn budgets")
 struct TurnShareTests {
     @Test("a heavy publisher yields until the next turn, and another client is served in between")
@@ -32,7 +32,7 @@ struct TurnShareTests {
             if heardAfter == nil, neighbour.sending.isEmpty { heardAfter = before - start }
             return readers.allSatisfy { $0.received.count == 61 }
         }
-        // A message more than its part, at most.
+        // A client exceeds its per-turn budget by at most one message.
         #expect(most > 0 && most <= 8 + 4)
         #expect(heardAfter.map { $0 < 120 } == true)
         #expect(worker.metrics.inputsYielded >= 10)
@@ -64,7 +64,7 @@ struct TurnShareTests {
             return before == end
         }
         #expect(isRead)
-        // A message more than its part, at most.
+        // A client exceeds its per-turn budget by at most one message.
         #expect(most > 0 && most <= 3)
     }
 
@@ -83,7 +83,7 @@ struct TurnShareTests {
         let rig = try SettingRig()
         try rig.set(["InBoundBandWidth": "100000"])
         let publisher = rig.connect("publisher")
-        // Uses up the burst; from here on a packet is worth a millisecond.
+        // This uses up the burst allowance. From here on, each packet costs one millisecond.
         publisher.publish("a", String(repeating: "x", count: 120_000), qos: .atLeastOnce)
         rig.settle { publisher.sending.isEmpty }
         for number in 0..<100 {
@@ -94,7 +94,7 @@ struct TurnShareTests {
         var reads = 0
         var waiting = publisher.sending.count
         rig.settle(20_000) {
-            // A millisecond each, also where nothing happens.
+            // Advance by one millisecond per step, even when the rig is idle.
             rig.rig.skip(.zero)
             if publisher.sending.count < waiting { reads += 1 }
             waiting = publisher.sending.count
@@ -102,12 +102,13 @@ struct TurnShareTests {
         }
         let time = rig.rig.now - start
         #expect(waiting == 0)
-        // Nothing is given away: the bytes take their time, in fewer parts than packets.
+        // The rate limit still holds: the bytes take their full time, but in fewer reads than
+        // packets.
         #expect(time >= .milliseconds(95) && time < .seconds(1), "\(time)")
         #expect((2...25).contains(reads), "\(reads)")
     }
 
-    /// Refuses one resource while it is told to.
+    /// A throttler that denies one resource while `isRefusing` is set.
     private final class OneRefusal: Throttler {
         let resource: ResourceType
         let isRefusing = Atomic(true)

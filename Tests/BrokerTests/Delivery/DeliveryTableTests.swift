@@ -94,7 +94,7 @@ struct DeliveryTableTests {
                 }
             }
         }
-        // 3.1 and 3.1.1 have the same bytes.
+        // MQTT 3.1 and 3.1.1 share one encoding.
         #expect(variants.count == 12)
         for variant in variants {
             let frame = cache.frame(variant)
@@ -139,7 +139,7 @@ struct DeliveryTableTests {
         #expect(choose("first/topic", &aliases).isKnown)
     }
 
-    // MARK: Deliveries that are awaited
+    // MARK: Pending deliveries
 
     @Test(
         "deliveries to each worker address are acknowledged in the order they were sent",

@@ -6,10 +6,10 @@ import Simulation
 import TestKit
 import Testing
 
-/// Messages with more receivers on a worker than one slice has.
+/// Tests messages that have more receivers on one worker than fit in a slice.
 @Suite("Fan-outs in slices")
 struct FanOutSliceTests {
-    /// A rig of workers whose slices have three receivers.
+    /// Creates a rig whose workers deliver to `slice` receivers per slice.
     private func stage(
         workers: Int = 2, seed: UInt64 = 1, slice: Int = 3, bytesMax: Int = 64 << 20,
         authenticator: (any Authenticator)? = nil
@@ -40,7 +40,7 @@ struct FanOutSliceTests {
         rig.rig.rigWorkers.reduce(0) { $0 + $1.worker.metrics.fanOutsSliced }
     }
 
-    /// Until every message has reached its last receiver.
+    /// Runs until every message has reached its last receiver.
     private func finish(_ rig: SettingRig) {
         var quietTurns = 0
         #expect(
@@ -62,7 +62,7 @@ struct FanOutSliceTests {
             for filter in filters { #expect(rig.subscribe(reader, filter) == "0x2") }
             return reader
         }
-        // Of the worker itself, and of another.
+        // One publisher on the receivers' worker and one on another worker.
         let publishers = [rig.connect("near"), rig.connect("far", to: 1)]
         var random = SeededRandom(seed: seed.value)
         for number in 0..<40 {
@@ -101,7 +101,7 @@ struct FanOutSliceTests {
                 }
                 return publisher.sending.first?.message.isReleased != false
             })
-        // Nothing is said before everyone has it.
+        // The publisher gets no acknowledgement before every receiver has the message.
         #expect(readers.map(\.payloads.count) == Array(repeating: 1, count: 10))
         finish(rig)
         #expect(publisher.acknowledged["slow"] == .success)
@@ -141,8 +141,9 @@ struct FanOutSliceTests {
         publisher.publish("a", "late", qos: .atLeastOnce)
         rig.pass(2)
         #expect(readers[6...].allSatisfy { $0.received.isEmpty })
-        // One that has it is lost, so that others move into its place; one that has not is, and a
-        // new client gets its cell; one unsubscribes.
+        // Disconnect a receiver that already has the message, so that others move into its
+        // position. Disconnect one that does not have it yet, so that a new client reuses its
+        // session slot. A third receiver unsubscribes.
         let steps = rig.rig.rigWorkers[0].worker.metrics.fanOutSlices
         readers[0].cut()
         readers[8].cut()
@@ -202,7 +203,7 @@ struct FanOutSliceTests {
             finish(rig)
             #expect(readers[58...].allSatisfy { $0.payloads == ["first", "second"] })
         }
-        // How soon packets come is up to chance.
+        // Packet timing is random, so the second message does not wait under every seed.
         #expect(waits > 0)
     }
 
@@ -277,7 +278,7 @@ struct FanOutSliceTests {
         let rig = try stage(slice: 1)
         let readers = readers(rig, 5, "a")
         let publisher = rig.connect("publisher")
-        // The topic's routes are known afterwards.
+        // The first publish caches the topic's routes.
         #expect(rig.publish(publisher, "a", "first") == "0x0")
         let before = rig.rig.rigWorkers[0].worker.metrics.publishesIn
         for number in 0..<150 { publisher.publish("a", "\(number)") }

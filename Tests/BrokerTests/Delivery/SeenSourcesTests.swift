@@ -15,7 +15,7 @@ struct SeenSourcesTests {
         var seen = SeenSources(generationMax: 4)
         let taken = [1, 3, 2, 3, 1, 4].map { seen.take(Self.source(1, $0)) }
         #expect(taken == [true, true, false, false, false, true])
-        // Two lives of one moment have origins in no order.
+        // Two incarnations of an outbox that are created at the same time have unordered origins.
         let others = [
             Self.source(1, 1, origin: 8), Self.source(1, 1, origin: 2), Self.source(2, 1),
         ].map { seen.take($0) }

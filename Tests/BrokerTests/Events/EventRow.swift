@@ -5,17 +5,19 @@ import Policy
 import Simulation
 import Testing
 
-/// One kind of event: what clients do to make it happen, and what it then says.
+/// A test case for one kind of event: the client actions that trigger it and the event's expected
+/// fields.
 struct EventRow: CustomTestStringConvertible, Sendable {
     let testDescription: String
     var settings: [String: String] = [:]
-    /// Rules of an access file; without them everything is allowed.
+    /// The contents of an access rule file. If nil, everything is allowed.
     var rules: String?
     var change: @Sendable (inout RigOptions) -> Void = { _ in }
-    /// Whom the event concerns; nil where that is no client, or not known.
+    /// The client ID that the event must name. Nil if the event concerns no client or the client is
+    /// not known.
     var clientID: String? = "client"
     var tenant = TenantName.standard.text
-    /// The event to the letter, or by a check of what is not fixed in it.
+    /// Matches the expected event, either exactly or with a predicate for fields that vary.
     let expects: @Sendable (Event) -> Bool
     let kind: EventKind
     let play: @Sendable (RigStage) throws -> Void
@@ -48,7 +50,8 @@ struct EventRow: CustomTestStringConvertible, Sendable {
         self.play = play
     }
 
-    /// Plays the row, with the tenant in debug mode, and looks for its event and its count.
+    /// Runs the case with the tenant in debug mode, and checks that the event is reported and
+    /// counted.
     func check(seed: UInt64) throws {
         let authoriser = try rules.map { FileAuthoriser(try RigStage.table($0)) }
         let stage = try RigStage(
@@ -72,14 +75,14 @@ struct EventRow: CustomTestStringConvertible, Sendable {
 }
 
 extension RigStage {
-    /// How often the workers have counted a kind for the tenant without a name.
+    /// Returns the count of `kind` events for the default tenant, summed over all workers.
     func counted(_ kind: EventKind) -> Int {
         rig.rigWorkers.reduce(0) { sum, rigWorker in
             sum + Int(rigWorker.worker.eventTotals.value(kind, of: .standard))
         }
     }
 
-    /// Bytes of a client that has not spoken yet.
+    /// Opens a new connection and sends raw bytes on it.
     func raw(_ bytes: [UInt8], then: (Rig.Link) -> Void = { _ in }) throws {
         let link = try #require(rig.connect(to: 0))
         rig.send(link, bytes)
@@ -105,7 +108,7 @@ extension RigStage {
     }
 }
 
-/// An authenticator by a closure.
+/// An authenticator that delegates to a closure.
 struct ClosureAuthenticator: Authenticator {
     let response: @Sendable (AuthenticationRequest) -> AuthenticationResult
 
@@ -114,7 +117,7 @@ struct ClosureAuthenticator: Authenticator {
     ) -> AuthenticationResult? { respond(request) }
 }
 
-/// An exchange that goes on for ever.
+/// An authentication exchange that never ends.
 struct EndlessExchange: AuthenticationExchange {
     func receive(
         _ data: [UInt8], _ completion: @escaping AuthenticationCompletion

@@ -12,7 +12,7 @@ extension EventRow {
         { $0.authenticator = ClosureAuthenticator { _ in .refused(refusal) } }
     }
 
-    /// Opens a connection, says CONNECT and nothing more.
+    /// Opens a connection and sends only CONNECT.
     private static func tries(
         _ clientID: String = "client",
         change: @escaping @Sendable (inout ConnectPacket) -> Void = { _ in }
@@ -273,7 +273,7 @@ extension EventRow {
 }
 
 extension RigStage {
-    /// A client that acknowledges nothing gets more than its queue holds.
+    /// Sends more messages than its queue holds to a client that acknowledges nothing.
     func overflow(_ version: ProtocolVersion = .v5, messages: Int = 6) {
         let client = client("client", to: 1, version: version) {
             $0.properties.receiveMaximum = 1

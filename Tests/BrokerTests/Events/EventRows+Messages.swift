@@ -18,7 +18,7 @@ extension EventRow {
         }
     }
 
-    /// A publish whose acknowledgement never leaves, as the client has gone.
+    /// A publish that is never acknowledged, because the client disconnects first.
     private static func unacknowledged(_ title: String, _ event: PublishEvent, _ number: Int)
         -> EventRow
     {
@@ -164,7 +164,7 @@ extension EventRow {
             },
             play: { stage in
                 let clients = (0..<24).map { stage.client("client-\($0)") }
-                // The routes are there, so that subscribing once more needs no other worker.
+                // Create the routes first, so that subscribing again needs no other worker.
                 for (number, client) in clients.enumerated() {
                     _ = stage.subscribe(client, "r/\(number)")
                 }
@@ -216,7 +216,7 @@ extension EventRow {
             play: { $0.client("client").publish("a", "x", qos: .atLeastOnce) }),
     ]
 
-    // MARK: Out
+    // MARK: Outbound messages
 
     /// A client that subscribes to `a/+` and publishes to it.
     private static func echo(_ title: String, _ event: PushEvent, _ number: Int) -> EventRow {

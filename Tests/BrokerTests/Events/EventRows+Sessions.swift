@@ -6,7 +6,7 @@ import Simulation
 import Testing
 
 extension EventRow {
-    /// Stored sessions in inbox ranges of all workers.
+    /// Creates persistent sessions that are spread over the inbox ranges of all workers.
     private static func readers(_ stage: RigStage, _ filter: (Int) -> String) -> [RigClient] {
         (0..<12).map { number in
             let client = stage.client("client-\(number)", expiry: 600)
@@ -15,7 +15,7 @@ extension EventRow {
         }
     }
 
-    /// One message for twelve stored receivers.
+    /// Publishes one message to twelve persistent sessions.
     private static func fanOut(_ stage: RigStage, _ filter: (Int) -> String) {
         let clients = readers(stage, filter)
         let publisher = stage.client("publisher")

@@ -2,10 +2,10 @@ import Policy
 import TestKit
 import Testing
 
-/// Every kind of event that one node can raise, raised by what clients do.
+/// Triggers, through client actions, every kind of event that a single node can report.
 ///
-/// Kinds that concern files, sockets and the process itself are provoked where those are: in the
-/// tests of the program, of the listeners and of overload.
+/// Events about files, sockets and the process itself are covered by the tests of the program, the
+/// listeners and overload.
 @Suite("Events")
 struct EventTests {
     @Test("connections that get no session report their events", arguments: EventRow.channels)

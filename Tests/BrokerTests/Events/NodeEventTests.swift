@@ -5,7 +5,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// Events that concern a node and no client.
+/// Tests events that concern the node and not a client.
 @Suite("Events of the node", .serialized)
 struct NodeEventTests {
     @Test(
@@ -18,11 +18,11 @@ struct NodeEventTests {
             let notes = EventNotes()
             let node = try ServingNode { $0.sinks = [notes] }
             var taken = Descriptors.takeAll()
-            // One for the client's side; there is none for the server's.
+            // Free one descriptor for the client's socket, which leaves none for the server's.
             Descriptors.giveBack([taken.removeLast()])
             let client = WireClient(port: node.port)
             #expect(Patience.waits { notes.count(.acceptPaused) > 0 })
-            // Accepting is tried again and again; that is told once.
+            // The node keeps retrying `accept`, but reports the pause only once.
             for _ in 0..<50 { node.checkThatOthersAreServed() }
             #expect(notes.count(.acceptPaused) >= 1 && notes.count(.acceptResumed) == 0)
             Descriptors.giveBack(taken)

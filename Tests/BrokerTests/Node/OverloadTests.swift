@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-/// Overload and drain where time and memory are the test's.
+/// Tests overload and drain with a simulated clock and simulated memory usage.
 @Suite("Overload")
 struct OverloadTests {
     private let limits: NodeLimits = {
@@ -144,7 +144,7 @@ struct OverloadTests {
             $0 + $1.worker.events.total(.diskFull, TenantSlot(0))
         }
         #expect(drops == 1)
-        // An eighth above the reserve it is over.
+        // The disk stops counting as full when the free space is an eighth above the reserve.
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 1_100) }
         #expect(respond("stored/a", 3) == .puback(0x97))
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 1_125) }
@@ -184,12 +184,12 @@ struct OverloadTests {
         publisher.hears(.pubrec(0x97))
         publish("jobs", [4])
         publisher.hears(.puback(0x97))
-        // Delivered, and not retained.
+        // This message is delivered but not retained.
         publish("a", [5], .atMostOnce, retain: true)
         #expect(live.delivery()?.payload == [5])
         let late = try node.subscriber("late")
         #expect(late.delivery()?.payload == [1])
-        // To delete makes room.
+        // Deleting a retained message frees space, so it is allowed.
         publish("a", [], retain: true)
         publisher.hears(.puback(0))
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 2_000) }
@@ -216,7 +216,7 @@ struct OverloadTests {
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 2_000) }
         publisher.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce, retain: true))
         publisher.hears(.puback(0x97))
-        // Or two nodes would keep each other full for ever.
+        // Otherwise two nodes would keep each other in the disk-full state forever.
         #expect(!load.isOwnDiskFull)
         load.recordPeerDisks(areFull: false)
         publisher.send(ConnectOutcome.publish("a", [2], qos: .atLeastOnce, retain: true))
@@ -306,7 +306,7 @@ struct OverloadTests {
             node.pass(1)
         }
         for _ in 0..<30 { publish(200_000) }
-        // However much comes: QoS 0 alone keeps nobody from being heard.
+        // QoS 0 output alone never pauses reading from a client, whatever its volume.
         wire.send([0xC0, 0])
         node.pass()
         #expect(port[wire.link.key]?.isPaused == false)
@@ -335,7 +335,7 @@ struct OverloadTests {
         let rigWorker = node.rig.rigWorkers[0]
         let port = rigWorker.port
         let small = ConnectOutcome.publish("a", [], version: .v311)
-        // Often the room of a claim ends before the mark is passed.
+        // Repeat, because the claimed output space often ends before the high watermark is crossed.
         for number in 0..<8 {
             let wire = try node.subscriber("quick-\(number)", .v311)
             func publish(_ size: Int) {
@@ -344,7 +344,7 @@ struct OverloadTests {
                 node.pass()
             }
             for _ in 0..<5 { publish(200_000) }
-            // Just below the mark.
+            // Fill the output to just below the high watermark.
             publish(
                 WorkerLimits.outputHighWatermark - port.outputCount(wire.link.key)
                     - 4 * small.count)

@@ -35,7 +35,7 @@ struct PreflightTests {
 
     struct Ailment: Sendable, CustomTestStringConvertible {
         let change: @Sendable (inout HostResources) -> Void
-        /// What the finding tells to do.
+        /// The remedy that the finding must mention.
         let remedy: String
         var testDescription: String { remedy }
 

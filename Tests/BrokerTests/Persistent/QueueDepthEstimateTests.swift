@@ -27,7 +27,7 @@ struct QueueDepthEstimateTests {
         #expect((depthEstimate.messages, depthEstimate.bytes) == (4, 20))
         depthEstimate.finish(FinishedEntries(messages: 1, bytes: 10))
         #expect((depthEstimate.messages, depthEstimate.bytes) == (2, 10))
-        // Nobody would ever finish the last one.
+        // The last counted message was rejected, so no acknowledgement would ever remove it.
         depthEstimate.finish(FinishedEntries(messages: 1, bytes: 10))
         #expect((depthEstimate.messages, depthEstimate.bytes) == (0, 0))
         depthEstimate.add(10)

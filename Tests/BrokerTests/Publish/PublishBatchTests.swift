@@ -5,7 +5,8 @@ import Simulation
 import TestKit
 import Testing
 
-/// Many PUBLISH packets in one read: what is known of one is used for those that follow.
+/// Tests several PUBLISH packets in one read. What the worker determines for one packet is reused
+/// for the following ones.
 @Suite("Batches of publishes")
 struct PublishBatchTests {
     static func publishes(
@@ -27,7 +28,7 @@ struct PublishBatchTests {
 
     private func numbers(_ range: Range<Int>) -> [String] { range.map { "\($0)" } }
 
-    /// Some turns in which nothing is waited for.
+    /// Runs a fixed number of turns without waiting for any condition.
     private func rest(_ rig: Rig, _ clients: [RigClient]) {
         _ = rig.settle(clients, 50) { false }
     }
@@ -100,7 +101,7 @@ struct PublishBatchTests {
         #expect(rig.settle(all) { receiver.responses[asked] != nil })
         let good = Self.publishes(.v5, "a/b", .atLeastOnce, 0..<2)
         var bad = Self.publishes(.v5, "a/b", .atLeastOnce, 2..<3)
-        // Its packet id.
+        // Set the packet ID to 0, which is invalid.
         bad[7] = 0
         bad[8] = 0
         publisher.sendRaw(good + bad + Self.publishes(.v5, "a/b", .atLeastOnce, 3..<4))
@@ -120,10 +121,10 @@ struct PublishBatchTests {
         #expect(rig.settle(all) { all.allSatisfy(\.isConnected) })
         let asked = [client, other].map { $0.subscribe(["a/b"], qos: .atMostOnce) }
         #expect(rig.settle(all) { zip(all, asked).allSatisfy { $0.responses[$1] != nil } })
-        // Whom it goes to is known from here on.
+        // The first publish caches the topic's receivers.
         client.sendRaw(Self.publishes(.v311, "a/b", .atMostOnce, 0..<1))
         #expect(rig.settle(all) { all.allSatisfy { $0.received.count == 1 } })
-        // Packet id 900; the filter a/b.
+        // Packet ID 900, filter a/b.
         let unsubscribe: [UInt8] = [0xA2, 7, 3, 0x84, 0, 3, 0x61, 0x2F, 0x62]
         client.sendRaw(
             Self.publishes(.v311, "a/b", .atMostOnce, 1..<6) + unsubscribe
@@ -209,7 +210,8 @@ struct PublishBatchTests {
         let after = worker.metrics
         #expect(after.publishesIn - before.publishesIn == 59)
         #expect(after.publishesOut - before.publishesOut == 59 * 3)
-        // An answer to the publisher for each, and with QoS 2 PUBREL to each receiver.
+        // One acknowledgement to the publisher per message and, for QoS 2, one PUBREL to each
+        // receiver.
         let isTwice = qos == .exactlyOnce
         #expect(after.packetsOut - before.packetsOut == (isTwice ? 59 * 4 : 59))
         #expect(after.packetsIn - before.packetsIn == (isTwice ? 59 * 7 : 59 * 4))
@@ -264,7 +266,7 @@ struct PublishBatchTests {
     func otherWorkers(version: ProtocolVersion, qos: QoS) {
         let rig = Rig(seed: 31)
         let publisher = RigClient(rig, "publisher", version: version)
-        // The last one needs packets of its own.
+        // The last receiver uses another protocol version, so it needs its own encoding.
         let receivers = (0..<4).map {
             RigClient(rig, "to-\($0)", version: $0 == 3 ? .v31 : version)
         }
@@ -310,7 +312,7 @@ struct PublishBatchTests {
         #expect(rig.settle(all) { receiver.received.count >= 15 })
         rest(rig, all)
         #expect(receiver.received.map(\.payload) == numbers(0..<15))
-        // A QoS 1 PUBLISH may not take an identifier that is in use.
+        // A QoS 1 PUBLISH must not use a packet ID that is in use.
         publisher.sendRaw(
             Self.publishes(.v5, "a/b", .atLeastOnce, 20..<23)
                 + Self.publishes(.v5, "a/b", .atLeastOnce, 3..<4)
@@ -320,7 +322,7 @@ struct PublishBatchTests {
         #expect(receiver.received.map(\.payload) == numbers(0..<15) + numbers(20..<25))
     }
 
-    /// Who has anything in the way of a plain copy.
+    /// The reasons why a receiver cannot get a plain copy of a batch.
     enum Peculiar: CaseIterable {
         case identifier, noLocal, otherVersion, smallPackets
     }

@@ -5,7 +5,8 @@ import Policy
 import Simulation
 import Testing
 
-/// Messages that a receiver does not get, each counted under its reason; and the bounds of queues.
+/// Tests queue limits, and that every message a receiver does not get is counted under its drop
+/// reason.
 @Suite("Dropped messages")
 struct DropTests {
     private func stored(_ packet: inout ConnectPacket) {
@@ -40,7 +41,7 @@ struct DropTests {
                 got += delivery.payload
                 receiver.send([0x40, 2] + delivery.packetID)
             }
-            // A stored session's queue holds what is in flight too.
+            // A persistent session's queue also holds the messages in flight.
             if !isStored { #expect(got == [1] + kept) }
             #expect(node.drops(.overflow) == (isStored ? 3 : 2), "stored: \(isStored)")
         }
@@ -353,7 +354,7 @@ struct DropTests {
         receiver.send([0xE0, 0])
         receiver.hears(.closed)
         let publisher = try node.open("publisher")
-        // Bytes: the last message of the first credit exceeds it.
+        // Byte credit: the last message of the first grant exceeds the credit.
         for number in 1...60 as ClosedRange<UInt8> {
             publish(publisher, [number] + [UInt8](repeating: 7, count: 50_000))
             publisher.hears(.puback(0))
@@ -371,7 +372,7 @@ struct DropTests {
             if !acknowledgements.isEmpty { again.send(acknowledgements) }
         }
         #expect(got == Array(1...60))
-        // Messages: QoS 0 is pushed without credit.
+        // Message credit: QoS 0 is pushed without credit.
         for _ in 0..<3_000 { publish(publisher, [1], qos: .atMostOnce) }
         publish(publisher, [2])
         publisher.hears(.puback(0))
@@ -403,7 +404,8 @@ struct DropTests {
             publish(publisher, [number])
             publisher.hears(.puback(0))
         }
-        // The first two make room for what is far behind the third.
+        // Acknowledging the first two makes room for messages whose sequence numbers are far beyond
+        // the third's.
         for _ in 0..<3 {
             let delivery = try #require(receiver.delivery())
             #expect(delivery.payload == [7])
@@ -447,7 +449,7 @@ struct DropTests {
         let refused = try node.open("refused", change: stored)
         refused.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce))
         refused.hears(.suback([0x97]))
-        // Time for what would be tried again.
+        // Allow time for any retry.
         node.rig.skip(.seconds(1))
         node.pass()
         member.send([0xE0, 0])

@@ -5,8 +5,8 @@ import Policy
 import Simulation
 import Testing
 
-/// Refusals where ranges do not answer: every proposal and question of the rig's hosts is lost,
-/// refused or late from some moment on.
+/// Tests rejections caused by unresponsive ranges. From some point on, every proposal and query to
+/// the rig's range hosts is lost, rejected or late.
 @Suite("Rejections when a range does not respond")
 struct OutOfReachTests {
     private func stored(_ packet: inout ConnectPacket) {

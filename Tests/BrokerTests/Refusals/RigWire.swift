@@ -5,10 +5,11 @@ import Policy
 import Simulation
 import Testing
 
-/// A client of bytes over a rig's connection: sends anything, reads packet by packet while the rig
-/// takes its turns.
+/// A raw client on a rig connection. It sends arbitrary bytes and reads packet by packet while
+/// stepping the rig.
 final class RigWire: PacketSource {
-    /// Turns that an answer may take: several minutes where nothing moves.
+    /// The maximum number of turns to wait for a response. On an idle rig this is several simulated
+    /// minutes.
     private static let stepsMax = 3_000
     let rig: Rig
     let link: Rig.Link
@@ -24,7 +25,7 @@ final class RigWire: PacketSource {
 
     func send(_ bytes: [UInt8]) { rig.send(link, bytes) }
 
-    /// What the server wrote and this side has read from its socket.
+    /// Moves the server's output from the socket into the buffer.
     func read() { buffer += rig.take(link) }
 
     func next() -> [UInt8]? {
@@ -47,7 +48,7 @@ final class RigWire: PacketSource {
         return Array(buffer[..<header.totalSize])
     }
 
-    /// What the server says next, in order; deliveries between are passed over.
+    /// Expects these responses from the server, in order. Deliveries in between are skipped.
     func hears(
         _ responses: HostileRow.Response..., at location: SourceLocation = #_sourceLocation
     ) {
@@ -64,7 +65,7 @@ final class RigWire: PacketSource {
         return nil
     }
 
-    /// A delivery that has been read already.
+    /// Returns the next delivery that is already in the buffer, without stepping the rig.
     func waitingDelivery() -> (payload: [UInt8], packetID: [UInt8])? {
         while let packet = packet() {
             if let delivery = delivery(in: packet) { return delivery }
@@ -85,7 +86,7 @@ final class RigWire: PacketSource {
     }
 }
 
-/// A rig with the settings under which a refusal happens.
+/// A rig with the settings that provoke a rejection.
 struct RefusalRig {
     let rig: Rig
 
@@ -106,7 +107,7 @@ struct RefusalRig {
         rig = Rig(seed: 3, options)
     }
 
-    /// A client that was let in.
+    /// Connects a client and expects a successful CONNACK.
     func open(
         _ clientID: String, _ version: ProtocolVersion = .v5, to worker: Int = 0,
         at location: SourceLocation = #_sourceLocation,

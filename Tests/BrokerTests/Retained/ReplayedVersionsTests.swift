@@ -4,7 +4,8 @@ import MQTT
 import Simulation
 import Testing
 
-/// Who subscribes while a message is being retained gets it once, or again behind an older one.
+/// A client that subscribes while a message is being retained receives the message once. It
+/// receives it a second time only after an older message.
 struct ReplayedVersionsTests {
     private static func at(_ seconds: Int) -> Instant { .zero + .seconds(100 + seconds) }
 
@@ -125,7 +126,7 @@ struct ReplayedVersionsTests {
         let stage = try RigStage { $0.lateMailPercent = 60 }
         let publisher = stage.client("publisher", to: 1)
         let subscribers = (0..<3).map { stage.client("subscriber-\($0)", to: $0) }
-        // Topics lie in ranges of all workers.
+        // The topics are spread over the ranges of all workers.
         for topic in (0..<40).map({ "a/\($0)" }) {
             publisher.publish(topic, "0", qos: .atLeastOnce, retain: true)
             stage.settle([publisher]) { publisher.sending.isEmpty }

@@ -9,7 +9,7 @@ import Testing
 struct RetainedSplitTests {
     private static let topics = (100..<300).map { "kept/\($0)" }
 
-    /// A node with two ranges of retained messages, which hold `topics`.
+    /// Creates a node with two retain ranges that hold `topics`.
     private func stage() throws -> RigStage {
         let stage = try RigStage(settings: ["SessionInboxSize": "40"]) { $0.rangesPerStore = 2 }
         let publisher = stage.client("publisher")
@@ -20,7 +20,7 @@ struct RetainedSplitTests {
         return stage
     }
 
-    /// Cuts the first range in two. Clients read nothing meanwhile.
+    /// Splits the first range. Clients read nothing in the meantime.
     private func cut(_ stage: RigStage) throws {
         let client = stage.rig.rigWorkers[0].worker.client
         let ranges = client.map[.retain]

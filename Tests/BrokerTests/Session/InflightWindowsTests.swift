@@ -51,7 +51,7 @@ struct InflightWindowsTests {
         }
         let fourth = machine.receivePublish(packetID: 4, qos: .atLeastOnce, limit: 3)
         #expect(fourth == .exceedsReceiveMaximum)
-        // A repeat takes no room.
+        // A duplicate does not count towards the limit.
         let again = machine.receivePublish(packetID: 2, qos: .exactlyOnce, limit: 3)
         #expect(again == .ignoreRepeat)
         machine.inbound.complete(0, .success)

@@ -13,7 +13,8 @@ struct WindowTests {
         var random = seed.random()
         var set = PacketIDSet()
         var plain: Set<UInt16> = []
-        // Few values often, so that repeats and removals of members are frequent.
+        // Half of the runs use few distinct values, so that duplicates and removals of members are
+        // frequent.
         let spread = random.chance(percent: 50) ? 65_536 : 40
         for _ in 0..<4_000 {
             let id = UInt16(truncatingIfNeeded: random.below(spread) &* 1_639)
@@ -186,7 +187,7 @@ struct WindowTests {
             let count = 1 + random.below(12)
             same(together.open(count: count, phase), OutboundWindow.packetID(of: alone.next))
             for _ in 0..<count { alone.open(alone.next, phase) }
-            // Mostly in order, from somewhere among those that are open.
+            // Acknowledge mostly in order, starting from one of the in-flight messages.
             var sequence = alone.base + UInt64(random.below(4))
             var packets: [UInt8] = []
             for _ in 0..<random.below(14) {

@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-/// Bounds and policies of queues, changed while clients that do not read are connected.
+/// Tests queue limits and policies that change while clients that do not read are connected.
 @Suite("Queue and window settings")
 struct QueueSettingTests {
     /// A client that takes one message at a time and acknowledges none.
@@ -23,7 +23,8 @@ struct QueueSettingTests {
         rig.pass()
     }
 
-    /// Acknowledges what came and reads the rest, in a new connection if the session is stored.
+    /// Acknowledges the received messages and reads the rest. A persistent session reconnects
+    /// first.
     private func drain(_ rig: SettingRig, _ reader: RigClient, expiry: UInt32) -> [String] {
         reader.acknowledges = true
         if expiry > 0 {
@@ -50,7 +51,7 @@ struct QueueSettingTests {
         let publisher = rig.connect("publisher")
         publish(rig, 1...3, publisher)
         #expect(rig.drops(.overflow) == 0)
-        // The one on its way counts in a stored session's queue.
+        // The message in flight counts towards a persistent session's queue.
         try rig.set(["SessionInboxSize": expiry > 0 ? "4" : "3"])
         rig.pass(20)
         publish(rig, 4...6, publisher)
@@ -91,8 +92,8 @@ struct QueueSettingTests {
         #expect(rig.drops(.groupUnavailable) == 0)
     }
 
-    /// A group whose inbox is full while its stored member is away, and another member that has
-    /// left more unacknowledged than the inbox had room for.
+    /// Sets up a group whose inbox is full while its persistent member is offline. Another member
+    /// has more unacknowledged messages than the inbox has room for.
     private func fullGroup(
         _ rig: SettingRig, payloadSize: Int = 1
     ) -> (away: RigClient, busy: RigClient) {
@@ -139,7 +140,7 @@ struct QueueSettingTests {
         #expect(rig.settle { rig.drops(.groupUnavailable) > before })
         rig.pass(60)
         let dropped = rig.drops(.groupUnavailable) - before
-        // Beside what the inbox holds, some wait.
+        // Besides the messages in the inbox, some are waiting for room and are not dropped.
         #expect(dropped < busy.received.count - 2)
         rig.connect(away, to: 1, expiry: 600)
         #expect(rig.settle(8_000) { away.received.count == busy.received.count - dropped })
@@ -152,7 +153,7 @@ struct QueueSettingTests {
         for member in members { #expect(rig.subscribe(member, "$share/g/q") == "0x2") }
         members[0].acknowledges = false
         members[1].acknowledges = false
-        // The group's inbox keeps the bound that it had when they joined.
+        // The group's inbox keeps the limit that applied when the members joined.
         try rig.set(["SessionQueueBytes": "1048576"])
         let publisher = rig.connect("publisher")
         let large = String(repeating: "x", count: 5_000)
@@ -209,7 +210,7 @@ struct QueueSettingTests {
         let rig = try SettingRig()
         let member = rig.connect("member", to: 1, expiry: 600)
         #expect(rig.subscribe(member, "$share/g/q") == "0x2")
-        // The group's inbox keeps the bound that it had when it joined.
+        // The group's inbox keeps the limit that applied when the member joined.
         try rig.set(["SessionQueueBytes": "4096"])
         rig.pass(20)
         let publisher = rig.connect("publisher")
@@ -284,7 +285,8 @@ struct QueueSettingTests {
         #expect(new.count == 30 && new.allSatisfy { !$0.isRetained })
     }
 
-    /// Topics `r0/0`, `r1/1` and so on, `count` in all, each with its number as its message.
+    /// Retains `count` messages on the topics `r0/0`, `r1/1` and so on. Each payload contains the
+    /// topic's number.
     private func retain(_ rig: SettingRig, _ count: Int, parents: Int = 1) {
         let publisher = rig.connect()
         for topic in 0..<count {
@@ -387,7 +389,7 @@ struct QueueSettingTests {
         rig.pass(20)
         publish(rig, 5...5, publisher)
         #expect(rig.drops(.overflow) == 2)
-        // 4 was the newest. The oldest is 2, or 1 where it is still in the queue.
+        // Message 4 was dropped as the newest. The oldest is 2, or 1 if that is still in the queue.
         let rest = drain(rig, reader, expiry: expiry)
         #expect(rest == (expiry > 0 ? ["1", "2", "3", "5"] : ["1", "3", "5"]))
     }
@@ -399,11 +401,11 @@ struct QueueSettingTests {
         let publisher = rig.connect("publisher")
         publish(rig, 1...21, publisher)
         #expect(rig.drops(.overflow) == 0)
-        // Two of them fit.
+        // Two of these messages fit.
         let large = (1...3).map { String(repeating: "x", count: 1_500) + "\($0)" }
         for payload in large { _ = rig.publish(publisher, "q", payload) }
         #expect(rig.drops(.overflow) == 21)
-        // What never fits drives out nothing.
+        // A message that can never fit evicts nothing.
         _ = rig.publish(publisher, "q", String(repeating: "y", count: 5_000))
         #expect(rig.drops(.overflow) == 22)
         #expect(drain(rig, reader, expiry: 0) == ["1", large[1], large[2]])
@@ -456,7 +458,8 @@ struct QueueSettingTests {
         reader.acknowledges = false
         #expect(rig.subscribe(reader, "q") == "0x2")
         let publisher = rig.connect("publisher")
-        // Nothing is pushed behind the first, so that the queue fills while the client is there.
+        // Nothing is pushed after the first message, so the queue fills while the client is
+        // connected.
         publish(rig, 1...1, publisher)
         for payload in ["a", "b", "c"] {
             _ = rig.publish(publisher, "q", payload, qos: .atMostOnce)
@@ -466,7 +469,7 @@ struct QueueSettingTests {
         rig.pass(20)
         _ = rig.publish(publisher, "q", "d", qos: .atMostOnce)
         #expect(rig.drops(.overflow) == 2)
-        // QoS 0 has drained nothing of what was promised.
+        // The QoS 0 messages have not displaced any acknowledged QoS 1 message.
         publish(rig, 2...2, publisher)
         let rest = drain(rig, reader, expiry: 100)
         #expect(rest.filter { Int($0) == nil } == ["b", "d"])
@@ -497,14 +500,15 @@ struct QueueSettingTests {
     @Test("[setting MinSendPerSec] a client that reads slowly is still sent the tenant's minimum")
     func leastWindow() throws {
         let rig = try SettingRig(["MinSendPerSec": "1", "MaxUserPayloadBytes": "4MiB"])
-        // With a receive maximum of its own, only the socket limits what it is sent.
+        // The client's receive maximum is high, so only the socket limits what it is sent.
         let reader = rig.connect("reader", to: 1) { $0.properties.receiveMaximum = 100 }
         reader.acknowledges = false
         #expect(rig.subscribe(reader, "q") == "0x2")
         let publisher = rig.connect("publisher")
         let link = try #require(reader.link)
         let large = String(repeating: "x", count: 600_000)
-        // It takes nothing from its socket: above the high watermark from the second on.
+        // The client does not read its socket. From the second message on, its output is above the
+        // high watermark.
         for _ in 0..<6 {
             publisher.publish("q", large + "\(rig.next())", qos: .atLeastOnce)
         }

@@ -6,7 +6,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// Totals of a tenant: what is taken is given back, by whatever way it goes.
+/// Tests a tenant's total quotas: every reservation is released, however the resource is freed.
 @Suite("Tenant quotas")
 struct QuotaTests {
     private static let totals = ResourceType.allCases.filter { !$0.isRate }
@@ -24,7 +24,7 @@ struct QuotaTests {
         }
     }
 
-    /// Limits that are never reached: reservations are made, and given back.
+    /// Limits that are never reached, so that reservations are made and released.
     private static let limits = [
         "TotalConnections": "1000", "TotalSessionMemoryBytes": "1GiB",
         "TotalPersistentSessions": "1000", "TotalPersistentSessionSpaceBytes": "1GiB",
@@ -55,7 +55,7 @@ struct QuotaTests {
             }
             client.acknowledges = number % 4 != 1
             clients.append(client)
-            // Subscribed, again, shared, and some of it taken back.
+            // Subscribe, including a shared filter, then subscribe again and partly unsubscribe.
             _ = client.subscribe(["a/#", "$share/g/a/+", "b"])
             _ = client.subscribe(["a/#", "b"])
             if number % 3 == 1 { _ = client.unsubscribe(["b", "$share/g/a/+"]) }
@@ -69,7 +69,7 @@ struct QuotaTests {
         rig.pass(300)
         #expect(rig.used(.totalPersistentSubscriptions) > 0)
         #expect(rig.used(.totalRetainTopics) > 0 && rig.used(.totalRetainMessageSpaceBytes) > 0)
-        // Taken over while it is live, and while it connects.
+        // Take over sessions, both while connected and while connecting.
         for number in [0, 1] {
             let again = rig.connect("client-\(number)", to: 2, expiry: number == 0 ? 30 : 0)
             clients.append(again)
@@ -83,7 +83,7 @@ struct QuotaTests {
             }
         }
         rig.settle { clients.allSatisfy { $0.link == nil } }
-        // Stored sessions expire; what is retained is cleared.
+        // Let the persistent sessions expire, then clear the retained messages.
         rig.rig.skip(.seconds(60))
         rig.pass(300)
         let cleaner = rig.connect("cleaner")
@@ -117,7 +117,7 @@ struct QuotaTests {
         #expect(rig.used(.totalPersistentSubscriptions) == 1)
         #expect(rig.used(.totalSharedSubscriptions) == 0)
         #expect(rig.used(.totalRetainTopics) == 1)
-        // Replacing is no new one, and what is given back can be had again.
+        // A replacement does not count as new, and released quota can be used again.
         #expect(rig.subscribe(plain, "a/0") == "0x2")
         #expect(rig.subscribe(client, "a/0") == "0x2")
         #expect(rig.publish(client, "r/0", retain: true) == "0x10")
@@ -125,7 +125,7 @@ struct QuotaTests {
         #expect(rig.subscribe(client, "$share/g/1") == "0x2")
         _ = rig.publish(client, "r/0", "", retain: true)
         #expect(rig.publish(client, "r/1", retain: true) == "0x10")
-        // The stored session is there: it may be taken up, also by a clean start.
+        // The persistent session already exists, so it may be resumed or replaced by a clean start.
         rig.end(plain)
         rig.connect(client, to: 1, expiry: 30)
         #expect(client.connack?.sessionPresent == true)

@@ -5,19 +5,20 @@ import Policy
 import Simulation
 import Testing
 
-/// Each setting that decides the answer to a packet: the same thing done before and after it is
-/// changed, by clients that stay connected (or by the next CONNECT, where only that is concerned).
+/// Tests each setting that determines the response to a packet. The same action runs before and
+/// after the setting changes. The clients stay connected, unless the setting affects only the next
+/// CONNECT.
 @Suite("Settings that determine a response")
 struct SettingFlipTests {
-    /// One setting, what is done, and what is answered before and after.
+    /// One setting, the action, and the expected responses before and after the change.
     struct Flip: CustomTestStringConvertible, Sendable {
         var testDescription: String
         var setting: String
         var value: String
         var responses: (before: String, after: String)
-        /// The 5.0 client has a stored session.
+        /// Whether the 5.0 client has a persistent session.
         var isStored: Bool
-        /// Does it once; the clients are a 5.0 and a 3.1.1 one, connected all the time.
+        /// Performs the action once, given a 5.0 client and a 3.1.1 client that stay connected.
         var act: @Sendable (SettingRig, Pair) -> String
 
         init(
@@ -34,13 +35,13 @@ struct SettingFlipTests {
         }
     }
 
-    /// The clients that were there before the change.
+    /// The clients that connected before the change.
     struct Pair {
         let newer: RigClient
         let older: RigClient
     }
 
-    /// What CONNACK said to a new 5.0 client.
+    /// Connects a new 5.0 client and returns a property of its CONNACK.
     private static func connack(
         _ rig: SettingRig, expiry: UInt32 = 0, keepAlive: UInt16 = 0,
         _ read: (ConnackProperties) -> Any?
@@ -64,7 +65,7 @@ struct SettingFlipTests {
             retain: false)
     }
 
-    /// Twice within the same second; the second answer.
+    /// Runs `body` twice within the same second and returns the second response.
     private static func twice(_ body: () -> String) -> String {
         _ = body()
         return body()
@@ -304,7 +305,8 @@ struct SettingFlipTests {
         ) { rig, live in readsRetained(rig, live) },
     ]
 
-    /// A second subscription to what retains, right after the first one's.
+    /// Subscribes twice in quick succession to a filter with retained messages, and returns the
+    /// second response.
     private static func readsRetained(_ rig: SettingRig, _ live: Pair) -> String {
         for topic in ["r/1", "r/2"] { _ = rig.publish(live.older, topic, retain: true) }
         return twice {
@@ -323,7 +325,7 @@ struct SettingFlipTests {
         #expect(pair.newer.isConnected && pair.older.isConnected)
         #expect(flip.act(rig, pair) == flip.responses.before)
         try rig.set([flip.setting: flip.value])
-        // Rates have their tokens again.
+        // Let the rate limiters refill.
         rig.rig.skip(.seconds(2))
         #expect(flip.act(rig, pair) == flip.responses.after)
     }

@@ -6,7 +6,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// Settings that change what happens to clients that are connected, without a packet of theirs.
+/// Tests settings that affect connected clients without the clients sending a packet.
 @Suite("Settings changed under open connections")
 struct SettingLiveTests {
     @Test(
@@ -176,7 +176,7 @@ struct SettingLiveTests {
         try access.reload(configuration)
         rig.pass(3)
         #expect(rig.publish(client, "a/b/c") == "0x90")
-        // A tenant's own setting stands above the default.
+        // A tenant's own setting overrides the default.
         var own = TenantOverrides()
         try own.set("MaxTopicLevels", to: "4")
         configuration.tenancy.tenants = [.standard: own]

@@ -5,13 +5,14 @@ import Policy
 import Simulation
 import Testing
 
-/// A rig whose tenant's settings change while it runs, and outcomes of what clients do as texts.
+/// A rig whose tenant settings can change while it runs. Client actions return their outcome as a
+/// string.
 final class SettingRig {
     let rig: Rig
     let tenants: TenantStore
     private var overrides = TenantOverrides()
     private var clients: [RigClient] = []
-    /// Numbers topics and client ids, so that what is done twice is done anew.
+    /// A counter for topics and client IDs, so that a repeated action uses new names.
     private(set) var number = 0
 
     init(
@@ -29,7 +30,7 @@ final class SettingRig {
 
     // MARK: Settings
 
-    /// Changes settings as the API does; every worker has seen them afterwards.
+    /// Changes settings in the same way as the API. Every worker has seen them when this returns.
     func set(_ settings: [String: String]) throws {
         for (name, value) in settings { try overrides.set(name, to: value) }
         let wanted = overrides
@@ -41,7 +42,7 @@ final class SettingRig {
 
     // MARK: Time
 
-    /// Runs until `condition` holds; false if it does not.
+    /// Runs until `condition` holds. Returns false if it does not hold within `limit` turns.
     @discardableResult
     func settle(_ limit: Int = 2_000, until condition: () -> Bool) -> Bool {
         rig.run(limit) {
@@ -50,12 +51,12 @@ final class SettingRig {
         }
     }
 
-    /// Some turns in which nothing that is asked for here happens.
+    /// Runs a fixed number of turns without waiting for any condition.
     func pass(_ turns: Int = 30) {
         var left = turns
         settle(turns) {
             left -= 1
-            // A millisecond each, also where nothing happens.
+            // Advance by one millisecond per turn, even when the rig is idle.
             rig.skip(.zero)
             return left < 0
         }
@@ -68,7 +69,7 @@ final class SettingRig {
         return number
     }
 
-    /// A client that tries to connect, and has heard the answer.
+    /// Creates a client, sends CONNECT and waits for the response.
     @discardableResult
     func connect(
         _ clientID: String? = nil, _ version: ProtocolVersion = .v5, to worker: Int = 0,
@@ -80,7 +81,7 @@ final class SettingRig {
         return client
     }
 
-    /// A client connects again.
+    /// Reconnects an existing client.
     func connect(
         _ client: RigClient, to worker: Int = 0, expiry: UInt32 = 0, user: String = "",
         change: (inout ConnectPacket) -> Void = { _ in }
@@ -93,7 +94,7 @@ final class SettingRig {
         pass(5)
     }
 
-    /// A client leaves, and the server has noticed.
+    /// Disconnects a client and waits until the server has processed the disconnect.
     func end(_ client: RigClient, _ reasonCode: ReasonCode = .normalDisconnection) {
         client.leave(reasonCode)
         settle { client.link == nil }
@@ -106,7 +107,7 @@ final class SettingRig {
         "0x" + String(code.rawValue, radix: 16, uppercase: true)
     }
 
-    /// What the end of a connection said; nil if it is open.
+    /// Describes how the connection was closed, or returns nil if it is still open.
     func end(of client: RigClient) -> String? {
         if let packet = client.disconnect { return "DISCONNECT " + Self.text(packet.reasonCode) }
         return client.link == nil ? "closed" : nil
@@ -131,7 +132,7 @@ final class SettingRig {
         return client.acknowledged[payload].map(Self.text) ?? end(of: client) ?? "no answer"
     }
 
-    /// A QoS 1 PUBLISH with properties that clients of the library do not send.
+    /// Sends a QoS 1 PUBLISH with raw properties that `RigClient` cannot send.
     func publish(_ client: RigClient, forwarding bytes: [UInt8], _ payload: [UInt8]) -> String {
         let packetID = UInt16(60_000 + next())
         client.sendRaw(

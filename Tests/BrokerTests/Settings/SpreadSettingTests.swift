@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-/// How far one message spreads, and how many bytes a second.
+/// Tests the limits on the fan-out of one message and on bytes per second.
 @Suite("Fan-out and bandwidth settings")
 struct SpreadSettingTests {
     private func text(_ count: Int) -> String { String(repeating: "x", count: count) }
@@ -117,7 +117,7 @@ struct SpreadSettingTests {
 
     // MARK: Bandwidth
 
-    /// Seconds until `condition` holds, in tenths.
+    /// Returns the seconds that pass until `condition` holds, measured in steps of a tenth.
     private func seconds(_ rig: SettingRig, until condition: () -> Bool) -> Double {
         let start = rig.rig.now
         while !condition(), rig.rig.now - start < .seconds(60) {
@@ -142,7 +142,7 @@ struct SpreadSettingTests {
         let time = batch()
         #expect(time > 3 && time < 6, "\(time)")
         #expect(rig.end(of: publisher) == nil)
-        // Switched off while it is held.
+        // Turn the limit off while the publisher is throttled.
         publisher.publish("a", text(20_000), qos: .atLeastOnce)
         publisher.publish("a", "last", qos: .atLeastOnce)
         rig.pass()
@@ -165,7 +165,8 @@ struct SpreadSettingTests {
         func batch() -> Double {
             for number in 0..<10 {
                 let payload = text(990) + "\(rig.next())"
-                // QoS 0 waits as well; a stored session's is pushed or dropped.
+                // A clean session's QoS 0 messages wait too. A persistent session's are pushed or
+                // dropped.
                 let qos: QoS = expiry == 0 && number % 2 == 0 ? .atMostOnce : .atLeastOnce
                 publisher.publish("a", payload, qos: qos)
                 sent.append(payload)

@@ -6,7 +6,8 @@ import Simulation
 import TestKit
 import Testing
 
-/// Shared subscriptions over several workers: members that are busy, away, or gone.
+/// Tests shared subscriptions across several workers, with members that are busy, offline or have
+/// left.
 @Suite("Shared groups")
 struct SharedGroupTests {
     private static let filter = "$share/g/jobs/#"
@@ -47,7 +48,8 @@ struct SharedGroupTests {
         #expect(busy.received.count == 2)
         let free = RigClient(rig, "free")
         subscribe(rig, free, to: 2)
-        // Two were sent to the busy one, and as many leases as it may hold wait for its window.
+        // Two messages were sent to the busy member. Its maximum number of leased messages is
+        // waiting for room in its window.
         busy.cut()
         #expect(
             rig.settle([busy, free]) { free.received.count >= (qos == .atLeastOnce ? 20 : 18) })
@@ -173,7 +175,7 @@ struct SharedGroupTests {
         #expect(rig.rigWorkers.contains { $0.worker.metrics.groupPushes > 0 })
     }
 
-    /// PUBLISH packets of one read, with packet ids from 1.
+    /// Encodes the PUBLISH packets of one read, with packet IDs starting at 1.
     private func read(_ numbers: Range<Int>) -> [UInt8] {
         var writer = ByteWriter()
         for number in numbers {
@@ -206,10 +208,10 @@ struct SharedGroupTests {
         publisher.sendRaw(read(4..<204))
         #expect(rig.settle(all) { publisher.codes.count == 204 })
         #expect(rig.settle(all) { members.map(\.received.count).reduce(0, +) == 204 })
-        // A read may come in pieces, each of which is shared anew.
+        // A read may arrive in pieces, and each piece is distributed separately.
         #expect(members.allSatisfy { (30...75).contains($0.received.count) })
         let held = members[2].received.map(\.payload).filter { Int($0).map { $0 >= 4 } == true }
-        // It has acknowledged some of them, and breaks off.
+        // The member acknowledges some of its messages and then loses its connection.
         var writer = ByteWriter()
         for packetID in [2, 3, 5] as [UInt16] {
             AckEncoding.write(
@@ -241,7 +243,7 @@ struct SharedGroupTests {
                 PublishBatchTests.publishes(.v5, "jobs/\($0 % 2)", .atLeastOnce, $0..<$0 + 1)
             }
         }
-        // Whom they go to is known from here on.
+        // The first publishes cache the topics' receivers.
         publisher.sendRaw(packets(0..<2))
         #expect(rig.settle(all) { publisher.codes.count == 2 })
         publisher.sendRaw(packets(2..<20))
@@ -368,7 +370,7 @@ struct SharedGroupTests {
         chosen.cut()
         chosen.connect(to: 0, cleanStart: true)
         #expect(rig.settle(all) { chosen.isConnected })
-        // Its routes go in these turns.
+        // The ended session's routes are removed during these turns.
         for number in 0..<20 {
             publisher.publish("jobs/a", "\(number)", qos: .atLeastOnce)
             rig.step()
@@ -414,14 +416,15 @@ struct SharedGroupTests {
         let busy = RigClient(rig, "busy")
         busy.acknowledges = false
         subscribe(rig, busy, to: 1) { $0.properties.receiveMaximum = 2 }
-        // On the member's worker, so that the first two messages reach it directly.
+        // Publish on the member's worker, so that the first two messages reach the member directly.
         let publisher = publisher(rig, 1)
         for number in 0..<20 { publisher.publish("jobs/a", "\(number)", qos: .atLeastOnce) }
         #expect(rig.settle([busy, publisher]) { publisher.sending.isEmpty })
         let free = RigClient(rig, "free")
         subscribe(rig, free, to: 2)
         let all = [busy, free, publisher]
-        // Two were sent to the busy one, and two leases wait for its window.
+        // Two messages were sent to the busy member, and two leased messages wait for room in its
+        // window.
         #expect(rig.settle(all) { free.received.count == 16 })
         let asked = busy.unsubscribe([Self.filter])
         #expect(rig.settle(all) { busy.responses[asked] != nil })
@@ -498,7 +501,7 @@ struct SharedGroupTests {
         #expect(rig.settle([publisher]) { publisher.sending.isEmpty })
         let member = RigClient(rig, "member")
         subscribe(rig, member, to: 1) { $0.properties.receiveMaximum = 1 }
-        // The group leases it the message, which it takes, in these turns.
+        // During these turns the group leases the message to the member, and the member takes it.
         for _ in 0..<turns { rig.step() }
         _ = member.unsubscribe([Self.filter])
         let returned = member.subscribe([Self.filter])
@@ -526,7 +529,8 @@ struct SharedGroupTests {
             #expect(stage.subscribe(member, Self.filter) == [.grantedQoS2])
         }
         stage.rig.setHostFaults(percent: 100)
-        // What the range was sent it will get in the end; what waits behind that is given up.
+        // The proposal that was already sent to the range eventually arrives. Commands queued
+        // behind it time out.
         members[0].cut()
         wait(.seconds(5))
         members[1].cut()
@@ -539,7 +543,8 @@ struct SharedGroupTests {
         }
     }
 
-    /// Members that come and go while messages flow, on hosts that lose, delay and split.
+    /// Members join and leave while messages flow. The range hosts lose and delay messages and
+    /// split ranges.
     @Test(
         "no acknowledged message is lost while one member stays, and QoS 2 is delivered once",
         arguments: Seed.series(6))
@@ -569,7 +574,8 @@ struct SharedGroupTests {
                     stored: random.next(upperBound: UInt64(2)) == 0)
             case 1 where !members.isEmpty:
                 let member = members.remove(at: Int(random.next(upperBound: UInt64(members.count))))
-                // A stored member that stays away might keep what it was sent: it ends its session.
+                // A persistent member that stays offline might keep the messages it was sent, so it
+                // ends its session.
                 if random.next(upperBound: UInt64(2)) == 0 { member.cut() } else { member.leave() }
                 #expect(rig.settle(all) { member.link == nil })
                 member.acknowledges = true
@@ -588,7 +594,7 @@ struct SharedGroupTests {
             }
         }
         for member in members { member.cut() }
-        // QoS 2 that was on its way to a member that broke off is nobody else's.
+        // A QoS 2 message that was in flight to a member that disconnected goes to no other member.
         let wanted = Set((0..<number).filter { $0 % 4 != 3 }.map(String.init))
         let isComplete = rig.settle(all, 40_000) {
             publisher.sending.isEmpty

@@ -33,7 +33,8 @@ struct RigTests {
         }
         #expect(isDone)
         for subscriber in subscribers {
-            // Order is promised per topic and QoS; there are as many topics as QoS and two.
+            // Order is guaranteed per topic and QoS. Two topics and three QoS levels give six
+            // sequences.
             for remainder in 0..<6 {
                 let got = subscriber.received.compactMap { Int($0.payload) }
                 #expect(

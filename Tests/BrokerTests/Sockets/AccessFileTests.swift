@@ -5,7 +5,7 @@ import Policy
 import TestKit
 import Testing
 
-/// Files of users, rules and bans that change, or are broken, while clients are connected.
+/// Tests password, rule and ban files that change or are invalid while clients are connected.
 @Suite("Access control files", .serialized)
 struct AccessFileTests {
     private let directory: TemporaryDirectory
@@ -58,7 +58,7 @@ struct AccessFileTests {
         let (mallet, connack) = node.open(.v5, "z", change: named("mallet"))
         #expect(connack == .connack(0))
         let (older, _) = node.open(.v311, "older", change: named("mallet"))
-        // Now banned here too, while it is connected.
+        // Ban the user in this tenant too, while the user is connected.
         try directory.write("user mallet\naddress 192.0.2.1", to: "bans")
         try control.reload(configuration)
         node.handle.wake()
@@ -90,7 +90,7 @@ struct AccessFileTests {
         away.send([0xE0, 0])
         away.mustHear(.closed)
         let (spy, _) = node.open(.v5, "spy", change: named("spy"))
-        // The answer to PINGREQ comes when everything retained has been looked for.
+        // PINGRESP comes only after the search for retained messages has finished.
         spy.send(ConnectOutcome.subscribe("#", qos: .atLeastOnce) + [0xC0, 0])
         spy.mustHear(.suback([1]), .pingresp)
         owner.send(ConnectOutcome.publish("secret/kept", [1], qos: .atLeastOnce, retain: true))
@@ -104,7 +104,8 @@ struct AccessFileTests {
         owner.send(ConnectOutcome.publish("open", [3], qos: .atLeastOnce))
         owner.mustHear(.puback(0))
         #expect(spy.next()?.last == 3)
-        // A new wildcard subscription replays nothing of it, an old queue delivers nothing of it.
+        // A new wildcard subscription replays no denied message, and an existing queue delivers
+        // none.
         let (late, _) = node.open(.v5, "late", change: named("spy"))
         late.send(ConnectOutcome.subscribe("#", qos: .atLeastOnce, packetID: 9))
         late.mustHear(.suback([1]))
@@ -117,7 +118,7 @@ struct AccessFileTests {
         node.checkThatOthersAreServed()
     }
 
-    /// Wrong contents of files, by name.
+    /// Invalid file contents, by file name.
     private static let broken: [(name: String, text: String)] = [
         ("users", "alice"), ("acl", "allow publish #"), ("acl", "allow"), ("acl", "\u{0}"),
         ("bans", "client"), ("bans", "planet mars"), ("bans", "address 300.1.1.1"),

@@ -10,7 +10,7 @@ import Testing
 struct AdminGatewayTests {
     private let patience = Double(Patience.seconds)
 
-    /// Asks and waits for the answer on this thread.
+    /// Sends a request and blocks this thread until the response arrives.
     private func ask(
         _ adminGateway: AdminGateway, _ request: NodeRequest,
         _ target: AdminGateway.Target = .any(0)
@@ -75,8 +75,9 @@ struct AdminGatewayTests {
         #expect(ask(node.adminGateway, .health, .address(elsewhere)) == .refused(.moved))
         let absent = WorkerAddress(node: node.adminGateway.node, worker: WorkerIndex(999))
         #expect(ask(node.adminGateway, .health, .address(absent)) == .refused(.moved))
-        // Large requests one after the other fill the door before the loops take them, or they are
-        // answered: never more is open than may be, and all are answered in the end.
+        // Large requests in quick succession either fill the gateway before the loops take them or
+        // are served. The pending requests never exceed the limit, and every request eventually
+        // gets a response.
         message.payload = [UInt8](repeating: 0, count: NodeRequestLimits.requestBytesMax / 4)
         let large = NodeRequest.publish(AdminPublish(tenant: .standard, message: message))
         let count = Guarded(0)

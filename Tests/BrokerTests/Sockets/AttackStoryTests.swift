@@ -87,7 +87,7 @@ struct AttackStoryTests {
         node.checkThatDescriptorsReturn()
     }
 
-    /// Rules under which `secret` is closed to all but one.
+    /// Creates a node whose rules deny `secret` to all users but one.
     private func guarded() throws -> ServingNode {
         let rules = """
             default allow
@@ -155,7 +155,7 @@ struct AttackStoryTests {
         #expect(neighbour.connack == .connack(0))
         owner.client.send([0xC0, 0])
         #expect(next(owner.client) == .pingresp)
-        // Nor once the owner is away.
+        // The client ID stays bound while its owner is offline.
         owner.client.close()
         #expect(session("mallory").connack == .connack(0x85))
         neighbour.client.close()
@@ -216,7 +216,7 @@ struct AttackStoryTests {
             if connack.dropFirst(3).first == 0x97 {
                 refused += 1
             } else {
-                // Session expiry interval, as the server sees it.
+                // CONNACK carries the session expiry interval that the server applies.
                 #expect(connack.dropFirst(5).starts(with: [0x11, 0, 0, 0x03, 0xE8]))
             }
             client.close()
@@ -258,7 +258,7 @@ struct AttackStoryTests {
                 $0.cleanStart = round % 3 != 0
                 $0.properties.sessionExpiryInterval = round % 2 == 0 ? 0 : 60
             }
-            // Sometimes cut in the middle, sometimes with more behind it.
+            // Some CONNECTs are truncated, and some are followed by more packets.
             client.send(Array(hello.prefix(round % 4 == 0 ? hello.count / 2 : hello.count)))
             if round % 5 == 0 { client.send(ConnectOutcome.subscribe("x/#", qos: .exactlyOnce)) }
             if round % 6 == 0 { client.send(ConnectOutcome.publish("x/y", [1], qos: .exactlyOnce)) }

@@ -3,7 +3,7 @@ import MQTT
 import TestKit
 import Testing
 
-/// CONNECT of 5.0 with chosen flags and properties, and what follows the client id.
+/// Builds a 5.0 CONNECT with the given flags, properties and the bytes that follow the client ID.
 private func connect5(_ flags: UInt8, _ properties: [UInt8], _ rest: [UInt8] = []) -> [UInt8] {
     ConnectOutcome.packet(
         0x10,
@@ -13,7 +13,7 @@ private func connect5(_ flags: UInt8, _ properties: [UInt8], _ rest: [UInt8] = [
 
 private func measured(_ bytes: [UInt8]) -> [UInt8] { ConnectOutcome.measured(bytes) }
 
-/// SUBSCRIBE or UNSUBSCRIBE of 5.0 from its parts.
+/// Builds a 5.0 SUBSCRIBE from its parts.
 private func subscribe5(_ properties: [UInt8], _ entries: [UInt8]) -> [UInt8] {
     ConnectOutcome.packet(0x82, [0, 1] + measured(properties) + entries)
 }
@@ -189,7 +189,7 @@ struct AttackTests {
             ConnectOutcome.connect(.v5, "a\n\u{1B}[31mroot logged in"), .connack(0x85), .closed),
     ]
 
-    /// Every ill-formed text at every place that a client can put one.
+    /// Every kind of ill-formed UTF-8 in every field where a client can send a string.
     static let texts: [HostileRow] = {
         let bad: [(String, [UInt8])] = [
             ("a null character", [0x61, 0]), ("a surrogate", [0xED, 0xA0, 0x80]),

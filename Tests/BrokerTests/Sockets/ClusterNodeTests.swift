@@ -7,7 +7,7 @@ import Policy
 import TestKit
 import Testing
 
-/// Several nodes in the test process, with sockets between them and data on disk.
+/// Runs several nodes in the test process, with real sockets between them and data on disk.
 @Suite("Nodes over links", .serialized)
 struct ClusterNodeTests {
     private let directory: TemporaryDirectory
@@ -18,7 +18,8 @@ struct ClusterNodeTests {
         .unix(path: directory.path + "/links-" + name)
     }
 
-    /// A node with a data directory of that name. It serves when this returns.
+    /// Starts a node whose data directory is derived from `name`. The node is serving when this
+    /// returns.
     private func serve(
         _ name: String, at position: String? = nil, nodes: [String] = [], join: [String] = [],
         hasLeft: Latch? = nil, change: (inout NodeOptions) -> Void = { _ in }
@@ -38,8 +39,8 @@ struct ClusterNodeTests {
         }
     }
 
-    /// Starts them side by side: none is ready before the others are there. One may have moved
-    /// since they ran last.
+    /// Starts the nodes concurrently, because none becomes ready before the others are up. The node
+    /// `moved` starts at a different address than in its last run.
     private func found(_ names: [String], moved: String? = nil) throws -> [ServingNode] {
         let started = Guarded<[String: Result<ServingNode, any Error>]>([:])
         let done = Latch()
@@ -80,7 +81,8 @@ struct ClusterNodeTests {
 
     private func itself(_ node: ServingNode) -> AdminNode? { nodes(node).first { $0.isAnswering } }
 
-    /// Asks again until the answer is as it is to be: each question goes through the log.
+    /// Repeats the request until it gets the expected response. Each request goes through the Raft
+    /// log.
     private func expect(_ node: ServingNode, _ request: NodeRequest, _ response: AdminResponse) {
         var last: AdminResponse?
         let isAnswered = Patience.waits {
@@ -90,7 +92,7 @@ struct ClusterNodeTests {
         #expect(isAnswered, "\(request) got the response \(String(describing: last))")
     }
 
-    /// A stored session with a message that waits.
+    /// Creates a persistent session with one queued message.
     private func store(_ payload: UInt8, for clientID: String, _ node: ServingNode) {
         let (subscriber, _) = DurabilityTests.resume(node, clientID)
         subscriber.send(ConnectOutcome.subscribe("for/\(clientID)", qos: .atLeastOnce))
@@ -150,7 +152,7 @@ struct ClusterNodeTests {
         #expect(nodes(first).count == 3)
         #expect(ask(second, .nodeRemove(own.node)) == .refused(.nodeAlive))
         #expect(ask(third, .nodeLeave(own.node)) == .done)
-        // Others vote in its place.
+        // Wait until other nodes have replaced it as a voter.
         hasLeft.wait()
         first.stop()
         for (payload, clientID) in [(1, "early"), (2, "late")] as [(UInt8, String)] {
@@ -178,7 +180,8 @@ struct ClusterNodeTests {
 
     @Test("a dead node that a range needs for its quorum can only be removed by force")
     func removeNeeded() throws {
-        // Each of the two votes alone in half of the ranges, and one in that of the members.
+        // Each node is the only voter of half of the ranges. One of them is the only voter of the
+        // node registry's range.
         var nodes = try found(["a", "b"])
         try #require(nodes.count == 2)
         let ids = nodes.compactMap { itself($0)?.node }
@@ -208,7 +211,8 @@ struct ClusterNodeTests {
     @Test("a node that restarts at another address keeps its identity")
     func move() throws {
         let first = try serve("first")
-        // What holds the data directory must be gone before it is opened again.
+        // The node that holds the data directory must be released before the directory is opened
+        // again.
         var second: ServingNode? = try serve("second", join: ["first"])
         if let second { store(4, for: "client", second) }
         let before = nodes(first).map(\.node)
@@ -240,7 +244,8 @@ struct ClusterNodeTests {
     func initialMembersAgree() {
         let nodes = ["10.0.0.1:7947", "10.0.0.2:7947"].compactMap { SeedAddress($0) }
         let usual = NodeOptions.clusterID(nodes, votersMax: 3)
-        // Nodes that have lost their data must still be known as founders.
+        // The ID must be stable, so that nodes that lost their data are still recognized as initial
+        // members.
         #expect(usual == ClusterID(high: 0x2AAB_4BC7_8021_92F5, low: 0x17D1_B042_699A_A249))
         #expect(NodeOptions.clusterID(nodes.reversed(), votersMax: 3) == usual)
         #expect(NodeOptions.clusterID(nodes, votersMax: 5) != usual)
@@ -254,7 +259,8 @@ struct ClusterNodeTests {
         let second = try serve("second", join: ["first"])
         let (modern, _) = first.open(.v5, "modern")
         let (old, _) = first.open(.v311, "old")
-        // By gossip, which nobody has configured: a moment after the link is there.
+        // The metadata arrives by gossip, which needs no configuration, shortly after the link
+        // opens.
         let other = try #require(itself(second)).node
         var told: PeerDirectory.Node?
         let isTold = Patience.waits {
@@ -271,7 +277,7 @@ struct ClusterNodeTests {
                 ))
         #expect(modern.next() == nil && old.next() == nil)
         first.stop()
-        // The bystander speaks 5.0, too.
+        // The bystander is also an MQTT 5.0 client.
         #expect(notes.count(.serverRedirected) == 2)
         second.handle.stop()
     }
@@ -293,7 +299,7 @@ struct ClusterNodeTests {
             }
             led += snapshot[.rangesLed]
         }
-        // Among them that of the cluster's nodes, whose log would grow for ever.
+        // This includes the node registry's range, whose log would otherwise grow forever.
         #expect(led == UInt64(own.rangesLed))
         alone.stop()
     }

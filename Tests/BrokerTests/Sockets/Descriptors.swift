@@ -1,7 +1,7 @@
 import EventLoops
 import Glibc
 
-/// Takes every descriptor that the process may still open, in a process of its own.
+/// Exhausts the file descriptors of the process. Use it only in a separate process.
 enum Descriptors {
     static func takeAll() -> [Int32] {
         var limit = rlimit()

@@ -8,8 +8,8 @@ import Policy
 import TestKit
 import Testing
 
-/// Counts the workers that a node makes, each of which asks what events are wanted; those behind
-/// the first take their time.
+/// Counts the workers that a node creates, each of which reads `wanted`. Every worker after the
+/// first is delayed.
 private final class SlowStart: EventSink {
     private let begun = Guarded(0)
     private let made = Guarded(0)
@@ -27,17 +27,17 @@ private final class SlowStart: EventSink {
 
     func receive(_ records: [EventRecord]) {}
 
-    /// A worker has begun its work.
+    /// Records that a worker has started running.
     func recordWork() {
         let count = made.withLock { $0 }
         madeBefore.withLock { $0 = $0 ?? count }
     }
 
-    /// Workers that had been made when the first one began its work.
+    /// The number of workers that had been created when the first one started running.
     var madeBeforeWork: Int? { madeBefore.withLock { $0 } }
 }
 
-/// What a node has acknowledged is there when its process has ended and another one begins.
+/// Tests that everything a node has acknowledged survives a restart of its process.
 struct DurabilityTests {
     /// A node on a data directory that outlives it.
     static func serve(
@@ -75,7 +75,8 @@ struct DurabilityTests {
         return (client, connack.count > 2 && connack[2] == 1)
     }
 
-    /// Serves from the directory for as long as `body` takes; then the loops end at once.
+    /// Runs a node on the directory for the duration of `body`, then stops its loops without
+    /// draining.
     static func serving(
         _ directory: TemporaryDirectory, _ settings: [String: String] = [:],
         _ body: (ServingNode) throws -> Void
@@ -165,7 +166,7 @@ struct DurabilityTests {
         let node = try ServingNode { options in
             options.loops.workers = 4
             options.sinks = [start]
-            // The first worker measures as soon as it works.
+            // The first worker measures memory as soon as it starts running.
             options.measureMemory = {
                 start.recordWork()
                 return nil

@@ -3,10 +3,10 @@ import MQTT
 import TestKit
 import Testing
 
-/// Data directories that released versions have written, in `Data/VERSION.tar.gz`: this version
-/// must serve from each of them.
+/// Tests that this version can serve from the data directory of every released version. The
+/// directories are archived in `Data/VERSION.tar.gz`.
 ///
-/// Before a release `make data VERSION=x.y.z` adds the one that this version writes.
+/// Before a release, `make data VERSION=x.y.z` adds the archive for this version.
 struct EarlierDataTests {
     private static let archives = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent().appendingPathComponent("Data")
@@ -34,7 +34,7 @@ struct EarlierDataTests {
         try DurabilityTests.serving(directory) { try Self.check($0) }
     }
 
-    /// What is kept for years must not expire.
+    /// The archives are kept for years, so their sessions must not expire.
     private static let settings = ["MaxSessionExpirySeconds": String(UInt32.max)]
 
     @Test("data written by this version is readable and can be archived for later versions")
@@ -49,7 +49,8 @@ struct EarlierDataTests {
         try DurabilityTests.serving(directory) { try Self.check($0) }
     }
 
-    /// Queues of a session and of a group's member, a retained message, half of a QoS 2 exchange.
+    /// Stores queued messages for a session and for a group member, a retained message, and an
+    /// unfinished QoS 2 exchange.
     private static func fill(_ node: ServingNode) {
         for (name, filter) in [("reader", "news/#"), ("worker", "$share/all/jobs")] {
             let client = resume(node, name)
@@ -71,7 +72,7 @@ struct EarlierDataTests {
     }
 
     private static func check(_ node: ServingNode) throws {
-        // The half that was stored is not taken for a new message.
+        // A retransmission in the unfinished QoS 2 exchange is not treated as a new message.
         let writer = resume(node, "writer")
         writer.send(ConnectOutcome.publish("news/5", [5], qos: .exactlyOnce, packetID: 5))
         #expect(writer.next()?.first == 0x50)

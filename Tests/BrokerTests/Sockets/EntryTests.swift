@@ -5,7 +5,7 @@ import Policy
 import TestKit
 import Testing
 
-/// Who is let in: authenticators and client ids, over real sockets.
+/// Tests which clients may connect, by authenticator and client ID, over real sockets.
 @Suite("Connection authentication", .serialized)
 struct EntryTests {
     private func gate() throws -> ServingNode {
@@ -58,7 +58,7 @@ struct EntryTests {
         }
         #expect(node.open(.v5, "a", change: named("silent")).connack == .connack(0x88))
         #expect(node.open(.v311, "b", change: named("silent")).connack == .connack(0x03))
-        // A client that owes us a step is not answered.
+        // A client that does not send its next authentication step is closed without a response.
         let (slow, challenge) = node.open(.v5, "c", change: stepping("go on"))
         #expect(challenge == .auth(0x18))
         slow.mustHear(.closed)

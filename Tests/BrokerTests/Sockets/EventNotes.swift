@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// Keeps every event that a node reports, for tests that look for them.
+/// Records every event that a node reports, so that tests can inspect them.
 final class EventNotes: EventSink {
     let wanted = EventMask(atLeast: .debug)
     private let records = Guarded<[EventRecord]>([])
@@ -12,7 +12,7 @@ final class EventNotes: EventSink {
 
     func count(_ kind: EventKind) -> Int { all.count { $0.event.kind == kind } }
 
-    /// Kinds of the events that name the reason of a dropped message.
+    /// Returns the kinds of the events that report a message dropped for `reason`.
     func drops(for reason: DropReason) -> [EventKind] {
         all.filter { record in
             record.event.fields.contains { $0.name == "reason" && $0.value == .text(reason.name) }

@@ -1,7 +1,7 @@
 import Policy
 
-/// Lets in whom the user name says, and speaks one enhanced method, `steps`, in which the client's
-/// word decides how it goes on.
+/// An authenticator whose result is chosen by the user name. It supports one enhanced method,
+/// `steps`, in which the client's authentication data chooses the next step.
 struct GateAuthenticator: Authenticator {
     static let method = "steps"
 

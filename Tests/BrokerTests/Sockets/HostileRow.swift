@@ -1,9 +1,9 @@
 import MQTT
 import Testing
 
-/// What a client does that it should not, and what it hears.
+/// A test case of invalid client input and the server's expected responses.
 struct HostileRow: CustomTestStringConvertible, Sendable {
-    /// What the server says, in order.
+    /// A response from the server.
     enum Response: Equatable, Sendable {
         case connack(UInt8)
         case disconnect(UInt8)
@@ -19,10 +19,11 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
     }
 
     let testDescription: String
-    /// Sends a correct CONNECT of this version first; nil sends nothing.
+    /// The version of a valid CONNECT to send first, or nil to send no CONNECT.
     let greets: ProtocolVersion?
     let bytes: [UInt8]
-    /// Without `closed` at the end the client must still be served: it pings.
+    /// The expected responses, in order. Unless the last is `closed`, the connection must still
+    /// respond to a ping.
     let responses: [Response]
 
     init(_ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], _ responses: Response...) {
@@ -38,7 +39,7 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
         self.responses = responses
     }
 
-    /// Plays the row against a node.
+    /// Runs the case against a node.
     func check(_ node: ServingNode, at location: SourceLocation = #_sourceLocation) {
         let client = WireClient(port: node.port)
         if let greets {
@@ -65,7 +66,7 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
         node.checkThatDescriptorsReturn(at: location)
     }
 
-    /// The next packet that is no PUBLISH.
+    /// Returns the next packet other than PUBLISH.
     static func respond(_ client: some PacketSource, _ version: ProtocolVersion) -> Response? {
         guard let packet = client.next() else { return .closed }
         let code = { (at: Int) in packet.count > at ? packet[at] : 0 }
@@ -75,7 +76,7 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
         case 5: return .pubrec(code(4))
         case 6: return .pubrel(code(4))
         case 7: return .pubcomp(code(4))
-        // Behind the packet identifier and, in 5.0, the length of no properties.
+        // The reason codes follow the packet identifier and, in 5.0, an empty property length.
         case 9: return .suback(Array(packet.dropFirst(version == .v5 ? 5 : 4)))
         case 11: return .unsuback(Array(packet.dropFirst(version == .v5 ? 5 : 4)))
         case 13: return .pingresp
@@ -87,14 +88,15 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
     }
 }
 
-/// Where the packets of a server come from: a socket, or a rig.
+/// A source of packets from the server: a socket or a rig.
 protocol PacketSource {
-    /// The next packet, whole; nil once the server has closed, or does not answer.
+    /// Returns the next complete packet, or nil if the server has closed the connection or does not
+    /// respond.
     func next() -> [UInt8]?
 }
 
 extension PacketSource {
-    /// What the server says next, in order; deliveries between are passed over.
+    /// Expects these responses from the server, in order. Deliveries in between are skipped.
     func mustHear(
         _ responses: HostileRow.Response..., version: ProtocolVersion = .v5,
         at location: SourceLocation = #_sourceLocation

@@ -5,10 +5,10 @@ import Policy
 import TestKit
 import Testing
 
-/// Limits of listeners and of the whole node, over real sockets.
+/// Tests the limits of listeners and of the whole node, over real sockets.
 @Suite("Node limits", .serialized)
 struct LimitTests {
-    /// A node whose memory is what the test says.
+    /// Creates a node whose memory usage is set by the test.
     private func poor(_ sinks: [any EventSink] = []) throws -> ServingNode {
         try ServingNode {
             $0.measureMemory = { nil }
@@ -26,7 +26,7 @@ struct LimitTests {
     func kernelMemory() throws {
         let node = try ServingNode { $0.measureMemory = { 1_000 } }
         let (client, _) = node.open()
-        // One is the bystander's.
+        // One of the two connections is the bystander's.
         let expected = 1_000 + 2 * NodeLoad.kernelBytesPerConnection
         #expect(Patience.waits { node.handle.load.memory == expected })
         client.close()
@@ -45,7 +45,7 @@ struct LimitTests {
         #expect(second.connack == .connack(0))
         let third = WireClient(port: node.port)
         #expect(third.readAll() == [])
-        // The other listener counts its own.
+        // The other listener has its own count.
         #expect(WireClient(port: node.webSocketPort).isOpen)
         second.client.close()
         node.checkThatDescriptorsReturn()
@@ -66,7 +66,7 @@ struct LimitTests {
 
     @Test("[refusal C19] an address that connects too often is rejected")
     func addressRate() throws {
-        // One of the two is the bystander's.
+        // The bystander uses one of the two.
         let node = try ServingNode { $0.listeners[0].limits.connectRatePerAddress = 2 }
         #expect(node.open().connack == .connack(0))
         let newer = node.open(.v5, "newer")
@@ -108,7 +108,7 @@ struct LimitTests {
         var limits = NodeLimits()
         limits.connections = 2
         let node = try ServingNode { $0.limits = NodeLimitStore(limits) }
-        // Who has not said CONNECT takes no client's place.
+        // A connection that has not sent CONNECT does not count towards the client limit.
         let silent = (0..<5).map { _ in WireClient(port: node.port) }
         let second = node.open()
         #expect(second.connack == .connack(0))
@@ -144,7 +144,7 @@ struct LimitTests {
         #expect(node.open().connack == .connack(0))
     }
 
-    /// Both loops must have seen the change.
+    /// Retries until a CONNECT is accepted, because both loops must have seen the change.
     private func opens(_ node: ServingNode, _ clientID: String) -> Bool {
         Patience.waits { node.open(.v5, clientID).connack == .connack(0) }
     }
@@ -157,7 +157,7 @@ struct LimitTests {
         #expect(node.open(.v5, "newer").connack == .connack(0x89))
         #expect(node.open(.v311, "older").connack == .connack(0x03))
         node.checkThatOthersAreServed()
-        // Slowed, not refused, and other packets are not lost behind it.
+        // The publishes are slowed but not rejected, and the packets after them are not lost.
         before.send(
             ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1)
                 + ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 2) + [0xC0, 0])

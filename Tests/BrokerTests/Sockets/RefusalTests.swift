@@ -5,11 +5,11 @@ import Policy
 import TestKit
 import Testing
 
-/// Rows of Docs/REFUSALS.md that one node without storage can be brought to, each with the
-/// settings under which it happens.
+/// Tests the rows of Docs/REFUSALS.md that a single node without storage can produce, each with the
+/// settings that trigger it.
 @Suite("Refusals", .serialized)
 struct RefusalTests {
-    /// A row with the tenant's settings.
+    /// A test case together with the tenant settings that it needs.
     struct Row: CustomTestStringConvertible, Sendable {
         var settings: [String: String]
         var row: HostileRow
@@ -401,7 +401,7 @@ struct RefusalTests {
         row.row.check(try ServingNode(row.settings))
     }
 
-    // MARK: Rows of more than one connection
+    // MARK: Cases with more than one connection
 
     private func open(
         _ node: ServingNode, _ version: ProtocolVersion = .v5, _ clientID: String = "refused",
@@ -433,7 +433,8 @@ struct RefusalTests {
         #expect(open(node, .v5, "second").connack == .connack(0))
     }
 
-    /// Rules: `open` for all, the rest for nobody; one user may not even connect.
+    /// Creates a node whose rules allow `open` to everyone and deny the other topics. One user may
+    /// not connect.
     private func ruled() throws -> ServingNode {
         let rules = """
             default deny

@@ -8,15 +8,15 @@ import TestKit
 import Testing
 import WebSocket
 
-/// A node in the test process on ports that the kernel chose, and a client that must be served
-/// whatever others do.
+/// A node in the test process, on ports chosen by the kernel. It has a bystander client that must
+/// be served whatever other clients do.
 final class ServingNode {
     private let node: Node
-    /// Of each listener, in their order.
+    /// The port of each listener, in listener order.
     let ports: [UInt16]
     var port: UInt16 { ports[0] }
     var webSocketPort: UInt16 { ports[1] }
-    /// Older sockets of other tests' clients to which the kernel had given one of these ports.
+    /// Existing client sockets of other tests to which the kernel had assigned one of these ports.
     private let strangers: Set<Int32>
     private let bystander: WireClient
 
@@ -52,7 +52,7 @@ final class ServingNode {
         }
         strangers = Set(Self.connections(at: ports))
         bystander = WireClient(port: ports[0])
-        // In a tenant of its own, which the settings of a test do not concern.
+        // The bystander has its own tenant, so a test's settings do not affect it.
         bystander.send(
             ConnectOutcome.connect(.v5, "bystander-\(ports[0])") {
                 $0.username = Array("other/bystander".utf8)
@@ -72,13 +72,14 @@ final class ServingNode {
 
     var handle: NodeHandle { node.handle }
 
-    /// Every loop looks at limits, pressure and rules: it does at the end of a turn.
+    /// Waits until every loop has checked limits, memory pressure and rules, which it does at the
+    /// end of a turn.
     func turn() {
         let turns = handle.turns
         while zip(handle.turns, turns).contains(where: { $0 < $1 + 2 }) { handle.wake() }
     }
 
-    /// A client and what its CONNECT was answered.
+    /// Connects a client and returns it with the response to its CONNECT.
     func open(
         _ version: ProtocolVersion = .v5, _ clientID: String = "client",
         change: (inout ConnectPacket) -> Void = { _ in }
@@ -90,13 +91,14 @@ final class ServingNode {
 
     var adminGateway: AdminGateway { node.adminGateway }
 
-    /// Ends the node before its time.
+    /// Stops the node without waiting for `deinit`.
     func stop() {
         node.handle.stop()
         node.join()
     }
 
-    /// The bystander publishes to itself and hears PUBACK and its message.
+    /// Checks that the bystander can publish to itself and receives both the PUBACK and the
+    /// message.
     func checkThatOthersAreServed(at location: SourceLocation = #_sourceLocation) {
         bystander.send {
             PublishEncoding.encode(
@@ -110,7 +112,7 @@ final class ServingNode {
         let types = Set(responses.compactMap { $0.map { $0[0] >> 4 } })
         #expect(types == [3, 4], "the bystander got \(responses)", sourceLocation: location)
         if let delivery = responses.compactMap({ $0 }).first(where: { $0[0] >> 4 == 3 }) {
-            // Behind the topic: the packet identifier.
+            // The packet identifier follows the topic.
             let at = 2 + 2 + "bystander/x".utf8.count
             bystander.send([0x40, 2, delivery[at], delivery[at + 1]])
         }
@@ -145,14 +147,14 @@ final class ServingNode {
         } == 0
     }
 
-    /// Every connection but the bystander's has given its descriptor back.
+    /// Checks that the descriptors of all connections except the bystander's are closed.
     func checkThatDescriptorsReturn(at location: SourceLocation = #_sourceLocation) {
         let areGone = Patience.waits { connectionCount <= 1 }
         #expect(areGone, "connections are still open", sourceLocation: location)
     }
 }
 
-/// Packets that correct clients send.
+/// Builders for the packets that well-behaved clients send.
 enum ConnectOutcome {
     static func bytes(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
         var writer = ByteWriter()
@@ -198,7 +200,7 @@ enum ConnectOutcome {
         }
     }
 
-    /// A packet of these type bits with this body.
+    /// Builds a packet from its first byte and its body.
     static func packet(_ first: UInt8, _ body: [UInt8]) -> [UInt8] {
         bytes {
             $0.append(first)
@@ -206,7 +208,7 @@ enum ConnectOutcome {
         }
     }
 
-    /// Bytes behind their length as a variable byte integer.
+    /// Prefixes `body` with its length as a variable byte integer.
     static func measured(_ body: [UInt8]) -> [UInt8] {
         var length = body.count
         var head: [UInt8] = []
@@ -217,7 +219,7 @@ enum ConnectOutcome {
         return head + body
     }
 
-    /// A text with its length.
+    /// Encodes a string with its length prefix.
     static func text(_ text: String) -> [UInt8] { text16(Array(text.utf8)) }
 
     static func text16(_ bytes: [UInt8]) -> [UInt8] {

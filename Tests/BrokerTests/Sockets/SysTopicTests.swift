@@ -20,7 +20,8 @@ struct SysTopicTests {
     ) -> (topic: String, payload: String, isRetained: Bool)? {
         while let packet = client.next() {
             guard packet[0] >> 4 == 3 else { continue }
-            // One byte of length is enough for these, and another for the empty properties.
+            // For these packets, the remaining length takes one byte, and so do the empty
+            // properties.
             let topicEnd = 4 + Int(packet[3])
             return (
                 String(decoding: packet[4..<topicEnd], as: UTF8.self),
@@ -34,7 +35,7 @@ struct SysTopicTests {
         client.send(ConnectOutcome.subscribe(filter, qos: .atMostOnce))
     }
 
-    /// Reads until the numbers of the topics are such; false if patience ends first.
+    /// Reads until the topics' numeric values satisfy `condition`. Returns false on timeout.
     private func wait(
         _ client: WireClient, _ known: inout [String: String],
         until condition: ([String: Int]) -> Bool
@@ -82,7 +83,7 @@ struct SysTopicTests {
         let (first, _) = node.open(.v5, "first")
         subscribe(first, "$SYS/broker/uptime")
         #expect(message(first) != nil)
-        // Turned off: nothing but what is retained can come now.
+        // Turn periodic publishing off, so that only retained messages can arrive.
         node.handle.setSysTopics(interval: .zero)
         let (second, _) = node.open(.v5, "second")
         subscribe(second, "$SYS/broker/version")
@@ -107,7 +108,7 @@ struct SysTopicTests {
         let (publisher, _) = node.open(.v5, "publisher")
         publisher.send(ConnectOutcome.publish("$SYS/broker/uptime", qos: .atLeastOnce))
         #expect(HostileRow.respond(publisher, .v5) == .puback(0x90))
-        // Both would have had something by the time this arrives.
+        // By the time this message arrives, both clients would have received any `$SYS` message.
         publisher.send(ConnectOutcome.publish("end", qos: .atLeastOnce))
         #expect(message(all)?.topic == "end")
         stranger.send([0xC0, 0])

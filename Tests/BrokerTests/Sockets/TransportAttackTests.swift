@@ -6,7 +6,7 @@ import Policy
 import TestKit
 import Testing
 
-/// What comes before MQTT, against a whole node: TLS handshakes and PROXY headers.
+/// Tests attacks on the layers below MQTT against a whole node: TLS handshakes and PROXY headers.
 @Suite("Attacks before the first packet", .serialized)
 struct TransportAttackTests {
     private let directory: TemporaryDirectory
@@ -114,7 +114,7 @@ struct TransportAttackTests {
             #expect(
                 response.isEmpty || response[0] == 21, "\(input.prefix(20)): \(response.prefix(9))")
         }
-        // A name that is as long as names may be is merely unknown.
+        // A server name of the maximum length is just an unknown name.
         let client = WireClient(port: node.ports[2])
         client.send(Self.hello(name: long, protocols: Self.mqtt))
         #expect(client.read(1) == [22])
@@ -149,7 +149,8 @@ struct TransportAttackTests {
             defer { client.close() }
             return HostileRow.respond(client, .v5)
         }
-        // Anonymous clients are served on loopback only: the header's address counts.
+        // Anonymous clients are accepted only from loopback, and the header's address is the one
+        // checked.
         #expect(respond(header + connect) == .connack(0x87))
         #expect(respond(Self.signature + [0x20, 0, 0, 0] + connect) == .connack(0), "LOCAL")
         for wrong in [
@@ -158,7 +159,7 @@ struct TransportAttackTests {
             Self.signature + [0x31, 0x11, 0, 12] + Self.addresses + connect,
             Self.signature + [0x21, 0x11, 0, 4, 1, 2, 3, 4] + connect,
             Self.signature + [0x21, 0x11, 0xFF, 0xFF] + connect,
-            // A field that says to be longer than the header.
+            // A field whose declared length exceeds the header.
             Self.signature + [0x21, 0x11, 0, 15] + Self.addresses + [4, 0, 9] + connect,
         ] {
             #expect(respond(wrong) == .closed, "\(wrong.prefix(30))")

@@ -41,7 +41,7 @@ struct WebSocketAttackTests {
         return client
     }
 
-    /// The next frame of the server: opcode and payload; nil at the end.
+    /// Returns the opcode and payload of the server's next frame, or nil at the end of the stream.
     private func next(_ client: WireClient) -> (opcode: UInt8, payload: [UInt8])? {
         let head = client.read(2)
         guard head.count == 2 else { return nil }
@@ -64,7 +64,7 @@ struct WebSocketAttackTests {
         var responses: [UInt8] = []
         while responses.count < 6, let frame = next(client) { responses += frame.payload }
         #expect(responses == [0xD0, 0, 0xD0, 0, 0xD0, 0])
-        // A remaining length far beyond the frame, then the end.
+        // Send a remaining length far beyond the frame, then close.
         client.send(Self.frame([0x30, 0xFF, 0x7F, 0, 1, 0x61]))
         client.close()
         node.checkThatOthersAreServed()
@@ -135,19 +135,19 @@ struct WebSocketAttackTests {
         let client = open(node)
         client.send(Self.frame(ConnectOutcome.connect(.v5, "deaf") + ConnectOutcome.subscribe("a")))
         var responses: [UInt8] = []
-        // CONNACK, and SUBACK behind it.
+        // Read CONNACK and the SUBACK that follows it.
         while !responses.suffix(6).starts(with: [0x90, 4]), let frame = next(client) {
             responses += frame.payload
         }
         let (publisher, _) = node.open(.v5, "publisher")
-        // Far more than the kernel takes: the last one is dropped.
+        // Send far more than the kernel buffers, so that the last message is dropped.
         let packet = ConnectOutcome.publish("a", [UInt8](repeating: 7, count: 16_000_000))
         for _ in 0..<5 { publisher.send(packet) }
         #expect(Patience.waits { !notes.drops(for: .slowConsumer).isEmpty })
         publisher.send([0xC0, 0])
         publisher.mustHear(.pingresp)
         node.turn()
-        // More than are allowed: the connection ends behind them.
+        // Send more pings than are allowed, so that the server closes the connection after them.
         client.send((0..<200).flatMap { _ in Self.frame([1, 2, 3], .ping) })
         var opcodes: Set<UInt8> = []
         while let frame = next(client) { opcodes.insert(frame.opcode) }
@@ -204,7 +204,7 @@ struct WebSocketAttackTests {
             }
             client.close()
         }
-        // Half a packet is nobody's.
+        // An incomplete packet before the close frame is discarded.
         let client = open(node)
         client.send(Self.frame([0x10, 40, 0]) + Self.frame([0x03, 0xE8], .close))
         #expect(next(client)?.opcode == 8)

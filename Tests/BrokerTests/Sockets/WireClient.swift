@@ -2,9 +2,9 @@ import Base
 import MQTT
 import TestKit
 
-/// A client of bytes over a real, blocking socket: sends anything, reads packet by packet.
+/// A raw client on a real, blocking socket. It sends arbitrary bytes and reads packet by packet.
 ///
-/// A read waits at most `Patience`; what comes later counts as a server that does not answer.
+/// A read times out after `Patience.span`. A timeout is treated as a server that does not respond.
 final class WireClient: PacketSource {
     private let socket: BlockingSocket
     private var buffer: [UInt8] = []
@@ -20,10 +20,11 @@ final class WireClient: PacketSource {
         isEnded = true
     }
 
-    /// Nothing follows; the answer can still be read.
+    /// Shuts down the sending side. The response can still be read.
     func endSending() { socket.endSending() }
 
-    /// Sends everything that the server takes; one that closes in between is no fault.
+    /// Sends as much as the server accepts. It is not an error if the server closes the connection
+    /// meanwhile.
     func send(_ bytes: [UInt8]) { socket.send(bytes) }
 
     func send(_ write: (inout ByteWriter) -> Void) {
@@ -32,7 +33,7 @@ final class WireClient: PacketSource {
         send(writer.array)
     }
 
-    /// Reads some bytes; false at the end.
+    /// Reads some bytes into the buffer. Returns false at the end of the stream.
     private func fill() -> Bool {
         guard !isEnded else { return false }
         guard case .bytes(let bytes) = socket.receive() else {
@@ -43,7 +44,8 @@ final class WireClient: PacketSource {
         return true
     }
 
-    /// The next MQTT packet, whole; nil once the server has closed (or does not answer).
+    /// Returns the next complete MQTT packet, or nil if the server has closed the connection or
+    /// does not respond.
     func next() -> [UInt8]? {
         while true {
             let result = buffer.withRawSpan {
@@ -60,7 +62,7 @@ final class WireClient: PacketSource {
         }
     }
 
-    /// Exactly `count` bytes, or what there was before the end.
+    /// Reads exactly `count` bytes, or fewer if the stream ends first.
     func read(_ count: Int) -> [UInt8] {
         while buffer.count < count, fill() {}
         let taken = Array(buffer.prefix(count))
@@ -68,7 +70,7 @@ final class WireClient: PacketSource {
         return taken
     }
 
-    /// Everything up to the end.
+    /// Reads until the end of the stream.
     func readAll() -> [UInt8] {
         while fill() {}
         defer { buffer = [] }

@@ -1,7 +1,7 @@
 import Testing
 
-/// As `#expect(got == wanted)`, for values of types that cannot be copied: the macro would have to
-/// take them apart.
+/// Like `#expect(got == wanted)`, for values read from noncopyable types. The macro cannot
+/// decompose expressions that involve such types.
 func same<Value: Equatable>(
     _ got: Value, _ wanted: Value, at location: SourceLocation = #_sourceLocation
 ) {

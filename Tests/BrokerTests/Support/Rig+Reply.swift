@@ -2,8 +2,8 @@ import KV
 import Simulation
 
 extension Rig {
-    /// Hands a worker mail in a turn of its own, past the rig's; returns what it writes to the
-    /// sender.
+    /// Delivers mail to a worker in an extra turn outside the rig's schedule. Returns the mail that
+    /// the worker writes back to the sender.
     func reply(of worker: Int, to mail: [UInt8], from sender: Int) -> [UInt8] {
         let (receiver, author) = (rigWorkers[worker].worker, rigWorkers[sender].worker.address)
         receiver.beginTurn(now: now, wallTime: wallTime)
@@ -14,7 +14,7 @@ extension Rig {
         return block.bytes.array
     }
 
-    /// How many frames of a kind there are in a block.
+    /// Returns the number of frames of `kind` in a block, or -1 if the block is malformed.
     static func count(_ kind: MessageKind, in block: [UInt8]) -> Int {
         var count = 0
         let isWhole = block.withUnsafeBytes { bytes in

@@ -1,8 +1,8 @@
 import Simulation
 
 extension Rig {
-    /// Runs until `condition` holds for clients that take what they are sent; false if it never
-    /// does in so many turns.
+    /// Runs until `condition` holds, while the clients read their input. Returns false if it does
+    /// not hold within `limit` turns.
     func settle(
         _ clients: [RigClient], _ limit: Int = 4_000, until condition: () -> Bool
     ) -> Bool {

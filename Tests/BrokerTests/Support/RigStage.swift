@@ -5,7 +5,7 @@ import Policy
 import Simulation
 import Testing
 
-/// A rig whose events are kept, and what tests do with it again and again.
+/// A rig that records its events, with helpers for common test steps.
 struct RigStage {
     let rig: Rig
 
@@ -31,7 +31,7 @@ struct RigStage {
         try AccessFileDecoder.decode(Array(rules.utf8), path: "rules")
     }
 
-    /// Runs until `condition` holds; a test without it fails here.
+    /// Runs until `condition` holds, and fails the test if it never does.
     func settle(
         _ clients: [RigClient], at location: SourceLocation = #_sourceLocation,
         until condition: () -> Bool
@@ -43,7 +43,7 @@ struct RigStage {
         #expect(isSettled, sourceLocation: location)
     }
 
-    /// Some turns in which nothing that is asked for here happens.
+    /// Runs a fixed number of turns without waiting for any condition.
     func pass(_ clients: [RigClient], turns: Int = 20) {
         for _ in 0..<turns {
             rig.step()

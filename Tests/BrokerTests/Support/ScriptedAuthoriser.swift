@@ -1,8 +1,8 @@
 import Base
 import Policy
 
-/// An authoriser that wants to be asked for everything, and answers by a script: at once, when the
-/// test says so, or never.
+/// An authoriser that is queried for every action and responds according to a script: immediately,
+/// when the test calls `response`, or never.
 final class ScriptedAuthoriser: Authoriser {
     enum Response: Sendable {
         case now(AccessVerdict)
@@ -29,7 +29,7 @@ final class ScriptedAuthoriser: Authoriser {
 
     var epoch: UInt64 { state.withLock { $0.epoch } }
 
-    /// Other answers from now on, to be noticed by live sessions.
+    /// Replaces the script and advances the epoch, so that connected sessions are re-authorized.
     func change(_ script: @escaping @Sendable (AccessAction) -> Response) {
         state.withLock {
             $0.script = script
@@ -55,12 +55,12 @@ final class ScriptedAuthoriser: Authoriser {
         }
     }
 
-    /// What was asked so far.
+    /// The actions that have been queried so far.
     var asked: [AccessAction] { state.withLock { $0.asked } }
 
     var waitingCount: Int { state.withLock { $0.waiting.count } }
 
-    /// Gives the answers that wait, the latest first if `backwards`.
+    /// Completes the pending responses, in reverse order if `backwards` is set.
     func respond(backwards: Bool = false) {
         let waiting = state.withLock { state in
             defer { state.waiting = [] }

@@ -1,13 +1,13 @@
-/// One thing that a client did, saw or was told. A history is a row of them.
+/// One action or observation of a client. A history is a sequence of events.
 ///
-/// What is invoked (connect, subscribe, publish …) takes effect at some moment between its own
-/// event and that of its outcome; without an outcome it may take effect later, or never. The order
-/// of the events is the order of time, so one recorder writes all clients of a history.
+/// An operation (connect, subscribe, publish …) takes effect at some time between its invocation
+/// event and its outcome event. Without an outcome it may take effect later, or never. Events are
+/// in time order, so a single recorder writes the events of all clients of a history.
 package struct Event: Equatable, Sendable {
     /// Microseconds on one monotonic clock.
     package var time: UInt64
-    /// Number of the connection it happened on, given by the recorder and never used again;
-    /// 0 for what happens on none.
+    /// The number of the connection, assigned by the recorder and never reused. 0 for an event that
+    /// belongs to no connection.
     package var connection: Int
     package var action: Action
 
@@ -18,52 +18,58 @@ package struct Event: Equatable, Sendable {
     }
 }
 
-/// What happened. Each `id` names one operation or message of the whole history.
+/// The kind of an event, with its data. Each `id` identifies one operation or message in the whole
+/// history.
 package enum Action: Equatable, Sendable {
-    /// CONNECT goes out.
+    /// The client sends CONNECT.
     case connect(Connect)
-    /// CONNACK: the broker has attached the connection to a new or to a stored session.
+    /// CONNACK: the broker has attached the connection to a new or a resumed session.
     case connected(isResumed: Bool)
-    /// The connection was refused, or never reached a broker: it has had no effect.
+    /// The connection was refused or never reached a broker. It had no effect.
     case refused
-    /// The client knows that the connection is over; without a `disconnect` before, abnormally.
+    /// The client has seen the connection close. The close is abnormal unless a `disconnect`
+    /// precedes it.
     case closed
-    /// DISCONNECT goes out. Its `ok` says that the broker has read it.
+    /// The client sends DISCONNECT. The matching `ok` means that the broker has read it.
     case disconnect(id: String, keepsWill: Bool)
     case subscribe(Subscribe)
     case unsubscribe(id: String, filter: String)
     case publish(Publish)
-    /// The operation has taken effect. `qos` is what a SUBACK granted, if less than asked.
+    /// The operation has taken effect. `qos` is the QoS that a SUBACK granted, if it is lower than
+    /// requested.
     case ok(id: String, qos: UInt8?)
     /// The operation has had no effect and never will.
     case fail(id: String)
-    /// Nobody will ever learn whether the operation had an effect.
+    /// The client will never learn whether the operation took effect.
     case unknown(id: String)
-    /// A message arrives. For QoS 2 either each PUBLISH, or each message once it is released.
+    /// A message arrives. For QoS 2, a recorder writes either every PUBLISH, or each message once
+    /// when it is released.
     case deliver(Delivery)
-    /// The client has acknowledged a message: PUBACK is sent, or PUBREL has come.
+    /// The client has acknowledged a message: it has sent PUBACK, or received PUBREL.
     case acknowledge(id: String)
-    /// A client may no longer read what a filter matches: from the `ok` on.
+    /// Revokes a client's permission to read the topics that a filter matches, effective from the
+    /// `ok`.
     case revoke(Permission)
     case grant(Permission)
-    /// An entry of the broker's drop ledger.
+    /// An entry in the broker's record of dropped messages.
     case drop(Drop)
     case bounds(Bounds)
-    /// Last event: no fault is left, and everything that was under way has had time to arrive.
+    /// The last event: all faults are healed, and all messages in flight have had time to arrive.
     case settled
 }
 
-/// Who connects, and which session is asked for.
+/// The client and the session parameters of a CONNECT.
 package struct Connect: Equatable, Sendable {
     package var tenant = ""
     package var client: String
     package var isClean = true
-    /// Seconds that the session outlives the connection; `forever` has no end.
+    /// The session expiry interval, in seconds. `forever` means that the session never expires.
     package var expiry: UInt64 = 0
-    /// Seconds; 0 is none, and then the broker need not notice that a client has gone.
+    /// The keep-alive interval, in seconds. With 0, the broker need not detect that a client has
+    /// gone.
     package var keepAlive: UInt64 = 0
     package var will: Publish?
-    /// Seconds.
+    /// The will delay interval, in seconds.
     package var willDelay: UInt64 = 0
 
     package static let forever = UInt64.max
@@ -74,13 +80,14 @@ package struct Connect: Equatable, Sendable {
     }
 }
 
-/// A subscription to one filter; a SUBSCRIBE with several is written as several.
+/// A subscription to one filter. A SUBSCRIBE with several filters is recorded as several
+/// subscriptions.
 package struct Subscribe: Equatable, Sendable {
     package var id: String
     package var filter: String
     package var qos: UInt8 = 0
     package var isNoLocal = false
-    /// Whether retained messages are asked for.
+    /// Whether the subscription requests retained messages.
     package var wantsRetained = true
     /// Retain as published: live messages keep their retain flag.
     package var keepsFlag = false
@@ -92,15 +99,16 @@ package struct Subscribe: Equatable, Sendable {
     }
 }
 
-/// A message, recognised by its id wherever it turns up.
+/// A published message. Its ID identifies it in every delivery.
 package struct Publish: Equatable, Sendable {
     package var id: String
     package var topic: String
     package var qos: UInt8 = 0
     package var isRetained = false
-    /// An empty payload, which cannot carry an id: its deliveries are not written down.
+    /// Whether the payload is empty. An empty payload cannot carry an ID, so its deliveries are not
+    /// recorded.
     package var isEmpty = false
-    /// Message expiry in seconds; 0 is none.
+    /// The message expiry interval, in seconds. 0 means no expiry.
     package var expiry: UInt64 = 0
 
     package init(id: String, topic: String, qos: UInt8 = 0) {
@@ -110,7 +118,7 @@ package struct Publish: Equatable, Sendable {
     }
 }
 
-/// A PUBLISH as a client got it.
+/// A PUBLISH as a client received it.
 package struct Delivery: Equatable, Sendable {
     package var id: String
     package var topic: String
@@ -125,7 +133,7 @@ package struct Delivery: Equatable, Sendable {
     }
 }
 
-/// The right of one client to read what a filter matches.
+/// The permission of one client to read the topics that a filter matches.
 package struct Permission: Equatable, Sendable {
     package var id: String
     package var tenant = ""
@@ -140,13 +148,13 @@ package struct Permission: Equatable, Sendable {
     }
 }
 
-/// A message that the broker says it dropped.
+/// A message that the broker reports as dropped.
 package struct Drop: Equatable, Sendable {
     package var id: String
     package var tenant = ""
-    /// The receiver that goes without; empty if all do.
+    /// The client for which the message was dropped, or empty if it was dropped for all clients.
     package var client = ""
-    /// By name as in metrics and logs, such as `overflow`.
+    /// The drop reason as named in metrics and logs, such as `overflow`.
     package var reason: String
 
     package init(id: String, tenant: String = "", client: String = "", reason: String) {
@@ -157,18 +165,20 @@ package struct Drop: Equatable, Sendable {
     }
 }
 
-/// How late the broker may be, in seconds. They hold from the event on.
+/// The broker's time tolerances, in seconds. They apply from this event on.
 package struct Bounds: Equatable, Sendable {
-    /// A session that expires, and a message.
+    /// How late a session or a message may expire.
     package var expiry: UInt64 = 5
-    /// Deliveries after a permission was revoked.
+    /// How long deliveries may continue after a permission was revoked.
     package var revoke: UInt64 = 1
-    /// A will, after its connection has ended and its delay is over.
+    /// How late a will may be published after its connection has closed and its delay has passed.
     package var will: UInt64 = 5
-    /// What nobody has answered may have an effect for so long, behind the end of its connection.
+    /// How long after its connection has closed an operation without an outcome may still take
+    /// effect.
     package var limbo: UInt64 = 30
-    /// A node that the others have given up may serve its clients for so long before it knows. If
-    /// it is not 0 leaders may change; what they had leased to members of groups is leased again.
+    /// How long a fenced node may keep serving its clients before it learns that it is fenced. A
+    /// nonzero value also means that leaders may change, so messages that were leased to group
+    /// members may be leased again.
     package var fence: UInt64 = 0
 
     package init() {}

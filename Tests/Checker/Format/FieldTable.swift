@@ -1,4 +1,5 @@
-/// The words of one line: some in order, then `key=value` in any order. Each is taken once.
+/// The fields of one line: positional words, then `key=value` pairs in any order. Each field is
+/// consumed once.
 struct FieldTable {
     private struct Field {
         var key: Range<Int>
@@ -37,7 +38,7 @@ struct FieldTable {
         fields.append(Field(key: key, value: equals + 1..<token.upperBound))
     }
 
-    /// Nothing may be left.
+    /// Throws if any field was not consumed.
     func close() throws(HistoryError) {
         if nextWord < words.count {
             throw HistoryError("\(string(words[nextWord])) has no meaning here")
@@ -114,7 +115,7 @@ struct FieldTable {
 
     // MARK: Values
 
-    /// Digits, or `never`.
+    /// Parses a decimal number, or `never` as the maximum value.
     static func number(_ bytes: ArraySlice<UInt8>) -> UInt64? {
         if bytes.elementsEqual("never".utf8) { return .max }
         guard !bytes.isEmpty, bytes.count < 19 else { return nil }

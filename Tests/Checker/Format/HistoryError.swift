@@ -1,6 +1,6 @@
-/// Why a history cannot be read. It says nothing about the broker.
+/// The reason why a history is malformed. It implies no fault of the broker.
 package struct HistoryError: Error, Equatable, CustomStringConvertible {
-    /// From 1; 0 if the events did not come from a text.
+    /// The line number, from 1. 0 if the events were not read from text.
     package var line = 0
     package let problem: String
 

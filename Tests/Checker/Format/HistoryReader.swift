@@ -1,7 +1,8 @@
-/// Text to events, piece by piece as it comes from a file.
+/// An incremental parser from history text to events.
 ///
-/// Strict: an unknown verb, an unknown, missing or repeated key, a value out of range, or a time
-/// that goes back ends the reading with the number of the line. Holds one unfinished line.
+/// The parser is strict. It throws an error with the line number on an unknown verb, an unknown,
+/// missing or repeated key, a value out of range, or a decreasing time. It buffers at most one
+/// incomplete line.
 package struct HistoryReader {
     package private(set) var lineNumber = 0
     private var unfinished: [UInt8] = []
@@ -10,7 +11,7 @@ package struct HistoryReader {
 
     package init() {}
 
-    /// Takes the next bytes and hands over the events of all lines that they complete.
+    /// Consumes the next bytes, and calls `take` with the event of each line that they complete.
     package mutating func receive(
         _ bytes: [UInt8], _ take: (Event) throws(HistoryError) -> Void
     ) throws(HistoryError) {
@@ -29,7 +30,7 @@ package struct HistoryReader {
         unfinished += bytes[start...]
     }
 
-    /// The end of the text: what is left must be a whole line.
+    /// Ends the input. Any buffered bytes must form a complete line.
     package mutating func close(
         _ take: (Event) throws(HistoryError) -> Void
     ) throws(HistoryError) {
@@ -37,7 +38,7 @@ package struct HistoryReader {
         if lineNumber == 0 { throw located(HistoryError("empty: no history")) }
     }
 
-    /// All events of a text.
+    /// Parses a whole history.
     package static func events(_ text: String) throws(HistoryError) -> [Event] {
         var reader = HistoryReader()
         var events: [Event] = []

@@ -1,4 +1,4 @@
-/// Events as text, one line each; `Tests/Checker/README.md` describes the format.
+/// Formats events as text, one per line. `Tests/Checker/README.md` describes the format.
 package enum HistoryWriter {
     /// The first line of every history.
     package static let header = "apus-history 1"
@@ -7,14 +7,14 @@ package enum HistoryWriter {
         events.reduce(into: header + "\n") { $0 += line($1) + "\n" }
     }
 
-    /// One event, without the end of the line.
+    /// Formats one event, without a line terminator.
     package static func line(_ event: Event) -> String {
         var line = Line(text: "\(event.time) \(event.connection)")
         write(event.action, to: &line)
         return line.text
     }
 
-    /// A line that grows; values that equal their defaults are left out.
+    /// Builds a line. Values that equal their defaults are omitted.
     private struct Line {
         var text: String
 
@@ -124,7 +124,7 @@ package enum HistoryWriter {
         line.add("fence", bounds.fence, unless: Bounds().fence)
     }
 
-    /// Spaces, control characters, `%` and `=` as `%` and two hexadecimal digits.
+    /// Percent-encodes spaces, control characters, `%` and `=`.
     static func escaped(_ value: String) -> String {
         guard value.utf8.contains(where: isEscaped) else { return value }
         let digits = Array("0123456789ABCDEF".utf8)

@@ -1,4 +1,4 @@
-/// Connections, the sessions behind them, and who may own a client id (I6, I9).
+/// Checks connections, their sessions and the ownership of client IDs (I6, I9).
 extension HistoryChecker {
     mutating func begin(_ connect: Connect, as number: Int) throws(HistoryError) {
         guard number > 0, connectionNumbers[number] == nil else {
@@ -27,7 +27,8 @@ extension HistoryChecker {
         clients[connections[connection].client].unanswered.removeAll { $0 == connection }
     }
 
-    /// A CONNECT without an answer stays in doubt.
+    /// Records that a connection has closed. The outcome of a CONNECT without a CONNACK remains
+    /// unknown.
     mutating func end(_ connection: Int) {
         connections[connection].ended = event
         connections[connection].endedAt = time
@@ -72,7 +73,8 @@ extension HistoryChecker {
         clients[client].open.append(number)
     }
 
-    /// Whether another CONNECT of the client may have come before or after this one unseen.
+    /// Whether another CONNECT of the same client may have taken effect unobserved, before or after
+    /// this one.
     private mutating func isDisturbed(_ number: Int) -> Bool {
         let connection = connections[number]
         forgetUnanswered(of: connection.client, at: connection.invokedAt)
@@ -84,7 +86,8 @@ extension HistoryChecker {
         return !clients[connection.client].unanswered.isEmpty
     }
 
-    /// A CONNECT without an answer has no effect any more once its time in limbo is over.
+    /// Forgets the CONNECTs without a CONNACK that can no longer take effect, because
+    /// `bounds.limbo` has passed.
     mutating func forgetUnanswered(of client: Int, at moment: UInt64) {
         clients[client].unanswered.removeAll {
             let endedAt = connections[$0].endedAt
@@ -92,7 +95,7 @@ extension HistoryChecker {
         }
     }
 
-    /// The session that a connection gets.
+    /// Returns the session that a connection is attached to, creating it unless it is resumed.
     private mutating func session(_ number: Int, isResumed: Bool, _ isDoubtful: Bool) -> Int {
         let connection = connections[number]
         guard isResumed, let session = clients[connection.client].session else {
@@ -117,7 +120,8 @@ extension HistoryChecker {
         }
     }
 
-    /// What a client has no answer for it may send again; a new session does not know the old ids.
+    /// Marks the client's unacknowledged publishes as possibly resent. A new session does not know
+    /// the old packet IDs, so it cannot deduplicate them.
     private mutating func resend(of client: Int, isResumed: Bool) {
         for message in clients[client].unacknowledged where messages[message].outcome == .open {
             messages[message].isRepeated = true
@@ -169,7 +173,8 @@ extension HistoryChecker {
             [before.invoked, before.disconnect ?? before.ended, connections[number].invoked, event])
     }
 
-    /// The time by which the broker must have noticed that a connection is over, if it must.
+    /// The time by which the broker must have detected that a connection closed, or nil if there is
+    /// no such bound.
     func latestEnd(_ number: Int) -> UInt64? {
         let connection = connections[number]
         if let readAt = connection.disconnectReadAt { return readAt }
@@ -180,7 +185,8 @@ extension HistoryChecker {
 
     // MARK: I6
 
-    /// The broker has answered something that was sent at `proof`.
+    /// Records that the broker responded to a packet that was sent at event `proof`, which proves
+    /// that the connection was alive then.
     mutating func prove(_ number: Int, _ proof: Int, at proofAt: UInt64) {
         guard proof > connections[number].proof else { return }
         connections[number].proof = proof
@@ -194,7 +200,8 @@ extension HistoryChecker {
         }
     }
 
-    /// Two connections both lived after both were attached, or one that had been taken over did.
+    /// Reports a violation if two connections were both alive after both were attached, or if a
+    /// connection was alive after it was taken over.
     private mutating func judgeOwner(_ number: Int, against other: Int) {
         let (this, that) = (connections[number], connections[other])
         let both = max(this.attached, that.attached)

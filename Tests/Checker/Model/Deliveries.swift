@@ -1,38 +1,41 @@
-/// What arrives, judged at once (I0, I2, I3, I4, I7, I8, I10, I11).
+/// Checks each delivery as it arrives (I0, I2, I3, I4, I7, I8, I10, I11).
 extension HistoryChecker {
-    /// Microseconds in which a message without an answer reaches those who are there.
+    /// The longest time that an unacknowledged message takes to reach connected subscribers, in
+    /// microseconds.
     private static let onTheWayMax: UInt64 = 10_000_000
 
-    /// What subscriptions of a session a message can have come through.
+    /// A summary of the session's subscriptions that can explain a delivery.
     struct Match {
-        /// Ordinary subscriptions.
+        /// The number of non-shared subscriptions.
         var plain = 0
-        /// Those of them that were there in time for a live copy.
+        /// The number of non-shared subscriptions that began early enough to receive the message
+        /// live.
         var live = 0
-        /// Shared ones.
+        /// The number of shared subscriptions.
         var shared = 0
         var sharedFilter = 0
-        /// The first SUBSCRIBE among the ordinary ones.
+        /// The event of the first SUBSCRIBE among the non-shared subscriptions.
         var begun = never
         /// Whether a subscription keeps the retain flag of live messages.
         var keepsFlag = false
-        /// SUBSCRIBEs that may each have replayed the message.
+        /// The number of SUBSCRIBE packets that may each have replayed the message.
         var replays = 0
-        /// Since when one of them owes the session every message of QoS 1 and 2.
+        /// The event since which one of the subscriptions guarantees the session every QoS 1 and 2
+        /// message.
         var held = never
-        /// Whether one of them explains the QoS.
+        /// Whether one of the subscriptions explains the delivery's QoS.
         var fitsQoS = false
-        /// Whether one of them was subscribed to with another QoS before, or is about to be.
+        /// Whether the QoS of one of the subscriptions has changed or is about to change.
         var hasNewQoS = false
 
-        /// What matters of an ordinary subscription.
+        /// Adds the properties that apply only to a non-shared subscription.
         mutating func add(
             _ subscription: Subscription, _ message: Message, _ delivery: Delivery, isOwed: Bool
         ) {
             plain += 1
             begun = min(begun, subscription.begun)
             live += subscription.begun < message.effectiveUntil ? 1 : 0
-            // Messages keep their order only with the same QoS.
+            // Only messages with the same QoS are ordered.
             let isSteady = subscription.lowestQoS == subscription.highestQoS
             let qos = min(subscription.lowestQoS, message.qos)
             if isOwed && isSteady && subscription.isHeld && qos == delivery.qos && qos > 0 {
@@ -40,7 +43,7 @@ extension HistoryChecker {
             }
         }
 
-        /// What matters of any subscription.
+        /// Adds the properties that apply to any subscription.
         mutating func note(
             _ subscription: Subscription, _ message: Message, _ delivery: Delivery
         ) {
@@ -119,7 +122,7 @@ extension HistoryChecker {
         guard let row = sessions[session].subscriptions[filter] else { return }
         let isShared = topics.isShared(filter)
         let isOwn = message.publisher == sessions[session].client
-        // What a member left behind may go to one that was not there before.
+        // A message that a member left unacknowledged may go to a member that joined later.
         let isLeft = isShared && groupsBegun[filter] ?? never < message.effectiveUntil
         let isReplay = delivery.isRetained && message.publish.isRetained
         let until = isReplay || isLeft ? event : message.effectiveUntil
@@ -172,7 +175,8 @@ extension HistoryChecker {
         return time > message.completedAt + (expiry + bounds.expiry) * 1_000_000
     }
 
-    /// The last SUBSCRIBEs of a session that match a topic, and the UNSUBACKs behind them.
+    /// The events of the session's latest SUBSCRIBE for each filter that matches the topic, and of
+    /// the UNSUBACK that ended it.
     private mutating func subscriptions(of session: Int, to topic: Int) -> [Int] {
         topics.filters(matching: topic).flatMap {
             sessions[session].subscriptions[$0]?.last.map { [$0.renewed, $0.ended] } ?? []
@@ -207,7 +211,8 @@ extension HistoryChecker {
         guard var receipt = receipts[pair] else {
             receipts[pair] = Receipt(
                 first: event, connection: number, exactCopies: delivery.qos == 2 ? 1 : 0)
-            // What is read from a connection that was taken over may have been sent long before.
+            // A message that is read from a connection that was taken over may have been sent long
+            // before.
             guard !delivery.isRetained, match.shared == 0, !messages[id].isWill,
                 connections[number].successor == nil
             else { return }
@@ -222,7 +227,8 @@ extension HistoryChecker {
         receipts[pair] = receipt
     }
 
-    /// Whether a reconnect explains a delivery: then each copy may come again, with DUP.
+    /// Whether a reconnect explains a repeated delivery. After a reconnect, each copy may arrive
+    /// again with DUP set.
     private func isRedelivery(
         _ delivery: Delivery, of receipt: inout Receipt, on number: Int
     ) -> Bool {
@@ -245,7 +251,8 @@ extension HistoryChecker {
     ) {
         let message = messages[id]
         let copiesMax = match.live + match.shared + match.replays
-        // What was sent with QoS 0 or 1 may be sent again, and by then QoS 2 may be asked for.
+        // A message that was sent with QoS 0 or 1 may be resent, and by then the subscription may
+        // request QoS 2.
         let mayRise = match.shared > 0 || match.hasNewQoS
         let copies = mayRise && delivery.qos == 2 ? receipt.exactCopies : receipt.copies
         guard copies > copiesMax, !message.isRenewed, copies > copiesMax + 1 || !mayFollowOlder(id)
@@ -262,8 +269,9 @@ extension HistoryChecker {
         }
     }
 
-    /// Whether an older retained message may have come after this one was read from the store: then
-    /// this one comes again behind it, since what comes last is what holds.
+    /// Whether an older retained message may have been delivered after this one was replayed from
+    /// the store. This message is then delivered again, because the last delivery must be the
+    /// current value.
     private func mayFollowOlder(_ id: Int) -> Bool {
         let message = messages[id]
         return (writes[message.topic] ?? []).contains { older in
@@ -283,7 +291,7 @@ extension HistoryChecker {
         report.check(.order)
         guard last > id else { return lastMessages[lane] = id }
         let later = messages[last]
-        // What is published again finds subscribers that were not there the first time.
+        // A resent publish can reach subscribers that did not exist the first time.
         guard !message.isRepeated || message.qos == 2 && !message.isRenewed,
             later.connection == message.connection || message.completed < later.invoked
         else { return }
@@ -294,7 +302,7 @@ extension HistoryChecker {
             [message.invoked, later.invoked, overtaken, event])
     }
 
-    /// What was sent before on the same lane should be here.
+    /// Records a gap if the previous message of the same `OrderingKey` has not arrived yet.
     private mutating func judgePrevious(
         _ id: Int, _ delivery: Delivery, _ match: Match, at session: Int
     ) {
@@ -306,8 +314,8 @@ extension HistoryChecker {
         gaps.append(Gap(session: session, missing: previous, later: id, event: event))
     }
 
-    /// Whether a message may have been sent with a higher QoS than a later one, for a subscription
-    /// that the session has left since.
+    /// Whether a message may have been sent with a higher QoS than a later one, through a
+    /// subscription that the session has since removed.
     private mutating func mayComeSlower(
         _ message: Message, than later: Delivery, at session: Int
     ) -> Bool {

@@ -1,13 +1,18 @@
-/// Compares a history with what MQTT and the promises of Apus allow, and proves what is not.
+/// Checks a history against the guarantees of MQTT and of Apus, and reports each violation with the
+/// events that prove it.
 ///
-/// Feed it every event in order, then close it. It judges only what is certain: an operation
-/// without an answer may have happened or not, a session may have been replaced by a CONNECT that
-/// nobody answered, and what the broker says it dropped for a permitted reason is not lost. Order
-/// is that of the events; times only decide about intervals that are given in seconds.
+/// Pass every event to `receive` in order, then call `close`. Only certain violations are reported:
+/// - An operation without a response may or may not have taken effect.
+/// - A session may have been replaced by a CONNECT that got no CONNACK.
+/// - A message that the broker reports as dropped for a permitted reason is not lost.
 ///
-/// Memory grows with messages, deliveries and connections: some 400 bytes for each. Pure.
+/// Ordering comes from the order of the events. Times are used only for intervals that are given in
+/// seconds.
+///
+/// Memory grows by about 400 bytes for each message, delivery and connection. The checker performs
+/// no I/O.
 package struct HistoryChecker {
-    /// Number of the current event, from 0.
+    /// The index of the current event, from 0.
     var event = -1
     var time: UInt64 = 0
     var bounds = Bounds()
@@ -26,31 +31,36 @@ package struct HistoryChecker {
     var requests: [Request] = []
 
     var receipts: [Pair: Receipt] = [:]
-    /// By lane of sending: the last message. By lane of arrival: the latest message that arrived.
+    /// For a sending `OrderingKey`, the last message sent. For a receiving one, the newest message
+    /// that has arrived.
     var lastMessages: [Lane: Int] = [:]
-    /// Messages that were overtaken before they arrived.
+    /// The messages that had not arrived when a later one did.
     var gaps: [Gap] = []
-    /// Entries of the drop ledger; the session is the number of a client, or -1 for all.
+    /// The drops that the broker reported. The key's `session` holds a client number, or -1 for all
+    /// clients.
     var drops: [Pair: (event: Int, reason: String)] = [:]
-    /// By topic, the messages with the retain flag.
+    /// The messages with the retain flag, by topic.
     var writes: [Int: [Int]] = [:]
     var reads: [Int: RetainedReads] = [:]
-    /// By shared filter (as session) and message: the first session that got it.
+    /// The first session that received a message through a shared filter. The key's `session` holds
+    /// the filter.
     var groupReceipts: [Pair: Int] = [:]
     var groupRepeats: [GroupRepeat] = []
-    /// By shared filter: its first SUBSCRIBE.
+    /// The event of the first SUBSCRIBE to each shared filter.
     var groupsBegun: [Int: Int] = [:]
-    /// Messages that came where they never should have, and are acknowledged there all the same.
+    /// The IDs of messages that were already reported as misdelivered. Their acknowledgements are
+    /// ignored.
     var strays: Set<String> = []
-    /// By will: the event of its first delivery.
+    /// The first delivery of each will.
     var willDeliveries: [Int: WillDelivery] = [:]
 
-    /// What an id stands for.
+    /// The operation that an ID refers to.
     enum Operation { case message(Int), request(Int) }
 
     package init() {}
 
-    /// Takes the next event. An error says that the history contradicts itself; then it ends.
+    /// Consumes the next event. Throws if the history contradicts itself. The check cannot continue
+    /// after that.
     package mutating func receive(_ next: Event) throws(HistoryError) {
         if report.isSettled { throw HistoryError("an event follows settled") }
         if next.time < time { throw HistoryError("time goes back") }
@@ -81,7 +91,7 @@ package struct HistoryChecker {
         }
     }
 
-    /// Judges what only the end of a history can show.
+    /// Runs the checks that need the complete history, and returns the report.
     package mutating func close() -> Report {
         judgeRegisters()
         judgeGroupRepeats()
@@ -91,7 +101,7 @@ package struct HistoryChecker {
         return report
     }
 
-    /// All at once.
+    /// Checks a complete history.
     package static func check(
         _ events: some Sequence<Event>
     ) throws(HistoryError) -> Report {

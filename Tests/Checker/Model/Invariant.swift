@@ -1,4 +1,5 @@
-/// What a broker may never do. The numbers are those of the documentation.
+/// The invariants that a broker must never violate. The raw values are the numbers used in the
+/// documentation.
 package enum Invariant: Int, CaseIterable, Sendable {
     case cause, storedDelivery, exactlyOnce, order, retained, subscribed, oneConnection, will
     case tenants, sessionExpiry, sharedOnce, revoked
@@ -23,26 +24,28 @@ package enum Invariant: Int, CaseIterable, Sendable {
     }
 }
 
-/// A proof that an invariant was broken.
+/// A violation of an invariant, with its proof.
 package struct Violation: Equatable, Sendable {
     package let invariant: Invariant
     package let summary: String
-    /// Numbers of the events that prove it, from 0, in order: no more than needed.
+    /// The indices, from 0 and in order, of the events that prove the violation. It has no
+    /// unnecessary events.
     package let events: [Int]
 }
 
-/// What a check has found, and how much it has looked at.
+/// The violations that a check found, and the number of checks that it made.
 package struct Report: Equatable, Sendable {
-    /// Kept of each invariant; the others are only counted.
+    /// The maximum number of violations that are kept per invariant. Further ones are only counted.
     package static let violationsMax = 100
 
-    /// By invariant: how often there was something to check.
+    /// The number of checks of each invariant.
     package private(set) var checked = [Int](repeating: 0, count: Invariant.allCases.count)
-    /// By invariant: how often it was broken.
+    /// The number of violations of each invariant.
     package private(set) var broken = [Int](repeating: 0, count: Invariant.allCases.count)
-    /// In the order in which the proofs were complete.
+    /// The violations, in the order in which they were proven.
     package private(set) var violations: [Violation] = []
-    /// Without a last event `settled` nothing can be called lost at the end.
+    /// Whether the history ends with `settled`. If not, messages that are missing at the end do not
+    /// count as lost.
     package internal(set) var isSettled = false
 
     mutating func check(_ invariant: Invariant) { checked[invariant.rawValue] += 1 }

@@ -1,10 +1,11 @@
-/// What a settled history shows to be missing (I1, I4, I5, I7, I10), and what was overtaken.
+/// Finds the messages that are missing from a settled history (I1, I4, I5, I7, I10), and those that
+/// were skipped.
 extension HistoryChecker {
     /// A session that is connected at the end, and one subscription that it still holds.
     struct Holder {
         let session: Int
         let subscription: Subscription
-        /// Its last connection was attached before it subscribed.
+        /// Whether the subscription was made on the session's last connection.
         let isFresh: Bool
     }
 
@@ -27,7 +28,7 @@ extension HistoryChecker {
         judgeGroups(holders)
     }
 
-    /// By filter.
+    /// The holders of each filter.
     private func holders() -> [[Holder]] {
         var holders = [[Holder]](repeating: [], count: topics.filters.names.count)
         for client in clients {
@@ -56,7 +57,7 @@ extension HistoryChecker {
         report.check(isStored ? .storedDelivery : .subscribed)
         let pair = Pair(session: holder.session, message: id)
         guard receipts[pair] == nil, !isExcused(id, at: holder.session) else { return }
-        // One proof is enough if a later message has overtaken it as well.
+        // Add a receipt, so that the loss is not reported again as a gap.
         receipts[pair] = Receipt(first: never, connection: -1)
         reportLoss(id, holder.session, since: holder.subscription.held, later: [])
     }
@@ -73,7 +74,8 @@ extension HistoryChecker {
             [since, message.invoked, message.completed, drop?.event ?? never] + later)
     }
 
-    /// Messages that a later one of the same lane overtook, and that did not come afterwards.
+    /// Reports the messages that a later message of the same `OrderingKey` overtook and that never
+    /// arrived.
     mutating func judgeGaps() {
         for gap in gaps {
             let pair = Pair(session: gap.session, message: gap.missing)
@@ -87,10 +89,10 @@ extension HistoryChecker {
         }
     }
 
-    // MARK: Excuses
+    // MARK: Permitted losses
 
-    /// Reasons for which a message that was acknowledged may be dropped: bounds that the tenant or
-    /// the receiver has set, and rights.
+    /// The reasons for which an acknowledged message may be dropped: limits that the tenant or the
+    /// receiver has set, and permissions.
     static let permittedDrops: Set<String> = [
         "overflow", "expired", "noSubPermission", "noPubPermission", "noLocal", "oversize",
         "receiverRefused", "fanoutLimit", "willSuppressed", "retainRefused",
@@ -118,7 +120,7 @@ extension HistoryChecker {
 
     // MARK: I4
 
-    /// A new subscriber must get what the topic retains, or what came after it.
+    /// A new subscriber must receive the topic's retained message or a newer one.
     private mutating func judgeReplays(of topic: Int, _ holders: [[Holder]]) {
         for filter in topics.filters(matching: topic) where !topics.isShared(filter) {
             for holder in holders[filter]
@@ -157,12 +159,13 @@ extension HistoryChecker {
             [message.invoked, message.completed, asked, holder.subscription.held])
     }
 
-    /// Whether one write may have come after another.
+    /// Whether the write `id` may have taken effect after the write `other`.
     private func isLaterWrite(_ id: Int, than other: Int) -> Bool {
         let (message, last) = (messages[id], messages[other])
         if message.outcome == .fail || message.effectiveUntil < last.invoked { return false }
         if message.isWill || message.isRepeated && message.outcome != .ok { return true }
-        // Without an answer, or answered early, it is through when its time in limbo is over.
+        // A write that was not acknowledged, or was acknowledged early, takes effect within
+        // `bounds.limbo`.
         let since = message.outcome == .ok ? message.completedAt : message.invokedAt
         return since + bounds.limbo * 1_000_000 >= last.invokedAt
     }
@@ -197,7 +200,8 @@ extension HistoryChecker {
         }
     }
 
-    /// By shared filter: the last event at which a member may have left that took messages along.
+    /// For each shared filter, the last event at which a member may have left and taken messages
+    /// with it.
     private func groupTroubles(_ holders: [[Holder]]) -> [Int: Int] {
         var troubles: [Int: Int] = [:]
         for (number, session) in sessions.enumerated() {
@@ -213,7 +217,7 @@ extension HistoryChecker {
         return troubles
     }
 
-    /// When a session was replaced by another, if it was.
+    /// The event at which another session replaced this one, or `never`.
     private func end(of session: Int) -> Int {
         guard clients[sessions[session].client].session != session else { return never }
         return sessions[session].replaced

@@ -1,12 +1,12 @@
-/// Tells events to a person: when, who, what.
+/// Formats events for a human reader: time, client and action.
 ///
-/// Shown every event in order, it knows whose connection each number is.
+/// It must see every event in order, to learn which client each connection number belongs to.
 package struct Narrator {
     private var clients: [Int: String] = [:]
 
     package init() {}
 
-    /// Remembers who connects. To be called with every event before it is told.
+    /// Records the client of a new connection. Call it with every event, before `tell`.
     package mutating func follow(_ event: Event) {
         guard case .connect(let connect) = event.action else { return }
         let tenant = connect.tenant.isEmpty ? "" : "\(connect.tenant)/"

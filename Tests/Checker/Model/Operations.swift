@@ -1,4 +1,4 @@
-/// What clients ask for, and the answers.
+/// Records the requests of clients and their responses.
 extension HistoryChecker {
     mutating func begin(_ publish: Publish, on connection: Int) throws(HistoryError) {
         let message = messages.count
@@ -21,7 +21,8 @@ extension HistoryChecker {
         if !isWill && !publish.isEmpty {
             let lane = Lane(session: -1, publisher: connection, topic: topic, qos: publish.qos)
             message.previous = lastMessages.updateValue(number, forKey: lane)
-            // A stored session's QoS 2 goes through its outbox: the answer comes first.
+            // A persistent session's QoS 2 message goes through its outbox, so it is acknowledged
+            // before it is routed.
             message.isDeferred =
                 publish.qos == 2 && sessions[connections[connection].session].isStored
         }
@@ -45,7 +46,8 @@ extension HistoryChecker {
             row[last].keepsFlag = row[last].keepsFlag || subscribe.keepsFlag
             row[last].lowestQoS = min(row[last].lowestQoS, subscribe.qos)
             row[last].highestQoS = max(row[last].highestQoS, subscribe.qos)
-            // Either may hold for a while: what is owed and what is allowed then differ.
+            // Either value may apply for a while, so the required and the allowed deliveries then
+            // differ.
             row[last].isNoLocal = row[last].isNoLocal || subscribe.isNoLocal
         } else {
             row.append(
@@ -104,7 +106,7 @@ extension HistoryChecker {
         drops[Pair(session: client, message: message)] = (event, drop.reason)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     mutating func complete(
         _ id: String, _ outcome: Outcome, qos: UInt8?, on connection: Int
@@ -158,7 +160,7 @@ extension HistoryChecker {
         guard var row = sessions[request.owner].subscriptions[request.target],
             let last = row.indices.last, row[last].begun <= request.invoked
         else { return }
-        // Answers come in the order of asking.
+        // Responses arrive in request order.
         if outcome != .unknown, let position = row[last].replays.firstIndex(of: never) {
             row[last].replays[position] = event
         }

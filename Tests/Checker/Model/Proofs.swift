@@ -1,21 +1,25 @@
-/// What is judged at the end, settled or not, because later events decide (I4, I7, I10).
+/// The checks that run at the end of any history, settled or not, because they depend on later
+/// events (I4, I7, I10).
 extension HistoryChecker {
     // MARK: I10
 
-    /// A second member may get a message only if the first had gone without acknowledging it.
+    /// A second member may receive a message only if the first disconnected without acknowledging
+    /// it.
     mutating func judgeGroupRepeats() {
         for again in groupRepeats {
             let pair = Pair(session: again.first, message: again.message)
             let message = messages[again.message]
-            // With a leader go its leases: what a member holds with QoS 1 may be leased again.
+            // Leases are lost with their leader, so a QoS 1 message that a member holds may be
+            // leased again.
             if bounds.fence > 0, again.qos < 2, message.qos > 0 { continue }
             guard let receipt = receipts[pair], !message.isRenewed,
                 message.qos == 2 || !message.isRepeated
             else { continue }
             let first = connections[again.firstConnection]
             let second = connections[again.secondConnection]
-            // The first must have lived when the second got it, or have had its acknowledgement
-            // read. What is read from a connection that is over may have been sent long before.
+            // For a violation, the first member must have been alive when the second received the
+            // message, or the broker must have read its acknowledgement. A message that is read
+            // from a closed connection may have been sent long before.
             let isRead = first.answered > receipt.acknowledged
             guard message.qos == 0 || isRead || first.proof > again.event,
                 message.qos == 0 || second.proof > receipt.first
@@ -34,25 +38,28 @@ extension HistoryChecker {
 
     // MARK: I4
 
-    /// The time in which a topic certainly held a message, or in which it may have been written.
+    /// The interval in which a topic certainly retained a message, or in which the message may have
+    /// been written.
     private struct Zone {
         let message: Int
-        /// The first event by which it was written.
+        /// The first event by which the message had been written.
         let first: Int
-        /// The last event at which it was yet to be written, or was read later.
+        /// The event of the message's publish, or of the latest SUBSCRIBE that still read it.
         let last: Int
         let story: [Int]
     }
 
-    /// A register whose values are all different is linearizable if no value was certainly in force
-    /// at two moments with another certainly written between them.
+    /// Checks each topic's retained message as a register. A register with distinct values is
+    /// linearizable if no value was certainly current at two times while another was certainly
+    /// written between them.
     mutating func judgeRegisters() {
         for topic in writes.keys.sorted() {
             let zones = (writes[topic] ?? []).compactMap(zone)
             let spans = zones.filter { $0.first < $0.last }.sorted { $0.first < $1.first }
             guard !spans.isEmpty else { continue }
             for zone in zones {
-                // Spans do not overlap, or are reported: the last to begin before is the one.
+                // Overlapping spans are themselves violations, so only the last spans that begin
+                // before the zone's end need checking.
                 let count = spans.partitioningIndex { $0.first >= zone.last }
                 for span in spans[..<count].suffix(2)
                 where span.message != zone.message && zone.first < span.last {
@@ -88,7 +95,7 @@ extension HistoryChecker {
 
     // MARK: I7
 
-    /// Wills that came although their connection had not failed.
+    /// Reports wills that were published although their connection had not failed.
     mutating func judgeWillsPublished() {
         for connection in connections where connection.attached != never {
             guard let will = connection.will else { continue }
@@ -117,12 +124,12 @@ extension HistoryChecker {
         }
     }
 
-    /// Whether it lived on behind a takeover: a fault of its own (I6).
+    /// Whether the connection stayed alive after a takeover, which is a separate violation (I6).
     private func outlived(_ connection: Connection) -> Bool {
         connection.successor.map { connections[$0].attached < connection.proof } ?? false
     }
 
-    /// The connection that came back to the session before the will's delay was over.
+    /// The connection that resumed the session before the will delay had passed, if any.
     private func cancellation(_ connection: Connection) -> Int? {
         guard let successor = connection.successor,
             connections[successor].session == connection.session,
@@ -133,7 +140,7 @@ extension HistoryChecker {
         return successor
     }
 
-    /// Wills of failed connections that did not come.
+    /// Reports wills of failed connections that were never delivered.
     mutating func judgeWillsLost(_ holders: [[Holder]]) {
         for number in connections.indices {
             let connection = connections[number]
@@ -154,7 +161,8 @@ extension HistoryChecker {
         }
     }
 
-    /// Whether a connection has certainly failed, long enough ago, and nobody came back for it.
+    /// Whether a connection's will is due: the connection certainly failed long enough ago, and no
+    /// reconnect cancelled the will.
     private func isDue(_ number: Int) -> Bool {
         let connection = connections[number]
         guard connection.attached != never, connection.disconnect == nil || connection.keepsWill
@@ -169,7 +177,8 @@ extension HistoryChecker {
 }
 
 extension Array {
-    /// The first index whose element meets a condition that all behind it meet too.
+    /// The first index whose element satisfies the predicate. All later elements must satisfy it
+    /// too.
     func partitioningIndex(where isBehind: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {

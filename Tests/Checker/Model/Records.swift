@@ -1,32 +1,33 @@
-/// An event that has not come, and may never.
+/// The index of an event that has not happened, and may never happen.
 let never = Int.max
 
-/// A client id of a tenant, through all its connections.
+/// The state of one client ID of a tenant, across all its connections.
 struct Client {
     let tenant: Int
     let name: String
-    /// The session that it has, or had when its last connection ended.
+    /// The current session, or the session that the client had when its last connection closed.
     var session: Int?
     /// The last connection that was attached.
     var latest: Int?
-    /// Connections that are attached and not known to be over.
+    /// The connections that are attached and not known to be closed.
     var open: [Int] = []
-    /// Connections whose CONNECT nobody has answered.
+    /// The connections whose CONNECT got no response.
     var unanswered: [Int] = []
-    /// Each CONNECT wanted the stored session, and for good: whichever came through, it has one.
+    /// Whether every CONNECT asked to resume the session and never expire it. The session then
+    /// exists, whichever CONNECT took effect.
     var keepsSession = true
-    /// Its messages of QoS 1 and 2 that nobody has answered.
+    /// The client's QoS 1 and 2 publishes that got no response.
     var unacknowledged: [Int] = []
     var revocations: [Revocation] = []
 }
 
-/// A right to read that a client has lost.
+/// A revoked read permission of a client.
 struct Revocation {
     let filter: String
     let invoked: Int
     var completed = never
     var completedAt: UInt64 = .max
-    /// The event that began to give it back.
+    /// The event that invoked granting the permission again.
     var granted = never
 }
 
@@ -41,32 +42,35 @@ struct Connection {
     var attached = never
     var attachedAt: UInt64 = .max
     var session = -1
-    /// The last invocation that the broker has certainly seen on it: it lived at that moment.
+    /// The last invocation that the broker has certainly seen on this connection. It proves that
+    /// the connection was alive at that event.
     var proof: Int
     var proofAt: UInt64
-    /// The last invocation on it that was answered: the broker has read all that went before.
+    /// The last invocation on this connection that got a response. The broker has read all earlier
+    /// packets.
     var answered = -1
     var ended = never
     var endedAt: UInt64 = .max
     /// The event of its DISCONNECT.
     var disconnect: Int?
     var keepsWill = false
-    /// By then the broker had read the DISCONNECT.
+    /// The time by which the broker had read the DISCONNECT.
     var disconnectReadAt: UInt64?
     /// The connection that was attached next for the same client.
     var successor: Int?
 }
 
-/// The state of a client that outlives a connection, from a CONNACK without a session present on.
+/// A client's session. It starts at a CONNACK without Session Present and can outlive a connection.
 struct Session {
     let client: Int
-    /// Seconds.
+    /// The session expiry interval, in seconds.
     var expiry: UInt64
-    /// The CONNACK of the client that began another one.
+    /// The event of the CONNACK that started the client's next session.
     var replaced = never
-    /// Another CONNECT may have replaced it unseen.
+    /// Whether another CONNECT may have replaced the session unobserved.
     var isDoubtful = false
-    /// By filter; a filter that is subscribed to again after it was left has several.
+    /// The subscriptions by filter. A filter has several if it was unsubscribed and subscribed
+    /// again.
     var subscriptions: [Int: [Subscription]] = [:]
     /// The keys of `subscriptions` in the order of subscribing.
     var filters: [Int] = []
@@ -74,15 +78,16 @@ struct Session {
     var isStored: Bool { expiry > 0 }
 }
 
-/// A filter of a session from its first SUBSCRIBE to its UNSUBACK.
+/// A session's subscription to a filter, from its first SUBSCRIBE to its UNSUBACK.
 struct Subscription {
-    /// The event of the first SUBSCRIBE: from there on it may be in force.
+    /// The event of the first SUBSCRIBE. From then on the subscription may be active.
     let begun: Int
     /// The event of the last SUBSCRIBE.
     var renewed: Int
-    /// By SUBSCRIBE, the event of its SUBACK: until then it may replay what is retained.
+    /// For each SUBSCRIBE, the event of its SUBACK. Until then the SUBSCRIBE may replay retained
+    /// messages.
     var replays: [Int] = [never]
-    /// The SUBACK since which it is in force without doubt.
+    /// The event of the SUBACK since which the subscription is certainly active.
     var held = never
     /// The event of an UNSUBSCRIBE that was not followed by another SUBACK.
     var leaving = never
@@ -99,7 +104,7 @@ struct Subscription {
     var isHeld: Bool { held != never && leaving == never && ended == never }
 }
 
-/// What became of an operation.
+/// The outcome of an operation.
 enum Outcome { case open, ok, fail, unknown }
 
 /// A publish or a will.
@@ -112,21 +117,23 @@ struct Message {
     let connection: Int
     let invoked: Int
     let invokedAt: UInt64
-    /// The message before it on the same connection, to the same topic with the same QoS.
+    /// The previous message on the same connection with the same topic and QoS.
     var previous: Int?
     var outcome = Outcome.open
     var completed = never
     var completedAt: UInt64 = .max
-    /// It may be on its way more than once: its client may have sent it again after a reconnect.
+    /// Whether the client may have resent the message after a reconnect, so that it may be in
+    /// flight more than once.
     var isRepeated = false
-    /// The same, and the broker no longer knew the first time: not even QoS 2 helps.
+    /// Whether the message may have been resent in a new session. The broker then cannot
+    /// deduplicate it, even at QoS 2.
     var isRenewed = false
-    /// The broker may go on with it after it has answered.
+    /// Whether the broker may still route the message after acknowledging it.
     var isDeferred = false
 
     var qos: UInt8 { publish.qos }
 
-    /// Up to which event it may meet new subscribers.
+    /// The event up to which the message may reach new subscribers.
     var effectiveUntil: Int {
         outcome == .ok && qos > 0 && !isWill && !isRepeated && !isDeferred ? completed : never
     }
@@ -142,21 +149,21 @@ struct Request {
     let invokedAt: UInt64
     /// The session or, for permissions, the client.
     var owner = -1
-    /// The filter; for permissions the place in the client's list.
+    /// The filter or, for permissions, the index in the client's `revocations`.
     var target = -1
     var qos: UInt8 = 0
     var outcome = Outcome.open
 }
 
-/// A message at a session.
+/// The deliveries of one message to one session.
 struct Receipt {
     /// The event of the first delivery.
     let first: Int
-    /// That of the first delivery, or of the last one with DUP behind a reconnect.
+    /// The connection of the first delivery, or of the last delivery with DUP after a reconnect.
     var connection: Int
     /// Deliveries that no reconnect explains.
     var copies = 1
-    /// Those of them with QoS 2.
+    /// How many of `copies` had QoS 2.
     var exactCopies = 0
     /// Deliveries with DUP on `connection`.
     var redeliveries = 0
@@ -175,11 +182,11 @@ struct Pair: Hashable {
     func hash(into hasher: inout Hasher) { hasher.combine(session << 32 | message) }
 }
 
-/// What keeps its order.
+/// Identifies a sequence of messages that must stay in order.
 struct Lane: Hashable {
-    /// The receiving session, or for what is sent -1.
+    /// The receiving session, or -1 for a sequence of sent messages.
     let session: Int
-    /// The client, or for what is sent the connection.
+    /// The publishing client or, for a sequence of sent messages, its connection.
     let publisher: Int
     let topic: Int
     let qos: UInt8
@@ -190,7 +197,8 @@ struct Lane: Hashable {
     }
 }
 
-/// A message that a session did not have when a later one of the same lane arrived.
+/// A message that a session had not received when a later message of the same `OrderingKey`
+/// arrived.
 struct Gap {
     let session: Int
     let missing: Int
@@ -198,30 +206,31 @@ struct Gap {
     let event: Int
 }
 
-/// What is known about who read a retained message.
+/// The observed reads of a retained message.
 struct RetainedReads {
-    /// The first delivery: by then it was written.
+    /// The event of the first delivery. The message had been written by then.
     var first: Int
-    /// The latest SUBSCRIBE that found it, and its delivery: until then it was not overwritten.
+    /// The latest SUBSCRIBE that received the message, and that delivery. The message had not been
+    /// overwritten before that SUBSCRIBE.
     var asked: Int
     var delivered: Int
 }
 
-/// The first sight of a will.
+/// The first delivery of a will.
 struct WillDelivery {
     let event: Int
     let at: UInt64
 }
 
-/// A message of a shared group that came to a second session.
+/// A message of a shared group that was delivered to a second session.
 struct GroupRepeat {
     let message: Int
-    /// With which the second member got it.
+    /// The QoS with which the second member received it.
     let qos: UInt8
     let filter: Int
     let first: Int
     let second: Int
-    /// Where they had it from, at the time.
+    /// The connections on which the two members received it.
     let firstConnection: Int
     let secondConnection: Int
     let event: Int

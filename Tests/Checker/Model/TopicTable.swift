@@ -1,6 +1,7 @@
-/// A text with its owner. Equal only byte by byte, unlike `String`, as the specification wants it.
+/// A string with its owner. Unlike `String`, it is compared byte by byte, as the MQTT specification
+/// requires.
 struct Name: Hashable {
-    /// Number of the tenant, or of a node of the trie.
+    /// The number of the tenant, or of a trie node.
     let owner: Int
     let text: String
 
@@ -10,7 +11,7 @@ struct Name: Hashable {
     }
 }
 
-/// Names to small numbers, in the order in which they turn up.
+/// Interns names as small integers, in order of first appearance.
 struct NameTable {
     private var numbers: [Name: Int] = [:]
     private(set) var names: [Name] = []
@@ -28,15 +29,15 @@ struct NameTable {
 
 /// Topics and filters of all tenants, and which filters match which topic.
 ///
-/// Filters lie in a trie, a tenant below each child of its root. What a topic matches is kept until
-/// the next new filter. A shared filter is a filter of its own beside the one that it contains.
+/// Filters are stored in a trie whose root has one child per tenant. A topic's matches are cached
+/// until the next new filter. A shared filter is distinct from the plain filter that it contains.
 struct TopicTable {
     private(set) var topics = NameTable()
     private(set) var filters = NameTable()
-    /// By filter: whether it is one of a group.
+    /// Whether each filter is a shared filter.
     private var shared: [Bool] = []
     private var children: [Name: Int] = [:]
-    /// By node: the filters that end there.
+    /// For each trie node, the filters that end there.
     private var ends: [[Int]] = [[]]
     private var matches: [(filters: [Int], known: Int)] = []
 
@@ -60,7 +61,7 @@ struct TopicTable {
 
     func isShared(_ filter: Int) -> Bool { shared[filter] }
 
-    /// The filters that match a topic, those of shared groups among them.
+    /// The filters that match a topic, including shared filters.
     mutating func filters(matching topic: Int) -> [Int] {
         if matches[topic].known == filters.names.count { return matches[topic].filters }
         let name = topics.names[topic]
@@ -105,7 +106,7 @@ struct TopicTable {
         text.split(separator: "/", omittingEmptySubsequences: false)
     }
 
-    /// What stands behind `$share/group/` or `$oshare/group/`.
+    /// The filter without its `$share/group/` or `$oshare/group/` prefix.
     private static func inner(_ filter: String) -> Substring {
         guard filter.hasPrefix("$share/") || filter.hasPrefix("$oshare/") else {
             return filter[...]

@@ -1,10 +1,12 @@
 import Checker
 import Glibc
 
-// check-history [--all] FILE...    checks histories (Tests/Checker/README.md); status 1 if one
-//                                  proves a fault, 2 if one cannot be read
+// Usage: check-history [--all] FILE...
+// Checks histories (see Tests/Checker/README.md). Exits with 1 if a history has a violation, and
+// with 2 if one cannot be read.
 
-/// Violations shown of each invariant, the shortest first; the others are counted.
+/// The number of violations that are shown per invariant, shortest first. The others are only
+/// counted.
 let shownMax = CommandLine.arguments.contains("--all") ? Report.violationsMax : 3
 
 func line(_ text: String) {
@@ -12,7 +14,7 @@ func line(_ text: String) {
     _ = bytes.withUnsafeBytes { write(STDOUT_FILENO, $0.baseAddress, $0.count) }
 }
 
-/// Hands over every event of a file.
+/// Calls `take` with every event of a file.
 func read(_ path: String, _ take: (Event) throws(HistoryError) -> Void) throws(HistoryError) {
     let file = open(path, O_RDONLY)
     guard file >= 0 else { throw HistoryError("\(path) cannot be opened") }
@@ -39,7 +41,7 @@ func show(_ report: Report, events: Int) {
     }
 }
 
-/// Reads the file again for the events that prove something.
+/// Prints each violation with its proof, reading the file again to find the events.
 func tell(_ violations: [Violation], of path: String) throws(HistoryError) {
     let wanted = Set(violations.flatMap(\.events))
     var told: [Int: String] = [:]

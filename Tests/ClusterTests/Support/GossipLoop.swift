@@ -2,7 +2,7 @@ import Base
 import Cluster
 import EventLoops
 
-/// The handler of a loop that does nothing but gossip.
+/// The handler of a loop that only runs gossip.
 final class GossipLoop: LoopHandler {
     let gossip: Gossip
     private unowned(unsafe) let loop: EventLoop
@@ -10,7 +10,7 @@ final class GossipLoop: LoopHandler {
 
     init(_ gossip: Gossip, on loop: EventLoop) {
         self.gossip = gossip
-        // It owns this as its handler, and so outlives it.
+        // The loop owns this handler and therefore outlives it.
         self.loop = loop
     }
 

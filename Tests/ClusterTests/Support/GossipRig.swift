@@ -2,8 +2,9 @@ import Base
 import Cluster
 import EventLoops
 
-/// Real nodes on loopback, each with its loop, all turned by the test's own thread: real sockets
-/// and real names, times a tenth of the usual. Nothing sleeps; `run` turns until a condition holds.
+/// Real nodes on the loopback interface, each with its own loop. The test's thread runs all the
+/// loops. Sockets and name resolution are real, and the intervals are a tenth of the usual ones.
+/// Nothing sleeps: `run` runs turns until a condition holds.
 final class GossipRig {
     final class Node {
         let loop: EventLoop
@@ -22,7 +23,7 @@ final class GossipRig {
         var present: Int { gossip.members.filter(\.state.isPresent).count }
     }
 
-    /// What a node was told.
+    /// The membership events that a node has reported.
     final class Notes {
         var events: [MembershipEvent] = []
 
@@ -71,7 +72,7 @@ final class GossipRig {
         return node
     }
 
-    /// As if killed: no goodbye.
+    /// Stops a node as if it had been killed, without announcing that it leaves.
     func end(_ node: Node) {
         node.isRunning = false
         node.gossip.close()
@@ -91,6 +92,6 @@ final class GossipRig {
 }
 
 extension PollerKind {
-    /// Every test over sockets runs on both.
+    /// The pollers on which every socket test runs.
     static var backends: [PollerKind] { [.epoll, .uring] }
 }

@@ -1,14 +1,14 @@
 import Base
 import Cluster
 
-/// One machine among peers that a test plays itself: it says what they send, and reads what they
-/// get.
+/// One membership machine whose peers are scripted by the test. The test supplies the messages that
+/// the peers send and inspects those that they receive.
 struct ScriptedPeers {
     /// A message that the machine has sent.
     struct Sent {
         var head: GossipHead
         var to: NodeID
-        /// Of ping, ack and nack: who is meant.
+        /// For a ping, ack or nack: the member being probed.
         var about: NodeID?
         var update: [GossipUpdate]
 
@@ -30,7 +30,7 @@ struct ScriptedPeers {
     var wallTime = WallTime(milliseconds: 1_750_000_000_000)
     private var number: UInt32 = 0
 
-    /// `peers` members are known, with the ids from 1 on.
+    /// Creates a machine that knows `peers` members, with IDs starting at 1.
     init(peers count: Int, change: (inout MembershipOptions) -> Void = { _ in }) {
         var options = MembershipOptions(
             node: Self.own, epoch: LivenessEpoch(1), address: Self.address(of: Self.own))
@@ -63,7 +63,7 @@ struct ScriptedPeers {
         return memberUpdate
     }
 
-    // MARK: Saying
+    // MARK: Sending
 
     func head(
         _ kind: GossipKind, from node: NodeID, number: UInt32 = 0, cluster: ClusterID = Self.cluster
@@ -73,7 +73,7 @@ struct ScriptedPeers {
             epoch: LivenessEpoch(1), number: number)
     }
 
-    /// Sends a message to the machine; returns what it sends because of it.
+    /// Sends a message to the machine. Returns the messages that it sends in response.
     @discardableResult
     mutating func say(
         _ head: GossipHead, about node: NodeID? = nil, at address: MemberAddress? = nil,
@@ -98,7 +98,7 @@ struct ScriptedPeers {
         return take()
     }
 
-    /// News from node 1, or another.
+    /// Sends member updates to the machine, from node 1 by default.
     @discardableResult
     mutating func hear(_ update: [MemberUpdate], from node: NodeID = NodeID(1)) -> [Sent] {
         var sent: [Sent] = []
@@ -109,7 +109,7 @@ struct ScriptedPeers {
         return sent
     }
 
-    /// Answers a ping as the pinged one, or as a helper about it.
+    /// Responds to a ping as its target, or to a ping request as the indirect prober.
     mutating func respond(_ ping: Sent, from node: NodeID? = nil, _ kind: GossipKind = .ack) {
         say(
             head(kind, from: node ?? ping.to, number: ping.head.number),
@@ -124,7 +124,7 @@ struct ScriptedPeers {
         return take()
     }
 
-    /// Ticks through a span; `react` may answer what is sent.
+    /// Ticks for the duration `span`. `react` may respond to each message that the machine sends.
     mutating func run(
         _ span: Duration, react: (inout ScriptedPeers, Sent) -> Void = { _, _ in }
     ) -> [Sent] {
@@ -138,7 +138,7 @@ struct ScriptedPeers {
         return all
     }
 
-    /// Every ping is answered, as by healthy peers, but not by these.
+    /// Runs with healthy peers that acknowledge every ping, except for the nodes in `silent`.
     mutating func runAnswering(_ span: Duration, except silent: Set<NodeID> = []) -> [Sent] {
         run(span) { peers, message in
             if message.head.kind == .ping, !silent.contains(message.to) { peers.respond(message) }
@@ -146,7 +146,7 @@ struct ScriptedPeers {
         }
     }
 
-    // MARK: Reading
+    // MARK: Inspection
 
     private mutating func take() -> [Sent] {
         var sent: [Sent] = []
@@ -183,7 +183,7 @@ struct ScriptedPeers {
 
     func state(of node: NodeID) -> MemberState? { machine.member(node)?.state }
 
-    /// States that were told for a member, in order.
+    /// The states that the machine has reported for a member, in order.
     func told(_ node: NodeID) -> [MemberState] {
         events.compactMap { event in
             if case .member(let member, _) = event, member.node == node { return member.state }

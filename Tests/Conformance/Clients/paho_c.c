@@ -1,4 +1,4 @@
-// Eclipse Paho for C against a broker: one line for each feature.
+// Runs the Eclipse Paho C client against a broker and prints one result line per feature.
 //
 //   paho_c HOST PORT TRANSPORT VERSION AUTHORITY
 //
@@ -151,7 +151,7 @@ static bool test_retained(void) {
     return true;
 }
 
-// The will's owner is another process, which ends without a word.
+// The client with the will runs in a child process, which exits without sending DISCONNECT.
 static bool test_will(int go, int done) {
     MQTTClient watcher;
     char topic[256], byte = 1;

@@ -8,23 +8,23 @@ import Policy
 import TestKit
 import WebSocket
 
-/// A broker in this process, shared by all tests that are given it: a node for each poller, one
-/// whose ranges behave as on a bad day, one with a disk, and a cluster.
+/// An in-process broker, shared by all tests that take it as an argument. The kinds are: one node
+/// per poller, a node with injected range faults, a node with disk storage, and a cluster.
 struct Host: Sendable, CustomStringConvertible {
-    /// What makes one host different from another.
+    /// The configuration of a host.
     enum Kind: String, CaseIterable {
         case epoll
         case uring
-        /// On epoll; ten per cent of proposals, questions and answers are lost, delayed or
-        /// refused, and ranges split in mid-traffic.
+        /// Uses epoll. Ten percent of proposals, queries and responses are lost, delayed or
+        /// rejected, and ranges split under traffic.
         case faulty
-        /// On epoll; everything is kept on disk, synced before it is acknowledged.
+        /// Uses epoll. All state is stored on disk and fsynced before it is acknowledged.
         case disk
-        /// Three nodes on disk that are one broker; every connection is to one chosen at random.
+        /// A cluster of three nodes with disk storage. Each connection goes to a random node.
         case cluster
     }
 
-    /// Where one node serves.
+    /// The listening ports of one node.
     private struct Ports {
         let tcp: UInt16
         let webSocket: UInt16
@@ -38,11 +38,12 @@ struct Host: Sendable, CustomStringConvertible {
 
     var description: String { kind.rawValue }
 
-    /// Both pollers, as far as this machine has them. `APUS_CONFORMANCE_HOSTS=epoll,faulty,disk`
-    /// chooses others; `make conformance` takes all.
+    /// By default, one host for each of the two pollers that the system supports.
+    /// `APUS_CONFORMANCE_HOSTS=epoll,faulty,disk` selects other hosts. `make conformance` uses all
+    /// of them.
     static let all: [Host] = wanted.compactMap(start)
 
-    /// Hosts for what depends on real time to the second.
+    /// The hosts for tests that need real time to be accurate to the second.
     static let punctual: [Host] = all.filter { $0.kind != .faulty }
 
     private static let wanted: [Kind] = {
@@ -52,7 +53,7 @@ struct Host: Sendable, CustomStringConvertible {
         return text.split(separator: ",").compactMap { Kind(rawValue: String($0)) }
     }()
 
-    /// Nodes serve until the process ends.
+    /// Keeps the nodes running until the process exits.
     nonisolated(unsafe) private static var nodes: [Node] = []
 
     private static func start(_ kind: Kind) -> Host? {
@@ -91,12 +92,12 @@ struct Host: Sendable, CustomStringConvertible {
         return ports.count == 2 ? Ports(tcp: ports[0], webSocket: ports[1]) : nil
     }
 
-    /// Each waits for the others, so each starts on a thread of its own.
+    /// Each node blocks during startup until the others are up, so each starts on its own thread.
     private static func startCluster() throws -> [Node] {
         let directory = try TemporaryDirectory("conformance")
         directories.append(directory)
         let links = (1...3).map { ListenAddress.unix(path: "\(directory.path)/links-\($0)") }
-        // As many as there are nodes, whatever the number of processors.
+        // One thread per node, regardless of the number of processors.
         let started = links.indices.map { number in
             let start = Start { try startMember(number, links) }
             Thread { start.main() }.start()
@@ -105,7 +106,7 @@ struct Host: Sendable, CustomStringConvertible {
         return try started.compactMap { try $0.wait() }
     }
 
-    /// The start of a node on a thread of its own.
+    /// Starts a node on a separate thread and holds the result.
     private final class Start: @unchecked Sendable {
         private let body: @Sendable () throws -> Node
         private let isDone = DispatchSemaphore(value: 0)
@@ -132,7 +133,8 @@ struct Host: Sendable, CustomStringConvertible {
         configuration.cluster.nodes = links.map { .address($0) }
         configuration.dataDirectory = "\(links[number])".dropFirst("unix:".count) + ".data"
         var options = options(.cluster)
-        // Client ids that nodes assign are made of it.
+        // The client IDs that a node assigns derive from this seed, so each node needs a different
+        // one.
         options.seed = UInt64(number)
         options.cluster = try NodeOptions.links(configuration)
         options.gossip = try NodeOptions.gossip(configuration)
@@ -151,7 +153,8 @@ struct Host: Sendable, CustomStringConvertible {
 
     nonisolated(unsafe) private static var directories: [TemporaryDirectory] = []
 
-    /// The user `guarded` may do nothing below `forbidden`; nobody else is held back.
+    /// The user `guarded` may not publish or subscribe under `forbidden`. Everything else is
+    /// allowed.
     private static var guardedTable: AccessTable {
         let rules = """
             deny publish,subscribe forbidden/# user=guarded
@@ -191,23 +194,23 @@ struct Host: Sendable, CustomStringConvertible {
     }
 }
 
-/// Tenants whose settings differ from those of most tests; a script chooses one by the first part
-/// of its user name.
+/// Tenants whose settings differ from the test defaults. A test selects one with the first part of
+/// its user name.
 enum Tenant: String, CaseIterable {
-    /// Nothing above QoS 1 may be published.
+    /// The maximum QoS is 1.
     case qos1
     case noRetain
-    /// Two publishes may be open.
+    /// The receive maximum is 2.
     case narrow
-    /// One publish per second and connection.
+    /// Each connection may send one PUBLISH per second.
     case brisk
-    /// Packets of 200 bytes at most.
+    /// The maximum packet size is 200 bytes.
     case small
-    /// No topic alias.
+    /// Topic aliases are disabled.
     case noAlias
-    /// Keep alive of at least 60 seconds.
+    /// The minimum keep alive is 60 seconds.
     case slow
-    /// Neither wildcards, nor shared subscriptions, nor subscription identifiers.
+    /// Wildcards, shared subscriptions and subscription identifiers are disabled.
     case plain
     /// Sessions end with their connections.
     case transient
@@ -230,7 +233,7 @@ enum Tenant: String, CaseIterable {
         }
     }
 
-    /// Short times, long topics: what the specification allows.
+    /// Allows the short intervals and long topics that the specification permits.
     static let defaults = overrides([
         ("MinSessionExpirySeconds", "1"), ("MinKeepAliveSeconds", "1"),
         ("MaxTopicLength", "65535"), ("MaxTopicLevelLength", "65535"), ("MaxTopicLevels", "65535"),

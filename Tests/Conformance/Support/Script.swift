@@ -2,7 +2,7 @@ import Base
 import MQTT
 import Synchronization
 
-/// The steps of a script: what a client does, and what must follow.
+/// The steps of a test script: client actions and the expected server responses.
 extension ScriptedClient {
     // MARK: Connecting
 
@@ -12,7 +12,7 @@ extension ScriptedClient {
             clientID: Array(clientID.utf8))
     }
 
-    /// Sends CONNECT and waits for CONNACK, whatever it says.
+    /// Sends CONNECT and returns the CONNACK, whatever its reason code.
     func connect(
         cleanStart: Bool = true, keepAlive: UInt16 = 0, line: Int = #line,
         _ change: (inout ConnectPacket) -> Void = { _ in }
@@ -31,7 +31,7 @@ extension ScriptedClient {
         return packet
     }
 
-    /// DISCONNECT of the client; waits until the server has closed the connection.
+    /// Sends DISCONNECT and waits until the server has closed the connection.
     func disconnect(
         _ code: ReasonCode = .normalDisconnection, expiry: UInt32? = nil, line: Int = #line
     ) throws {
@@ -45,7 +45,7 @@ extension ScriptedClient {
 
     // MARK: Subscribing
 
-    /// Sends SUBSCRIBE and waits for SUBACK; messages that come first stay for later.
+    /// Sends SUBSCRIBE and waits for SUBACK. Messages that arrive first are queued for later reads.
     @discardableResult
     func subscribe(
         _ filters: String..., qos: QoS = .exactlyOnce, id: UInt32 = 0, noLocal: Bool = false,
@@ -81,7 +81,8 @@ extension ScriptedClient {
 
     // MARK: Publishing
 
-    /// Sends a PUBLISH without waiting. `properties` are encoded ones that are passed on.
+    /// Sends a PUBLISH without waiting. `properties` holds encoded properties that the server
+    /// forwards to subscribers.
     func sendPublish(
         _ topic: String, _ payload: String = "", qos: QoS = .atMostOnce, retain: Bool = false,
         packetID: UInt16 = 0, dup: Bool = false, alias: UInt16 = 0, expiry: UInt32? = nil,
@@ -97,7 +98,8 @@ extension ScriptedClient {
         }
     }
 
-    /// Publishes and waits for the last acknowledgement of the QoS. Returns the first's reason.
+    /// Publishes and completes the acknowledgement flow of the QoS. Returns the reason code of the
+    /// first acknowledgement.
     @discardableResult
     func publish(
         _ topic: String, _ payload: String = "", qos: QoS = .atLeastOnce, retain: Bool = false,
@@ -119,7 +121,8 @@ extension ScriptedClient {
         }
     }
 
-    /// Waits for an acknowledgement with this identifier; what comes first stays for later.
+    /// Waits for the acknowledgement with this type and packet ID. Packets that arrive first are
+    /// queued for later reads.
     @discardableResult
     func acknowledged(
         _ type: PacketType, _ packetID: UInt16, _ line: Int = #line
@@ -132,7 +135,7 @@ extension ScriptedClient {
         }
     }
 
-    /// The second half of QoS 2: PUBREL, and PUBCOMP that says success.
+    /// Runs the second half of a QoS 2 exchange: sends PUBREL and expects a successful PUBCOMP.
     func release(_ packetID: UInt16, _ line: Int = #line) throws {
         send(.pubrel, packetID)
         let code = try acknowledged(.pubcomp, packetID, line)
@@ -141,7 +144,7 @@ extension ScriptedClient {
 
     // MARK: Receiving
 
-    /// The next packet, which is a PUBLISH; it is not acknowledged.
+    /// Returns the next packet, which must be a PUBLISH, without acknowledging it.
     func message(_ line: Int = #line) throws -> Arrival {
         let incoming = try next(line)
         guard case .publish(let arrival) = incoming else {
@@ -150,14 +153,14 @@ extension ScriptedClient {
         return arrival
     }
 
-    /// The next packet, which is a PUBLISH; acknowledged to the end.
+    /// Returns the next packet, which must be a PUBLISH, and completes its acknowledgement flow.
     func receive(_ line: Int = #line) throws -> Arrival {
         let arrival = try message(line)
         try finish(arrival, line)
         return arrival
     }
 
-    /// Acknowledges a PUBLISH to the end.
+    /// Completes the acknowledgement flow of a received PUBLISH.
     func finish(_ arrival: Arrival, _ line: Int = #line) throws {
         switch arrival.qos {
         case .atMostOnce: return
@@ -174,7 +177,7 @@ extension ScriptedClient {
         try (0..<count).map { _ in try receive(line).text }
     }
 
-    /// The next packet, which is an acknowledgement.
+    /// Returns the next packet, which must be an acknowledgement.
     func acknowledgement(_ line: Int = #line) throws -> Acknowledgement {
         let incoming = try next(line)
         guard case .acknowledgement(let found) = incoming else {
@@ -183,7 +186,8 @@ extension ScriptedClient {
         return found
     }
 
-    /// PINGREQ is answered, and nothing came before the answer.
+    /// Sends PINGREQ and expects PINGRESP as the next packet, which shows that no other packet was
+    /// pending.
     func expectNothing(_ line: Int = #line) throws {
         send([0xC0, 0])
         let incoming = try next(line)
@@ -192,7 +196,7 @@ extension ScriptedClient {
         }
     }
 
-    /// The connection ends, and nothing comes before.
+    /// Expects the server to close the connection without sending another packet.
     func expectClosed(_ line: Int = #line) throws {
         let incoming = try next(line)
         guard case .end = incoming else {
@@ -200,7 +204,8 @@ extension ScriptedClient {
         }
     }
 
-    /// The server refuses what it got: 5.0 says why in DISCONNECT, 3.x just closes.
+    /// Expects the server to close the connection. With MQTT 5.0 it must first send DISCONNECT with
+    /// `code`. With MQTT 3.x it only closes.
     @discardableResult
     func expectRefusal(_ code: ReasonCode, _ line: Int = #line) throws -> DisconnectPacket? {
         guard version == .v5 else {
@@ -216,7 +221,7 @@ extension ScriptedClient {
     }
 }
 
-/// One test's part of a host: client identifiers and topics that no other test has.
+/// One test's namespace on a shared host: client IDs and topics that no other test uses.
 struct Scene: ~Copyable {
     let host: Host
     private let prefix: String
@@ -231,13 +236,14 @@ struct Scene: ~Copyable {
 
     func id(_ name: String) -> String { prefix + name }
 
-    /// A socket whose client has not spoken yet.
+    /// Returns a client whose socket is open and that has not sent CONNECT.
     func client(_ name: String = "a", _ version: ProtocolVersion = .v5) -> ScriptedClient {
         ScriptedClient(
             port: host.port, version: version, clientID: id(name))
     }
 
-    /// A connected client. `expiry` is for 5.0; 3.x keeps a session without clean start.
+    /// Returns a connected client. `expiry` applies to MQTT 5.0 only. With MQTT 3.x the session is
+    /// persistent if `cleanStart` is false.
     func connected(
         _ name: String = "a", _ version: ProtocolVersion = .v5, cleanStart: Bool = true,
         expiry: UInt32 = 0, line: Int = #line, _ change: (inout ConnectPacket) -> Void = { _ in }
@@ -253,7 +259,8 @@ struct Scene: ~Copyable {
         return client
     }
 
-    /// A client whose session outlives its connection; says whether there was one.
+    /// Connects a client with a persistent session. Also returns the Session Present flag of
+    /// CONNACK.
     func kept(
         _ name: String = "a", _ version: ProtocolVersion = .v5, cleanStart: Bool = false,
         line: Int = #line, _ change: (inout ConnectPacket) -> Void = { _ in }

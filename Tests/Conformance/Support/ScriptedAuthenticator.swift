@@ -1,7 +1,8 @@
 import Policy
 
-/// Lets in whom the user name says, and speaks one enhanced method, `story`: the client tells
-/// `begin`, `middle` and `end` in turn, and any other word ends it badly.
+/// Accepts the principal that the user name specifies, except the user `unknown`. Supports one
+/// enhanced authentication method, `story`: the client sends `begin`, `middle` and `end` in that
+/// order, and any other data fails the authentication.
 struct ScriptedAuthenticator: Authenticator {
     static let method = "story"
 
@@ -19,7 +20,7 @@ struct ScriptedAuthenticator: Authenticator {
         return Chapter(principal: principal, expected: "begin").receive(request.data, completion)
     }
 
-    /// One step of the story.
+    /// One step of the `story` exchange.
     private struct Chapter: AuthenticationExchange {
         let principal: Principal
         let expected: String

@@ -3,26 +3,27 @@ import Glibc
 import MQTT
 import TestKit
 
-/// What a script did not expect, with the line of the test that asked.
+/// An unexpected packet or event in a test script, with the source line of the calling test.
 struct Surprise: Error, CustomStringConvertible {
     let description: String
 
     init(_ what: String, _ line: Int) { description = "line \(line): \(what)" }
 }
 
-/// A client that does what a test says, one packet at a time, over a real socket.
+/// An MQTT client that a test drives one packet at a time over a real socket.
 ///
-/// Reading blocks, bounded by `Patience`; nothing is acknowledged or answered unless the test
-/// says so. `take` looks for a packet among those that came, everything else takes the next.
+/// Reads block for at most `Patience.span`. The client acknowledges or responds to nothing unless
+/// the test tells it to. `take` searches the received packets for a match. All other reads return
+/// the next packet.
 final class ScriptedClient {
     let version: ProtocolVersion
     let clientID: String
     private let socket: BlockingSocket
-    /// Bytes that are not a whole packet yet.
+    /// Received bytes that do not form a complete packet yet.
     private var buffer: [UInt8] = []
-    /// Packets that came and that nobody asked for yet.
+    /// Received packets that the test has not consumed yet.
     private var pending: [Incoming] = []
-    /// Topics by alias, as the server gave them out.
+    /// The topic for each alias that the server has assigned.
     private var aliases: [UInt16: String] = [:]
     private var lastPacketID: UInt16 = 0
 
@@ -42,7 +43,7 @@ final class ScriptedClient {
         send(writer.array)
     }
 
-    /// An acknowledgement.
+    /// Sends an acknowledgement.
     func send(_ type: PacketType, _ packetID: UInt16, _ code: ReasonCode = .success) {
         send { AckEncoding.write(type, version, packetID: packetID, reasonCode: code, into: &$0) }
     }
@@ -52,7 +53,7 @@ final class ScriptedClient {
         return lastPacketID
     }
 
-    /// Breaks the connection without a word.
+    /// Closes the socket without sending DISCONNECT.
     func cut() { socket.close() }
 
     // MARK: Receiving
@@ -63,7 +64,8 @@ final class ScriptedClient {
         return try read(line)
     }
 
-    /// The first packet for which `choose` gives something; others stay for later.
+    /// Returns the first non-nil result of `choose` over the incoming packets. Skipped packets are
+    /// queued for later reads.
     func take<R>(
         _ what: String, _ line: Int = #line, _ choose: (Incoming) -> R?
     ) throws -> R {
@@ -81,13 +83,15 @@ final class ScriptedClient {
         }
     }
 
-    /// Whether nothing at all comes in the time given: for what only the clock can show.
+    /// Returns true if nothing arrives within `span`. For behaviour that can only be checked by
+    /// letting real time pass.
     func isSilent(for span: Duration) -> Bool {
         let end = ContinuousClock.now + span
         switch socket.receive(until: end) {
         case .bytes(let bytes):
             buffer += bytes
-            // What this thread sees late, since others have the processors, may have come late.
+            // If this thread was descheduled and sees the bytes after the deadline, they may also
+            // have arrived after it.
             return ContinuousClock.now >= end
         case .end: return false
         case .nothing: return true
@@ -148,7 +152,7 @@ final class ScriptedClient {
     }
 }
 
-/// A packet of the server, free of the buffer it came in; or the end of the connection.
+/// A packet from the server, copied out of the receive buffer, or the end of the connection.
 enum Incoming: Sendable {
     case connack(ConnackPacket)
     case publish(Arrival)
@@ -172,7 +176,7 @@ enum Incoming: Sendable {
         case .unsuback(let packet): self = .unsuback(packet)
         case .disconnect(let packet): self = .disconnect(packet, size: size)
         case .auth(let packet): self = .auth(packet)
-        // The decoder lets nothing else through to a client.
+        // Of these, the client-side decoder accepts only PINGRESP.
         case .pingresp, .pingreq, .connect, .subscribe, .unsubscribe: self = .pingresp
         }
     }
@@ -183,15 +187,15 @@ struct Acknowledgement: Equatable, Sendable {
     var type: PacketType
     var packetID: UInt16
     var code: ReasonCode
-    /// Bytes of the whole packet.
+    /// The size of the whole packet in bytes.
     var size: Int
 }
 
-/// A PUBLISH that came.
+/// A received PUBLISH.
 struct Arrival: Sendable {
-    /// What the alias stands for, if the packet names none.
+    /// The topic, resolved through the alias if the packet has no topic name.
     var topic: String
-    /// The topic name as it stood in the packet.
+    /// The topic name exactly as it appeared in the packet.
     var writtenTopic: String
     var payload: [UInt8]
     var qos: QoS
@@ -206,7 +210,7 @@ struct Arrival: Sendable {
     var correlation: [UInt8]?
     var subscriptionIDs: [UInt32]
     var userProperties: [String]
-    /// Bytes of the whole packet.
+    /// The size of the whole packet in bytes.
     var size: Int
 
     var text: String { String(decoding: payload, as: UTF8.self) }

@@ -1,12 +1,12 @@
 import Foundation
 import Testing
 
-/// Threads for tests that wait: scripts block on their sockets, and a test runner has no more
-/// threads than the machine has processors.
+/// A thread pool for blocking tests. Scripts block on their sockets, and the test runner has only
+/// one thread per processor.
 final class WaitingThreads: TaskExecutor, @unchecked Sendable {
     static let shared = WaitingThreads(count: 32)
 
-    /// Guards the jobs and says when there are more.
+    /// Guards `jobs` and signals when a job is added.
     private let condition = NSCondition()
     private var jobs: [UnownedJob] = []
 

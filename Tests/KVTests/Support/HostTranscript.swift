@@ -2,7 +2,7 @@ import Base
 import KV
 import RangeSimulation
 
-/// Plays a host on its own: commands in, the frames that leave it out, as text.
+/// Drives a single host from text: takes commands and returns the frames that the host sends.
 ///
 /// ```
 ///  propose [lane=1] [epoch=1] number=N [range=1] [version=1] KEY=NUMBER[!HOLD] ...
@@ -27,7 +27,7 @@ final class HostTranscript {
         host.add(range, machine: JournalMachine())
     }
 
-    /// Plays one line; returns what left the host.
+    /// Executes one line. Returns the host's output.
     func play(_ line: String) -> [String] {
         let words = line.split(separator: " ").map(String.init)
         var options: [String: String] = [:]
@@ -137,7 +137,7 @@ final class HostTranscript {
         return list.joined(separator: " ")
     }
 
-    // MARK: What left
+    // MARK: Output
 
     private func drain() -> [String] {
         var lines: [String] = []

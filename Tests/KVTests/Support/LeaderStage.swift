@@ -2,20 +2,21 @@ import Base
 import KV
 import RangeSimulation
 
-/// A host that leads one range of three nodes. The test plays everybody else: the log, which
-/// commits what it gets at once, and the other nodes, whose mail it writes and reads.
+/// A host that leads one range replicated on three nodes. The fixture acts as the log, which
+/// commits every entry immediately. The test acts as the other nodes by writing and reading their
+/// messages.
 final class LeaderStage {
     let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     let range: RangeDescriptor
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
-    /// Last entry of the log.
+    /// The index of the last log entry.
     private(set) var index: UInt64
     private let consensus = WorkerAddress(node: NodeID(1), worker: .consensus)
     private let sendBuffer = SendBuffer()
     private let host: RangeHost
-    /// What has left for other nodes, or for clients of this one, and was not taken yet.
+    /// Frames sent to other nodes or to this node's clients that `take` has not yet returned.
     private var sent: [(to: WorkerAddress, kind: MessageKind, body: [UInt8])] = []
-    /// The other nodes take their time to confirm that this one leads: reads wait for them.
+    /// While true, the other nodes delay confirming this node's leadership, so reads wait.
     var areOthersSlow = false {
         didSet {
             if areOthersSlow { return }
@@ -47,7 +48,7 @@ final class LeaderStage {
         WorkerAddress(node: NodeID(node), worker: WorkerIndex(0))
     }
 
-    /// Gives a frame to the host and lets it work until nothing is left to do.
+    /// Passes a frame to the host and runs the host until it is idle.
     func hear(_ kind: MessageKind, from sender: WorkerAddress, _ write: (inout ByteWriter) -> Void)
     {
         var body = ByteWriter()
@@ -56,7 +57,7 @@ final class LeaderStage {
         settle()
     }
 
-    /// Another node leads from now on.
+    /// Makes another node the leader.
     func follow(_ node: UInt64) {
         hear(.leadership, from: consensus) {
             Leadership(range: range.id, term: 3, isHere: false, leader: NodeID(node))
@@ -64,7 +65,7 @@ final class LeaderStage {
         }
     }
 
-    /// This one leads again.
+    /// Makes this node the leader again.
     func lead() {
         hear(.leadership, from: consensus) {
             Leadership(range: range.id, term: 4, isHere: true, leader: address.node)
@@ -72,14 +73,14 @@ final class LeaderStage {
         }
     }
 
-    /// An entry of another leader, with nothing in it, is committed.
+    /// Commits an empty entry from another leader.
     func applyNext() {
         index += 1
         let entry = CommittedEntry(range: range.id, index: index, term: 2)
         hear(.entryCommitted, from: consensus) { entry.encode([], into: &$0) }
     }
 
-    /// The node has lived before; the range has not heard that this is over.
+    /// Gives the node an earlier epoch that the range has not yet fenced.
     func endLife(_ epoch: UInt64) { host.endedEpoch = LivenessEpoch(epoch) }
 
     var leadsForOthers: Bool { host.leadsForOthers }
@@ -93,7 +94,7 @@ final class LeaderStage {
         settle()
     }
 
-    /// What has been sent of a kind to a node since this was last asked.
+    /// The frames of one kind sent to a node since the last call.
     func take(_ kind: MessageKind, to node: UInt64) -> [[UInt8]] {
         let isWanted = { (frame: (to: WorkerAddress, kind: MessageKind, body: [UInt8])) in
             frame.kind == kind && frame.to.node == NodeID(node)
@@ -133,7 +134,7 @@ final class LeaderStage {
         permits = []
     }
 
-    /// The log's side: every entry is committed, every read permitted.
+    /// Acts as the log: commits every entry and permits every read.
     private func order(_ kind: MessageKind, _ body: [UInt8]) {
         var response = ByteWriter()
         var reader = ByteReader(body.span.bytes)

@@ -3,12 +3,12 @@ import KV
 import RangeSimulation
 import Testing
 
-/// A node's log whose writes are done at once, unless it hangs.
+/// A node's log whose writes complete immediately unless `isHanging` is set.
 final class PromptLog: LogPort {
     let recovery: LogRecovery
     private let log: EntryLog
     private var written: [LogBatch] = []
-    /// Nothing is done until it is false again.
+    /// While true, no write completes.
     var isHanging = false
 
     init(_ disk: SimulatedDisk, as identity: LogIdentity) throws {
@@ -25,7 +25,7 @@ final class PromptLog: LogPort {
         }
     }
 
-    /// Ends a turn, and those that follow from what it has written.
+    /// Ends a turn, and the further turns that its completed writes cause.
     func endTurn(of machine: ConsensusMachine) {
         for _ in 0..<3 {
             machine.endTurn()

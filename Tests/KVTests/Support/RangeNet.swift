@@ -2,8 +2,9 @@ import Base
 import KV
 import RangeSimulation
 
-/// Workers of one node, each with a client and a host, joined by their outboxes: frames sent in
-/// one turn arrive in the next. One thread, virtual time of one millisecond a turn.
+/// The workers of one node, each with a range client and a range host, connected through their send
+/// buffers. Frames sent in one turn arrive in the next. Runs on one thread in virtual time, at one
+/// millisecond per turn.
 final class RangeNet {
     final class Worker {
         let address: WorkerAddress
@@ -30,7 +31,7 @@ final class RangeNet {
     var workers: [Worker] = []
     var now = Instant(nanoseconds: 1_000_000_000)
     var wallTime = WallTime(milliseconds: 1_000_000)
-    /// Nothing is on its way and no host has more to do.
+    /// True if no frame is in flight and no host has work left.
     private var isIdle = false
 
     init(
@@ -58,7 +59,7 @@ final class RangeNet {
         }
     }
 
-    /// One turn of every worker. Completions stay in each worker's list.
+    /// Runs one turn of every worker. Completions accumulate in each worker's list.
     func turn() {
         advance()
         for worker in workers { receive(worker) }
@@ -72,7 +73,7 @@ final class RangeNet {
         for worker in workers { carry(worker) }
     }
 
-    /// One millisecond on, or to the next deadline if nothing is under way.
+    /// Advances time by one millisecond, or to the next deadline if the workers are idle.
     private func advance() {
         var next = now + .milliseconds(1)
         if isIdle {
@@ -94,7 +95,8 @@ final class RangeNet {
         for (from, bytes) in mail {
             bytes.withUnsafeBytes { block in
                 let isWhole = SendBuffer.forEachFrame(in: block) { kind, body in
-                    // News of the map goes to both: hosts pass messages on by it.
+                    // Range map updates go to both the client and the host. The host uses the map
+                    // to forward messages.
                     if kind == .proposalResponse || kind == .queryResponse || kind == .rangeMap {
                         worker.client.receive(
                             kind, body, from: from, now: now, completions: worker.completions)
@@ -117,7 +119,7 @@ final class RangeNet {
         }
     }
 
-    /// Turns until `condition` holds; false if it does not within `limit`.
+    /// Runs turns until `condition` holds. Returns false if it does not hold within `limit` turns.
     func run(_ limit: Int = 10_000, until condition: () -> Bool) -> Bool {
         for _ in 0..<limit {
             if condition() { return true }
@@ -126,7 +128,7 @@ final class RangeNet {
         return condition()
     }
 
-    /// Takes the completions of a worker: token, status, bytes.
+    /// Removes and returns a worker's completions.
     func take(_ worker: Int) -> [(token: UInt64, status: CompletionStatus, bytes: [UInt8])] {
         var taken: [(UInt64, CompletionStatus, [UInt8])] = []
         let list = workers[worker].completions
@@ -135,7 +137,7 @@ final class RangeNet {
         return taken
     }
 
-    /// Every list, as the engines hold them.
+    /// All journal lists, as stored in the engines.
     var stored: [[UInt8]: [UInt64]] {
         var all: [[UInt8]: [UInt64]] = [:]
         for worker in workers {

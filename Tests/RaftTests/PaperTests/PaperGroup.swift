@@ -1,8 +1,9 @@
 import Raft
 
-/// A group for the rules of the Raft paper: played with the commands of scripts, and looked at.
+/// A Raft group for testing the rules of the Raft paper. Tests drive it with script commands and
+/// inspect its state.
 ///
-/// It begins with the entry 2 of term 1 applied everywhere, and nobody leads.
+/// Initially all replicas have applied entry 2 of term 1, and there is no leader.
 final class PaperGroup {
     let script = ScriptGroup()
 
@@ -11,14 +12,14 @@ final class PaperGroup {
         play("log-level error", "add-nodes \(count) voters=(\(voters)) index=2 \(options)")
     }
 
-    /// Replica 1 leads, and everybody has its first entry.
+    /// Returns a group in which replica 1 is leader and all replicas have its first entry.
     static func led(_ count: Int = 3, _ options: String = "") -> PaperGroup {
         let group = PaperGroup(count, options)
         group.play("campaign 1", "stabilize")
         return group
     }
 
-    /// Plays commands and returns what the last of them wrote. Input follows a bar.
+    /// Runs commands and returns the output of the last one. A command's input follows a `|`.
     @discardableResult
     func play(_ commands: String...) -> String {
         var output = ""
@@ -34,7 +35,7 @@ final class PaperGroup {
         _modify { yield &script.replicas[number - 1].node }
     }
 
-    /// Handles one batch and returns it; its messages go nowhere.
+    /// Handles one `Ready` batch and returns it. Its messages are not delivered.
     @discardableResult
     func handle(_ number: Int) -> Ready {
         script.replicas[number - 1].node.handle(script.replicas[number - 1].log)
@@ -45,10 +46,10 @@ final class PaperGroup {
         return (try? log.entries(log.firstIndex..<log.lastIndex + 1, weightMax: .max)) ?? []
     }
 
-    /// Terms of the entries behind the first two.
+    /// The terms of the entries after the first two.
     func terms(_ number: Int) -> [UInt64] { log(number).map(\.term) }
 
-    /// Messages on their way, of one kind.
+    /// The in-flight messages of one kind.
     func sent(_ kind: MessageKind) -> [RaftMessage] { script.messages.filter { $0.kind == kind } }
 }
 
@@ -64,17 +65,18 @@ func message(
     return message
 }
 
-/// Entries with these terms, from an index on.
+/// Entries with the given terms, starting at `index`.
 func entries(_ terms: [UInt64], from index: UInt64) -> [RaftEntry] {
     terms.enumerated().map { RaftEntry(term: $1, index: index + UInt64($0)) }
 }
 
-/// One replica alone, with what it persists.
+/// A single replica and its persistent log.
 final class PaperReplica {
     var node: RaftNode
     let log: MemoryLog
 
-    /// Replica 1 of a group whose log, behind entry 2 of term 1, has entries with these terms.
+    /// Creates replica 1 of a group. After entry 2 of term 1, its log has entries with the given
+    /// terms.
     init(
         _ terms: [UInt64] = [], of count: UInt64 = 3, term: UInt64 = 1, commit: UInt64 = 2,
         _ change: (inout RaftOptions) -> Void = { _ in }
@@ -97,7 +99,7 @@ final class PaperReplica {
 }
 
 extension RaftNode {
-    /// Handles one batch: persists it and says so. Its messages go nowhere.
+    /// Handles one `Ready` batch: persists it and calls `advance`. Its messages are not delivered.
     mutating func handle(_ log: MemoryLog) -> Ready {
         let ready = ready()
         if let state = ready.hardState { log.save(state) }

@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-/// Thesis, chapter 10: what may happen at the same time, and how much.
+/// Thesis, chapter 10: which steps may run in parallel, and the limits on them.
 @Suite("Rules of performance")
 struct PerformanceRules {
     @Test(
@@ -15,7 +15,7 @@ struct PerformanceRules {
         #expect(!group.sent(.append).isEmpty && !group.script.replicas[0].appendWork.isEmpty)
         group.play("stabilize 2 3", "deliver-msgs 1")
         #expect(group[1].committedIndex == 4 && group.log(1).last?.index == 3)
-        // What is not on its own disk it does not apply.
+        // The leader does not apply entries that are not yet on its own disk.
         #expect(group[1].ready().committedEntries.isEmpty)
     }
 

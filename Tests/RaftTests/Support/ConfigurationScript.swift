@@ -1,7 +1,7 @@
 import Raft
 
-/// Changes of a configuration under a script: `simple`, `enter-joint`, `leave-joint`. The last
-/// index of the imagined log rises with each command.
+/// Runs the configuration change commands of a script: `simple`, `enter-joint` and `leave-joint`.
+/// The last index of the simulated log increases with each command.
 final class ConfigurationScript {
     private var table = ProgressTable(
         GroupConfiguration(), lastIndex: 0,

@@ -1,8 +1,8 @@
 import Raft
 
-/// Quorums under a script: `committed` and `vote` of one set (`cfg`) or of two that must agree
-/// (`cfgj`). Numbers and votes are given in the order in which the voters are named; `_` stands for
-/// no answer.
+/// Runs the quorum commands of a script, `committed` and `vote`, for one voter set (`cfg`) or a
+/// joint quorum of two (`cfgj`). Indexes and votes are listed in the order in which the voters are
+/// named. `_` means no response.
 struct QuorumScript {
     private var incoming: [ReplicaID] = []
     private var outgoing: [ReplicaID] = []
@@ -79,7 +79,7 @@ struct QuorumScript {
         return text + (index == .max ? "∞" : "\(index)")
     }
 
-    /// A bar for each voter, the longer the further it is.
+    /// Draws one bar per voter. A longer bar means a higher index.
     private func chart(_ voters: ReplicaSet, _ reached: (ReplicaID) -> UInt64?) -> String {
         if voters.isEmpty { return "<empty majority quorum>" }
         let count = voters.count

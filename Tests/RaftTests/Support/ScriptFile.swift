@@ -1,4 +1,4 @@
-/// One command of a script, with its arguments, its input and the transcript that it must give.
+/// One command of a script, with its arguments, its input and its expected transcript.
 struct ScriptCommand {
     struct Argument {
         var key: String
@@ -9,28 +9,29 @@ struct ScriptCommand {
     var arguments: [Argument]
     var input: String
     var expected: String
-    /// Where it stands in its file, from 1.
+    /// The command's line number in its file, starting at 1.
     var line: Int
-    /// The lines of the transcript, from 0, with what encloses them.
+    /// The zero-based line range of the transcript, including its delimiters.
     var expectedLines: Range<Int>
 
-    /// Arguments without a value: replicas, mostly.
+    /// The arguments that have no value. Most are replica numbers.
     var words: [String] { arguments.filter { $0.values.isEmpty }.map(\.key) }
     var numbers: [Int] { words.compactMap { Int($0) } }
 
     func value(_ key: String) -> String? { arguments.first { $0.key == key }?.values.first }
 }
 
-/// Reads scripts as they are common among Raft implementations.
+/// Parses the script format that is common among Raft implementations.
 ///
 /// ```
-/// # a comment
-/// command word key=value key=(value, value) \
-///     more on the next line
-/// input
-/// ----
-/// transcript, up to an empty line; between two pairs of rules it may have empty lines itself
+///   # a comment
+///   command word key=value key=(value, value) \
+///       more on the next line
+///   input
+///   ----
+///   transcript, up to an empty line
 /// ```
+/// A transcript that is enclosed in two pairs of `----` lines may contain empty lines.
 struct ScriptFile {
     private let lines: [String]
     private var next = 0
@@ -48,7 +49,7 @@ struct ScriptFile {
         return commands
     }
 
-    /// The text with other transcripts; none of them has an empty line.
+    /// Returns `text` with its transcripts replaced. No new transcript may contain an empty line.
     static func text(_ text: String, with transcripts: [(ScriptCommand, String)]) -> String {
         var lines = ScriptFile(text).lines
         for (command, transcript) in transcripts.reversed() {

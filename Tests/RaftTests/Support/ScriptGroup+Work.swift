@@ -1,8 +1,9 @@
 import Raft
 
-/// Batches, storage threads and messages of a group under a script.
+/// Handles the `Ready` batches, storage threads and messages of a scripted group.
 extension ScriptGroup {
-    /// Runs something for each replica that a command names; indented if there are several.
+    /// Runs `body` for each replica that a command names. The output is indented if there are
+    /// several.
     func each(
         _ command: ScriptCommand, _ what: String,
         _ body: (ScriptReplica) throws(ScriptError) -> Void
@@ -119,7 +120,7 @@ extension ScriptGroup {
         return delivered.count
     }
 
-    /// Handles batches, messages and storage work until nothing more happens.
+    /// Handles batches, messages and storage work until the group is idle.
     func stabilize(_ command: ScriptCommand) throws(ScriptError) {
         let level = level
         defer { self.level = level }

@@ -1,13 +1,13 @@
 import Raft
 
-/// One replica under a script, with its disk, its state machine and its storage threads.
+/// One replica of a scripted group, with its disk, its state machine and its storage threads.
 final class ScriptReplica {
     let log: MemoryLog
     var node: RaftNode
-    /// Work that waits for the storage threads.
+    /// Work queued for the storage threads.
     var appendWork: [RaftMessage] = []
     var applyWork: [RaftMessage] = []
-    /// The state machine after each entry: it strings all payloads together.
+    /// The state machine's state after each entry. The state is the concatenation of all payloads.
     var history: [RaftSnapshot]
 
     init(_ options: RaftOptions, from snapshot: RaftSnapshot, lines: LineSink) {
@@ -21,13 +21,13 @@ final class ScriptReplica {
         if let state { log.save(state) }
         if let snapshot {
             log.install(snapshot)
-            // Whoever asks for a snapshot gets the state machine's newest.
+            // A request for a snapshot returns the state machine's latest one.
             if let last = history.last, last.last.index > 0 { log.note(last) }
         }
         log.append(entries)
     }
 
-    /// A change that cannot be made changes nothing.
+    /// An invalid configuration change has no effect.
     func apply(_ entries: [RaftEntry]) {
         for entry in entries {
             guard var snapshot = history.last else { return }
@@ -47,15 +47,15 @@ final class ScriptReplica {
     }
 }
 
-/// A group under a script: replicas, messages on their way, and what is written about it.
+/// A Raft group driven by a script: its replicas, its in-flight messages and its transcript output.
 ///
-/// The commands and their effects are those of the common scripts; `wake`, `read` and `quiescence`
-/// are ours.
+/// The commands and their effects are those of the shared scripts. `wake`, `read` and `quiescence`
+/// are this project's additions.
 final class ScriptGroup {
     var replicas: [ScriptReplica] = []
     var messages: [RaftMessage] = []
     private(set) var output = ""
-    /// 0 to 3 as `LineLevel`, 4 fatal, 5 nothing at all.
+    /// The log level: 0 to 3 as in `LineLevel`, 4 for fatal only, 5 for no output.
     var level = 0
     static let levels = ["DEBUG", "INFO", "WARN", "ERROR", "FATAL", "NONE"]
 
@@ -65,7 +65,7 @@ final class ScriptGroup {
         if self.level <= level.rawValue { write("\(Self.levels[level.rawValue]) \(line)\n") }
     }
 
-    /// What `body` writes, two steps to the right.
+    /// Indents the output of `body` by two spaces.
     func indented(_ body: () throws(ScriptError) -> Void) throws(ScriptError) {
         let before = output
         output = ""

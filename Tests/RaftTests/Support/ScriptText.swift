@@ -1,6 +1,6 @@
 import Raft
 
-/// States, entries and messages as the common scripts write them.
+/// Formats states, entries and messages as in the transcripts of the shared scripts.
 enum ScriptText {
     static func text(_ ready: Ready) -> String {
         var text = ""
@@ -104,7 +104,7 @@ enum ScriptText {
     }
 }
 
-/// Changes of replicas as scripts write them: `v1 l2 r3 u4`.
+/// Replica changes in script notation: `v1 l2 r3 u4`.
 extension ScriptText {
     static func changes(_ text: String) throws(ScriptError) -> [ReplicaChange] {
         var changes: [ReplicaChange] = []
@@ -139,7 +139,7 @@ extension ScriptText {
     }
 }
 
-/// A fault that belongs into the transcript.
+/// An error that is written to the transcript.
 struct ScriptError: Error {
     let text: String
     init(_ text: String) { self.text = text }

@@ -3,21 +3,24 @@ import Broker
 import MQTT
 import Policy
 
-/// Messages that expire, and a stored session that is away for longer than they live: nobody gets
-/// one whose time is over, neither from the session nor as a retained message.
+/// A workload of expiring messages, with a persistent session that stays offline for longer than
+/// their expiry interval. Checks that no expired message is delivered, either from the session's
+/// queue or as a retained message.
 package final class ExpiryWorkload {
     private static let filter = "brief/news/#"
     private static let topics = 16
-    /// Seconds that a message lives at most.
+    /// The longest message expiry interval, in seconds.
     private static let lifeMax = 3
-    /// Milliseconds that a message may be on its way once its delivery has begun.
+    /// How long a message may be in transit after its delivery has begun, in milliseconds.
     private static let slack: UInt64 = 700
-    /// The same where clocks differ. A restarted node learns a range's time from an entry, and goes
-    /// on from there if it comes to lead: time is behind by as long as an election held that up.
+    /// Replaces `slack` under clock skew. A restarted node learns a range's time from a log entry,
+    /// and continues from that time if it becomes leader. The range's time then lags by as long as
+    /// an election delayed that entry.
     private static let slackOfClocks: UInt64 = 5_000
 
-    /// Ways over the slowest link by which time may be behind: the entry from which a restarted
-    /// node learns it has come late, and in a rolling restart each learns from the one before.
+    /// The number of trips over the slowest link by which a range's time may lag. The entry from
+    /// which a restarted node learns the time arrives late, and in a rolling restart each node
+    /// learns from the previous one.
     private static let slowWays: UInt64 = 6
 
     package let client: RigClient
@@ -28,7 +31,7 @@ package final class ExpiryWorkload {
     private var comesBackAt: UInt64 = 0
     private var judged = 0
     private var publishedAt: UInt64 = 0
-    /// Messages that came, in time or not.
+    /// The number of messages received, whether expired or not.
     package var receivedCount: Int { client.received.count }
 
     package init(_ rig: Rig, _ admin: RigAdminClient) {
@@ -86,7 +89,8 @@ package final class ExpiryWorkload {
         publishedAt = now
     }
 
-    /// Payloads say until when they live. What is sent again had begun in time.
+    /// Checks the age of newly received messages. Each payload holds its expiry time. Redeliveries
+    /// are exempt, because their delivery began before they expired.
     private func judgeAges(_ journal: inout Journal) {
         let slowness = UInt64(rig.slowestLink.nanoseconds / 1_000_000) * Self.slowWays
         for message in client.received[judged...] where !message.isDuplicate {
@@ -98,7 +102,8 @@ package final class ExpiryWorkload {
         judged = client.received.count
     }
 
-    /// When everything is over, for longer than any message lives.
+    /// Checks that no message is still retained, once the longest expiry interval has passed since
+    /// the last publish.
     package func verify(_ journal: inout Journal) {
         guard now > publishedAt + UInt64(Self.lifeMax) * 1_000 else { return }
         for number in 0..<Self.topics {

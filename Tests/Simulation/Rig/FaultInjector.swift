@@ -2,37 +2,39 @@ import Base
 import Broker
 import KV
 
-/// What can go wrong with the nodes of a cluster, by its name in the report.
+/// A fault of a cluster's nodes. The raw value is its name in the report.
 enum NodeFault: String, CaseIterable {
-    /// A process is killed, or loses its power, and comes back from its disk.
+    /// A process is killed or loses power, then restarts from its disk.
     case crash = "crashes"
-    /// The same after it has begun to hand over what it leads.
+    /// Like `crash`, but after the node has started to transfer its leaderships.
     case shutdown = "shutdowns"
-    /// Nothing passes between a minority and the others.
+    /// No traffic passes between a minority and the other nodes.
     case partition = "partitions"
-    /// A minority is not heard, or does not hear.
+    /// Traffic is blocked in one direction only, either from or to a minority.
     case oneWayPartition = "one-way partitions"
     /// A partition in which one node reaches both sides.
     case bridgedPartition = "bridged partitions"
     case pause = "pauses"
     case slowLinks = "slow links"
     case rollingRestart = "rolling restarts"
-    /// A node dies for good and is removed; one with an empty disk and a new id joins.
+    /// A node fails permanently and is removed. A node with an empty disk and a new ID joins.
     case replacement = "replacements"
-    /// Comes together with any other.
+    /// Injected together with any other fault.
     case clockJump = "clock jumps"
 }
 
-/// Brings one fault after the other upon the nodes of a rig: the next when all serve again.
+/// Injects faults into the nodes of a rig, one at a time. The next fault starts when all nodes
+/// serve clients again.
 ///
-/// A fault is a short script. It strikes a minority of the nodes, which may be a majority of a
-/// range's voters; only a single node ever loses its disk. Owned by a run, which judges.
+/// Each fault is a short script of actions. It affects a minority of the nodes, which may be a
+/// majority of a range's voters. Only one node at a time loses its disk. Owned by a
+/// `SimulationRun`, which checks the results.
 final class FaultInjector {
-    /// What the judges must know of.
+    /// The changes that the checkers must be notified of.
     enum Change {
         case separated
         case healed
-        /// A node that was dead.
+        /// A crashed node has restarted.
         case returned
     }
 
@@ -48,7 +50,7 @@ final class FaultInjector {
         case remove(NodeID)
         case join(Int)
         case awaitServing
-        /// Until every range has all its voters, and this node is none of them.
+        /// Waits until every range has its full number of voters, and this node is not among them.
         case awaitPlacement(without: NodeID)
     }
 
@@ -57,10 +59,11 @@ final class FaultInjector {
         .oneWayPartition, .oneWayPartition, .bridgedPartition, .bridgedPartition, .pause, .pause,
         .slowLinks, .rollingRestart, .replacement,
     ]
-    /// Some faults are over before anybody has noticed.
+    /// The longest duration of a fault. The duration is random, so some faults end before any node
+    /// detects them.
     private static let faultStepsMax = 4_000
     private static let handOverStepsMax = 500
-    /// Steps until a request to the cluster is repeated.
+    /// The number of steps between retries of a request to the cluster.
     private static let repeatSteps = 100
     private static let latencyMillisecondsMax = 250
     private static let jumpMillisecondsMax = 600_000
@@ -70,12 +73,13 @@ final class FaultInjector {
     private let restSteps: Int
     private var random: SeededRandom
     private var script: [Action]
-    /// Steps for which the script's first action has been tried.
+    /// The number of steps for which the script's first action has been attempted.
     private var tried = 0
     private(set) var counts: [NodeFault: Int] = [:]
-    /// Faults that struck several nodes at once.
+    /// The number of faults that affected several nodes at once.
     private(set) var multipleCount = 0
-    /// What was done when, for the report of a run that fails. Nodes count from 0.
+    /// The actions performed, with their steps, for the report of a failed run. Nodes are numbered
+    /// from 0.
     private(set) var history: [String] = []
 
     init(_ rig: Rig, _ admin: RigAdminClient, restSteps: Int, seed: UInt64) {
@@ -90,11 +94,12 @@ final class FaultInjector {
 
     var openEnds: [String] { script.prefix(1).map { "nodes: \($0)" } }
 
-    /// In quiet steps the last fault is brought to its end without waiting.
+    /// Advances the current fault by one step. In the quiet phase, the last fault is finished
+    /// without its waits.
     func act(_ step: Int, isQuiet: Bool, tell: (Change) -> Void) {
         for node in rig.reviveEnded() { history.append("\(step) fenced(\(node))") }
         if script.isEmpty, !isQuiet { plan(step) }
-        // No lease arrives in time over the slowest links: a restarted node would never serve.
+        // Over the slowest links no lease arrives in time, so a restarted node would never serve.
         if isQuiet, !rig.latencies.isEmpty { script.insert(.heal, at: 0) }
         while let action = script.first {
             guard carryOut(action, isQuiet: isQuiet, tell) else { return tried += 1 }
@@ -122,7 +127,7 @@ final class FaultInjector {
         if count > 1 { multipleCount += 1 }
         if random.chance(percent: 20) { setClock(step) }
         script = actions(of: fault, Array(nodes[..<count]), Array(nodes[count...]))
-        // Leaders change while a replica lags that still has its leases.
+        // Change leaders while a replica that still holds its leases lags behind.
         if fault == .shutdown || fault == .rollingRestart, random.chance(percent: 40) {
             counts[.slowLinks, default: 0] += 1
             script = [.slow([nodes[count]], latency())] + script + [.heal]
@@ -175,7 +180,7 @@ final class FaultInjector {
 
     // MARK: Acting
 
-    /// False if it is to be tried again in the next step.
+    /// Performs the action. Returns false if it must be retried in the next step.
     private func carryOut(_ action: Action, isQuiet: Bool, _ tell: (Change) -> Void) -> Bool {
         switch action {
         case .wait(let steps): return isQuiet || tried >= steps
@@ -204,7 +209,8 @@ final class FaultInjector {
         return true
     }
 
-    /// The operator asks until the node is known to be dead, and has gone.
+    /// Repeats the removal request, as an operator would, until the cluster has declared the node
+    /// dead and removed it.
     private func remove(_ id: NodeID) -> Bool {
         let worker = random.below(rig.rigWorkers.count)
         guard rig.isServing(worker / rig.options.workers) else { return false }

@@ -3,11 +3,11 @@ import Broker
 import MQTT
 import Policy
 
-/// A stored session that subscribes to one new topic after the other. With each SUBACK a message
-/// is published at every node, and none may say that nobody subscribes.
+/// A persistent session that subscribes to one new topic after another. After each SUBACK, a
+/// message is published on every node, and no response may be "no matching subscribers".
 ///
-/// Other topics have subscribers all the time: a node that is cut off cannot acknowledge their
-/// messages, whatever it knows of routes.
+/// Other topics cannot test this, because they always have subscribers: a partitioned node cannot
+/// acknowledge their messages, whatever routes it has cached.
 final class FreshSubscriber {
     private enum Phase {
         case resting(until: Int)
@@ -16,7 +16,8 @@ final class FreshSubscriber {
     }
 
     private static let restSteps = 50
-    /// Steps for which answers are waited for; a wrong one needs no other node, and comes at once.
+    /// The number of steps to wait for responses. A wrong response needs no other node, so it
+    /// arrives immediately.
     private static let responseSteps = 30
 
     let client: RigClient
@@ -24,9 +25,9 @@ final class FreshSubscriber {
     private let admin: RigAdminClient
     private var phase = Phase.resting(until: 0)
     private var number = 0
-    /// One of each node, where the topic is published.
+    /// The workers on which the topic is published, one per node.
     private var workers: [Int] = []
-    /// Publishes that came right behind a SUBACK.
+    /// The number of publishes sent immediately after a SUBACK.
     private(set) var publishCount = 0
 
     init(_ rig: Rig, _ admin: RigAdminClient) {
@@ -50,7 +51,7 @@ final class FreshSubscriber {
             number += 1
             let count = rig.options.workers
             workers = (0..<rig.options.nodes).map { $0 * count + random.below(count) }
-            // Then their caches say that nobody subscribes.
+            // Publishing first makes the workers cache that the topic has no subscribers.
             if random.chance(percent: 50) { _ = publish() }
             phase = .subscribing(packetID: client.subscribe([topic], qos: .atLeastOnce))
         case .subscribing(let packetID):

@@ -1,13 +1,13 @@
 import Base
 import MQTT
 
-/// What the members of one shared group have received, judged by what MQTT promises a group: of
-/// every message one member gets a copy.
+/// Records what the members of one shared subscription received, and checks MQTT's guarantee that
+/// one member receives each message.
 ///
-/// A member that is never disturbed (`steady`) makes the group one that always has somebody: from
-/// its SUBACK on nothing may be lost.
+/// One member (`steady`) is never disconnected on purpose, so the group is never empty. No message
+/// that is sent after its SUBACK may be lost.
 package struct GroupJournal: Sendable {
-    /// One copy.
+    /// One delivery of a message to a member.
     private struct Copy {
         var step: Int
         var member: Int
@@ -16,27 +16,27 @@ package struct GroupJournal: Sendable {
     }
 
     package let filter: String
-    /// Copies by payload, in the order of coming.
+    /// The deliveries of each payload, in order of arrival.
     private var copies: [String: [Copy]] = [:]
-    /// The step in which a member's connection was seen to have ended.
+    /// For each member and connection, the step in which the connection was seen closed.
     private var ends: [[Int: Int]] = []
-    /// The last step in which a member's connection was not settled: it had no CONNACK yet, so an
-    /// older one may still have been served.
+    /// For each member, the last step in which it had no CONNACK. Until then, the broker may still
+    /// have delivered to an older connection.
     private var unsettled: [Int] = []
     private var noted: [Int] = []
     private var open: [Int] = []
-    /// The step of the steady member's SUBACK, while its connection lasts.
+    /// The step of the steady member's SUBACK, while that connection lasts.
     package private(set) var since: Int?
     private var steadyConnection = 0
-    /// Messages that had to reach a member, and were looked for.
+    /// The number of messages that were checked for delivery to a member.
     package private(set) var owedCount = 0
 
-    /// Messages that a member has received.
+    /// The number of distinct messages that members have received.
     package var receivedCount: Int { copies.count }
 
     package init(filter: String) { self.filter = filter }
 
-    /// Looks at the members after they have received what came in this step.
+    /// Records the members' state after they have received this step's messages.
     package mutating func note(_ members: [SimulatedActor], steady: SimulatedActor, _ step: Int) {
         while noted.count < members.count {
             noted.append(0)
@@ -69,11 +69,13 @@ package struct GroupJournal: Sendable {
         steadyConnection = steady.client.connectionCount
     }
 
-    // MARK: Judging
+    // MARK: Checks
 
-    /// No copy too many: QoS 2 exactly once, but for an ordered group's members when leaders
-    /// change; QoS 1 again only after the connection that had it has ended, if its publisher sent
-    /// it again, or if leaders have changed: who holds what is known to the leader alone.
+    /// Returns a failure for each duplicate that is not allowed.
+    /// - QoS 2 is delivered exactly once, except in an ordered group when leaders change.
+    /// - QoS 1 may be delivered again if the connection that received it has closed, if its
+    ///   publisher resent it, or if leaders have changed. Only the leader knows which member holds
+    ///   a message.
     package func repeats(
         isRepeated: (String) -> Bool, mayComeAgain: (String, Int) -> Bool
     ) -> [String] {
@@ -104,10 +106,12 @@ package struct GroupJournal: Sendable {
         return failures
     }
 
-    /// None too few: of what was sent since the steady member's SUBACK and acknowledged. A QoS 2
-    /// message may end with a member's session [MQTT-4.8.2-5]: it counts only if none ended later,
-    /// as the server sees it. What a transient member has not acknowledged may be lost with the
-    /// node.
+    /// Returns a failure for each acknowledged message that was sent after the steady member's
+    /// SUBACK and that no member received.
+    ///
+    /// A QoS 2 message may be discarded with a member's session [MQTT-4.8.2-5], so it is checked
+    /// only if, from the server's view, no session ended later. A message that a transient member
+    /// has not acknowledged may be lost with that member's node.
     package mutating func losses(
         _ owed: [AcknowledgedMessage], isStored: [Bool],
         mayEndWithNode: (AcknowledgedMessage) -> Bool

@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// A message that was acknowledged, with the steps of sending and of its acknowledgement.
+/// An acknowledged message, with the steps in which it was sent and acknowledged.
 package struct AcknowledgedMessage: Sendable {
     package var payload: String
     package var qos: QoS
@@ -9,24 +9,25 @@ package struct AcknowledgedMessage: Sendable {
     package var acknowledgedAt: Int
 }
 
-/// What a run's clients have sent, heard and received, and what must hold between these: nothing
-/// of the broker's own is looked at.
+/// Records the publishes, acknowledgements and deliveries of a run's clients, and checks the
+/// delivery guarantees. It reads no broker state.
 ///
-/// Payloads are `publisher topic qos serial`: a lane, in which serials rise by one.
+/// A payload is `publisher topic qos serial`. The first three fields identify a sequence
+/// (`OrderingKey`), in which serials increase by one.
 package struct Journal: Sendable {
     /// One PUBLISH as its publisher sent it.
     private struct Sent {
         var topic: String
         var qos: QoS
         var step: Int
-        /// The publisher's, from 1.
+        /// The number of the publisher's connection, starting at 1.
         var connection: Int
         var code: ReasonCode?
         var acknowledgedAt: Int?
     }
 
     private var sent: [String: Sent] = [:]
-    /// The broker may refuse a publish: then nobody is owed it.
+    /// Whether the broker may reject a publish. A rejected message need not be delivered.
     package var allowsRefusals = false
     /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
     package var allowsFullQueues = false
@@ -37,18 +38,19 @@ package struct Journal: Sendable {
     package private(set) var fullQueueCount = 0
     package private(set) var failures: [String] = []
     package private(set) var acknowledgedCount = 0
-    /// Deliveries that had to have happened, and were looked for.
+    /// The number of required deliveries that were checked.
     package private(set) var owedCount = 0
 
-    /// The steps in which nodes have died.
+    /// The steps in which nodes crashed or were partitioned.
     private var deaths: [Int] = []
-    /// Those in which they were there again: some lead anew what they had led.
+    /// The steps in which nodes came back. Some of them then lead their former ranges again.
     private var returns: [Int] = []
 
-    /// The steps in which some nodes did not reach others; the last span may still be open.
+    /// The spans of steps during which the network was partitioned. The last span may still be
+    /// open.
     private var separations: [Range<Int>] = []
 
-    /// Those in which some range's leader was another one than before.
+    /// The steps in which the leader of some range changed.
     private var moves: [Int] = []
 
     private static let failuresMax = 20
@@ -84,31 +86,33 @@ package struct Journal: Sendable {
 
     package mutating func recordMove(_ step: Int) { moves.append(step) }
 
-    /// Whether a QoS 2 message may come once more to members of an ordered group: the node that was
-    /// sending it on died on the way, or no longer leads, and the next one may choose another way.
-    /// What was sent to a node that was cut off reaches it when it is back.
+    /// Whether a QoS 2 message may be delivered again to members of an ordered group. That is
+    /// allowed if the node that was forwarding it crashed or lost leadership, because the next
+    /// leader may choose another member. A message that was sent to a partitioned node also arrives
+    /// when that node is back.
     package func mayComeAgain(_ payload: String, at step: Int) -> Bool {
         guard let original = sent[payload] else { return false }
         return (deaths + returns + moves).contains { original.step <= $0 && $0 <= step }
     }
 
-    /// Steps that a message takes only over a slow link.
+    /// A delivery takes this many steps only over a slow link.
     private static let slowSteps = 100
 
-    /// Whether a QoS 0 message may have waited for a node that was cut off, or has been on a slow
-    /// way while a leader moved: a new leader cannot know what has overtaken it.
+    /// Whether a QoS 0 message may have waited for a partitioned node, or was on a slow link during
+    /// a leader change. A new leader cannot know which messages have overtaken it.
     private func mayHaveWaited(_ original: Sent, until step: Int) -> Bool {
         let changes = step - original.step < Self.slowSteps ? returns : returns + moves
         return original.qos == .atMostOnce
             && changes.contains { original.step <= $0 && $0 <= step }
     }
 
-    /// Steps in which a node gives back to a group what a member has not acknowledged, also while a
-    /// range finds a new leader.
+    /// The number of steps within which a node returns a member's unacknowledged messages to the
+    /// group, including the time for a leader election.
     private static let returnSteps = 2_500
 
-    /// Whether a node died when the message may still have been held by a group's member alone, or
-    /// have been on its way back to the group. A separation may bar that way while it lasts.
+    /// Whether a node crashed while only a group member may have held the message, or while the
+    /// message was being returned to the group. A partition can block the return for as long as it
+    /// lasts.
     package func mayEndWithNode(_ message: AcknowledgedMessage) -> Bool {
         let start =
             separations.first { $0.contains(message.acknowledgedAt) }?.upperBound
@@ -121,7 +125,8 @@ package struct Journal: Sendable {
             sent[payload]?.acknowledgedAt = step
         }
         for (payload, code) in actor.client.acknowledged {
-            // A PUBREL that is repeated after its PUBCOMP was lost finds the exchange ended.
+            // A PUBREL that is resent after its PUBCOMP was lost finds the exchange already
+            // complete.
             let isEnded = code == .packetIdentifierNotFound
             if code == .quotaExceeded, allowsFullQueues {
                 fullQueueCount += 1
@@ -134,25 +139,29 @@ package struct Journal: Sendable {
         }
     }
 
-    /// A message that is no client's own has reached everyone who is to have it.
+    /// Records the acknowledgement of a message that no client sent with PUBLISH. All subscribers
+    /// must then receive it.
     package mutating func recordAcknowledged(_ payload: String, at step: Int? = nil) {
         sent[payload]?.code = .success
         sent[payload]?.acknowledgedAt = step
         acknowledgedCount += 1
     }
 
-    // MARK: What a client has received
+    // MARK: Delivery checks
 
     private struct Lane: Hashable {
         var name: Substring
-        /// 0 for a stored session, whose connections are one; else the connection.
+        /// The subscriber's connection number, or 0 for a persistent session, whose connections
+        /// count as one.
         var connection: Int
-        /// QoS 0 that waits on one worker may be overtaken by what its publisher sends through
-        /// another after a reconnect: its order holds for one connection. 0 for other QoS.
+        /// The publisher's connection number for QoS 0, and 0 otherwise. QoS 0 is ordered only
+        /// within one connection: a message that waits on one worker may be overtaken by messages
+        /// that its publisher sends through another worker after a reconnect.
         var publisherConnection: Int
     }
 
-    /// Exactly once for QoS 2, at most once for QoS 0, and the order of each lane.
+    /// Checks that QoS 2 and QoS 0 messages are not duplicated, and that each sequence arrives in
+    /// order.
     package mutating func judgeReceived(_ actor: SimulatedActor) {
         var newest: [Lane: Int] = [:]
         var seen: [Lane: Set<Int>] = [:]
@@ -177,12 +186,14 @@ package struct Journal: Sendable {
             if !isFirst, !isExcused {
                 fail("\(actor.client.clientID) received \(message.payload) twice")
             }
-            // A member may get what another one has left behind. What was sent before the
-            // subscription may come late, by a repeat of the publisher's.
+            // A group member may receive messages that another member left unacknowledged. A
+            // message that was sent before the subscription may arrive late if its publisher
+            // resends it.
             let isLater =
                 original.step > actor.firstSubscribed[lane.connection] ?? .max
-            // A full queue may have refused it, and the publisher's connection ended before it
-            // heard so. The queue may take a later message first, and the repeat after that.
+            // A full queue may have rejected the message, and the publisher may have disconnected
+            // before it received the rejection. The queue may then accept a later message before
+            // the resent one.
             let mayHaveBeenRefused =
                 allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
                 && repeated.contains(message.payload)
@@ -197,7 +208,8 @@ package struct Journal: Sendable {
         }
     }
 
-    /// Everything acknowledged that was sent after the SUBACK has arrived.
+    /// Checks that the subscriber received every acknowledged message that was sent after its
+    /// SUBACK.
     package mutating func judgeDelivered(_ actor: SimulatedActor) {
         guard let since = actor.subscribedSince else { return }
         let received = Set(actor.client.received.map(\.payload))
@@ -216,8 +228,8 @@ package struct Journal: Sendable {
         }
     }
 
-    /// No connection of a clean session has gone on behind an acknowledged message that it missed.
-    /// `judgeDelivered` sees only the last connection of such a session.
+    /// Checks that no connection of a clean session skipped an acknowledged message and received
+    /// later ones. `checkDelivered` checks only the last connection of such a session.
     package mutating func judgeGaps(_ actor: SimulatedActor) {
         guard !actor.isStored else { return }
         var serials: [Lane: Set<Int>] = [:]
@@ -244,7 +256,7 @@ package struct Journal: Sendable {
         for gap in missed.sorted() { fail("\(actor.client.clientID) skipped \(gap)") }
     }
 
-    /// What was acknowledged of the topics of a filter.
+    /// The acknowledged messages whose topics match the filter.
     package func acknowledged(_ filter: String) -> [AcknowledgedMessage] {
         sent.filter { $0.value.code != nil && Self.matches(filter, $0.value.topic) }
             .map { payload, sent in
@@ -255,7 +267,8 @@ package struct Journal: Sendable {
             .sorted { $0.payload < $1.payload }
     }
 
-    /// Enough for the filters of the workload: `+` for a level, `#` at the end.
+    /// A minimal matcher for the workload's filters: `+` matches one level, and a final `#` matches
+    /// the rest.
     static func matches(_ filter: String, _ topic: String) -> Bool {
         let levels = topic.split(separator: "/")
         let wanted = filter.split(separator: "/")

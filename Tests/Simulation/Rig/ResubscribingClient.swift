@@ -3,14 +3,17 @@ import Broker
 import MQTT
 import Policy
 
-/// A stored session whose subscriptions come and go, by its client and by the operator in turn.
+/// A persistent session whose subscriptions are added and removed, by its client and by admin
+/// requests.
 ///
-/// In the end they must be what was last agreed on, and messages must come by these and no others.
+/// At the end, the session must have exactly the subscriptions that were last acknowledged, and
+/// must receive only the messages that match them.
 package final class ResubscribingClient {
     private enum Errand {
-        /// Asked by the client, on a connection.
+        /// Requested by the client on a connection.
         case client(packetID: UInt16, connection: Int)
-        /// Asked at a worker of the query door, which always answers, unless its node dies.
+        /// Requested through the admin API on a worker, which always responds unless its node
+        /// crashes.
         case admin(ticket: UInt64, worker: Int, life: Int)
     }
 
@@ -20,11 +23,11 @@ package final class ResubscribingClient {
         var errand: Errand
     }
 
-    /// What is known of a filter.
+    /// The expected state of the subscription to a filter.
     private enum Standing {
         case wanted
         case unwanted
-        /// Nobody has said what became of its last change.
+        /// The outcome of the last change is unknown.
         case unknown
     }
 
@@ -32,17 +35,18 @@ package final class ResubscribingClient {
     private static let options = SubscriptionOptions(
         maximumQoS: .atLeastOnce, noLocal: false, retainAsPublished: false, retainHandling: .send)
     private static let topics = ["w/0", "w/1", "w/1/2"]
-    /// Steps in which a command arrives whose outcome nobody knows.
+    /// The number of steps within which a command with an unknown outcome takes effect, if it ever
+    /// does.
     private static let commandSteps = 200
 
     package let client: RigClient
     private let rig: Rig
     private let admin: RigAdminClient
     private var change: Change?
-    /// Before it, a change of unknown outcome may still be made.
+    /// Until this step, a change with an unknown outcome may still take effect.
     private var restsUntil = 0
     private var standings: [String: Standing] = [:]
-    /// Changes that were agreed on.
+    /// The number of acknowledged changes.
     package private(set) var changes = 0
 
     package init(_ rig: Rig, _ admin: RigAdminClient, _ name: String) {
@@ -56,7 +60,7 @@ package final class ResubscribingClient {
         AdminSessionName(tenant: .standard, clientID: Array(client.clientID.utf8))
     }
 
-    /// Nothing is under way, and everything is known.
+    /// Whether no change is in flight and the state of every filter is known.
     package var isSettled: Bool {
         client.isConnected && change == nil && !standings.values.contains(.unknown)
     }
@@ -67,7 +71,7 @@ package final class ResubscribingClient {
             let worker = random.below(rig.rigWorkers.count)
             client.connect(to: worker, cleanStart: false, expirySeconds: 3_600)
         }
-        // What a node sends that is cut off arrives when it is not any more.
+        // Mail from a partitioned node arrives when the partition heals.
         if rig.isHoldingMail { restsUntil = max(restsUntil, step + Self.commandSteps) }
         if let change {
             see(change, step)
@@ -83,7 +87,7 @@ package final class ResubscribingClient {
     }
 
     private func begin(_ filter: String, isWanted: Bool, _ random: inout SeededRandom) {
-        // Its session is made by its first connection.
+        // The session exists only after the first connection.
         guard client.isConnected else { return }
         let errand: Errand
         if random.chance(percent: 50) {
@@ -130,7 +134,7 @@ package final class ResubscribingClient {
         self.change = nil
     }
 
-    /// Looks at the session when everything is over, with messages of its own.
+    /// The final check. Lists the session's subscriptions, then publishes messages to test them.
     package func verify(_ journal: inout Journal) {
         let wanted = Self.filters.filter { standings[$0] == .wanted }
         guard case .subscriptionPage(let page, _) = admin.ask(.subscriptions(name, skip: 0)) else {

@@ -1,16 +1,18 @@
 import Base
 import MQTT
 
-/// A client that comes once, asks for everything retained and stays: what it finds must be what
-/// was acknowledged before it asked, or newer.
+/// A client that connects once, subscribes to all retained topics and stays connected. Each
+/// retained message that it receives must be at least as new as the last one acknowledged before it
+/// subscribed.
 package final class RetainedChecker {
     package static let filter = "r/#"
 
     package let client: RigClient
-    /// The step in which it comes.
+    /// The step in which the client connects.
     package let start: Int
     private var asked: UInt16?
-    /// Messages that had come when it asked: by a subscription that failed.
+    /// The number of messages that had already arrived when it subscribed, through an earlier
+    /// subscription that failed.
     private var before = 0
     private var settled: [String: Int] = [:]
     private var isAnswered = false
@@ -22,8 +24,8 @@ package final class RetainedChecker {
 
     package var isSettled: Bool { client.isConnected && isAnswered }
 
-    /// `settled`: what is acknowledged now. A connection that fails is followed by another, which
-    /// asks anew.
+    /// `settled` gives the retained writes that are acknowledged at this moment. If the connection
+    /// fails, the client reconnects and subscribes again.
     package func act(_ step: Int, worker: Int, settled: @autoclosure () -> [String: Int]) {
         guard step >= start else { return }
         client.receive()

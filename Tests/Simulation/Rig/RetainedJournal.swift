@@ -1,21 +1,21 @@
 import Base
 import MQTT
 
-/// What publishers have retained and what later subscribers found: a topic's retained message is
-/// its last acknowledged one, or a newer one.
+/// Records retained publishes and checks what later subscribers receive. A topic's retained message
+/// must be its last acknowledged one, or a newer one.
 ///
-/// Each topic has one writer and one QoS, so that its order is that of sending. An empty payload
-/// clears.
+/// Each topic has one publisher and one QoS, so its writes take effect in the order in which they
+/// were sent. An empty payload clears the retained message.
 package struct RetainedJournal: Sendable {
-    /// Payloads by topic in the order of sending; empty ones clear.
+    /// The payloads of each topic, in the order in which they were sent.
     private var writes: [String: [String]] = [:]
-    /// Payloads that their publishers have sent again: they may have been retained twice.
+    /// The payloads that their publishers resent. They may have been retained twice.
     package var repeated: Set<String> = []
-    /// Ranges may go by different times then, so that a message which has just been retained seems
-    /// too old to have come live (Docs/DECISIONS.md 23).
+    /// Whether node clocks are skewed. Ranges may then have different times, so a message that was
+    /// just retained can seem too old to have been delivered live (Docs/DECISIONS.md 23).
     package var areClocksApart = false
     package private(set) var failures: [String] = []
-    /// Topics looked for by a new subscriber.
+    /// The number of (subscriber, topic) pairs that were checked.
     package private(set) var lookedFor = 0
 
     package init() {}
@@ -26,15 +26,15 @@ package struct RetainedJournal: Sendable {
         writes[topic, default: []].append(payload)
     }
 
-    /// The last write of each topic that is in force now, counted from 1: what a subscription that
-    /// begins now must find, or a later one.
+    /// The number of the last acknowledged write of each topic, counted from 1. A subscription that
+    /// starts now must receive that write or a later one.
     package func settled(by clients: [RigClient]) -> [String: Int] {
         var counts = writes.mapValues(\.count)
         for client in clients {
             for (_, message) in client.sending where message.isRetained {
                 counts[message.topic, default: 0] -= 1
             }
-            // What was refused may be in force all the same.
+            // A rejected write may or may not have taken effect.
             for (topic, refused) in client.refusedRetained {
                 while let count = counts[topic], refused.contains(count - 1) {
                     counts[topic] = count - 1
@@ -44,7 +44,8 @@ package struct RetainedJournal: Sendable {
         return counts
     }
 
-    /// Compares what a subscriber got with what was settled when it subscribed.
+    /// Checks the messages that a subscriber received against the writes that were acknowledged
+    /// when it subscribed.
     package mutating func verify(
         _ name: String, _ received: [RigMessage], settled: [String: Int]
     ) {
@@ -61,7 +62,7 @@ package struct RetainedJournal: Sendable {
                 failures.append("\(name) found \(replayed.count) retained messages of \(topic)")
             }
             guard let found = replayed.first else {
-                // What came as it was published is not replayed.
+                // A message that was delivered live is not replayed as retained.
                 let isLive = received.contains { $0.topic == topic && allowed.contains($0.payload) }
                 if !isLive, !allowed.contains("") {
                     failures.append("\(name) got no retained message of \(topic), not \(allowed)")
@@ -75,15 +76,16 @@ package struct RetainedJournal: Sendable {
         }
     }
 
-    /// What came retained does not come live as well, except behind an older one: what came last is
-    /// the newest.
+    /// Checks that a message that was replayed as retained is not also delivered live, except after
+    /// an older message. The last message to arrive must be the newest.
     private mutating func judgeLive(_ name: String, _ received: [RigMessage], _ topic: String) {
         guard let position = received.firstIndex(where: \.isRetained),
             let found = writes[topic]?.firstIndex(of: received[position].payload),
             !repeated.contains(received[position].payload)
         else { return }
         let order = received.map(\.payload)
-        // An older one may have come since, or came last: those that clear look alike.
+        // Track whether an older message arrived after the retained one, and whether it arrived
+        // last. Clearing messages cannot be told apart.
         var hasOlder = false
         var isOlder = false
         for (index, message) in received.enumerated() where index != position {
@@ -103,7 +105,7 @@ package struct RetainedJournal: Sendable {
         }
     }
 
-    /// Whether a retained message came after a newer one of its topic had come as it was published.
+    /// Whether a retained message arrived after a newer live message of the same topic.
     private func isBehind(
         _ replayed: [RigMessage], of topic: String, in received: [RigMessage]
     ) -> Bool {

@@ -4,83 +4,87 @@ import KV
 import Policy
 import RangeSimulation
 
-/// What a rig is made of, and what goes wrong in it.
+/// The size and the fault settings of a `Rig`.
 package struct RigOptions: Sendable {
-    /// Nodes with as many workers each, which replicate every range.
+    /// The number of nodes, and the number of workers on each node.
     package var nodes = 1
     package var workers = 3
-    /// Nodes that vote in each range.
+    /// The maximum number of voters of a range.
     package var votersMax = 3
-    /// Loops do as the shell's: a worker has a turn only when something has come or its deadline is
-    /// there, and the cluster loop tells its life. Otherwise each has a turn in every step, so that
-    /// a test may reach into a worker at any time.
+    /// If true, loops are scheduled as in the real shell: a worker gets a turn only when it has
+    /// input or its deadline has passed, and the cluster loop sends node heartbeats. If false,
+    /// every loop gets a turn in every step, so a test may access a worker at any time.
     package var mimicsShell = false
-    /// Milliseconds by which the clocks of nodes, from 0, are behind those of the others.
+    /// How far a node's wall clock is behind the others, in milliseconds, by node index from 0.
     package var clocksBehind: [Int: UInt64] = [:]
     package var rangesPerStore = 4
-    /// Nodes that replicate routes and retained messages.
+    /// The number of nodes that replicate routes and retained messages.
     package var copiesMax = NodeRegistry.defaultCopies
-    /// Per cent of proposals, questions and answers that the range hosts lose, refuse or delay.
+    /// The percentage of proposals, queries and responses that the range hosts drop, reject or
+    /// delay.
     package var hostFaultPercent = 0
-    /// Ranges that are cut while the rig runs.
+    /// The maximum number of range splits while the rig runs.
     package var splitsMax = 0
-    /// Trie nodes visited for one page of a match; 0 for what a node has.
+    /// The number of trie nodes visited per page of a match. 0 means the node's default.
     package var matchVisits = 0
-    /// Per cent of a turn's blocks that wait for a later turn; order between two places holds.
+    /// The percentage of mail blocks that are delayed to a later turn. The order between two
+    /// workers is preserved.
     package var lateMailPercent = 0
-    /// Per cent of authentications that are answered in a later turn.
+    /// The percentage of authentications that complete in a later turn.
     package var lateResponsePercent = 0
-    /// Bytes of changes after which a worker of several nodes writes a checkpoint.
+    /// The size of changes, in bytes, after which a worker writes a checkpoint. Applies to
+    /// multi-node rigs.
     package var layerBytesMax = RangeLimits.layerBytesMax
     package var tenants = TenantStore()
-    /// Without one, everyone is let in under the name that they give.
+    /// If nil, every client is accepted under the user name that it sends.
     package var authenticator: (any Authenticator)?
-    /// Without one, everything is allowed.
+    /// If nil, everything is allowed.
     package var authoriser: (any Authoriser)?
-    /// Events are built and kept in `Rig.events`.
+    /// Whether events are built and collected in `Rig.events`.
     package var keepsEvents = false
     package var limits = NodeLimitStore()
     package var load = NodeLoad()
     package var fanOut = FanOutLimits()
-    /// Without one, the settings alone limit tenants.
+    /// If nil, tenants are limited only by their settings.
     package var throttler: (any Throttler)?
 
     package init() {}
 
-    /// Whether two workers, by number, belong to one node.
+    /// Whether two worker indices belong to the same node.
     func isSameNode(_ left: Int, _ right: Int) -> Bool { left / workers == right / workers }
 }
 
-/// The workers of a node, or of several, on one thread: time, order of turns and of mail come from
-/// a seed.
+/// Runs the workers of one or more nodes on a single thread. Time, the order of turns and the order
+/// of mail are derived from a seed.
 ///
-/// The seed of the simulator. Every step is one turn of every worker in a random order: mail, then
-/// input of its connections in a random order and cut at random places, then the end of the turn.
-/// Frames between two places keep their order, as the shell's do.
+/// This is the core of the simulator. In each step, every worker takes one turn, in random order. A
+/// turn delivers mail, then the input of the worker's connections (in random order, split at random
+/// offsets), and then runs the end-of-turn work. Frames between two workers stay in order, as in
+/// the real shell.
 package final class Rig {
-    /// A connection by worker and key.
+    /// Identifies a connection by worker index and key.
     package struct Link: Hashable, Sendable {
         package let worker: Int
         package let key: ConnectionKey
     }
 
-    /// The way from one node to another, both from 0.
+    /// One direction of the link between two nodes, by node index from 0.
     struct Direction: Hashable {
         var from: Int
         var to: Int
     }
 
-    /// What the rig knows of a node beside its loops.
+    /// The rig's state of a node, apart from its loops.
     private struct NodeState {
         var lives = 0
         /// Neither dead nor paused.
         var isRunning = true
         var isServing = false
-        /// The step in which it was last out of somebody's reach.
+        /// The last step in which the node was paused or affected by a partition.
         var apartAt: Int?
-        /// Milliseconds by which its wall clock is ahead.
+        /// How far the node's wall clock is ahead, in milliseconds.
         var clockLead: Int64 = 0
-        /// What its loops go by, once the wall clock has been set under them.
+        /// The clock that the node's loops use after its wall clock has been stepped.
         var clock: SteadyClock?
     }
 
@@ -89,58 +93,61 @@ package final class Rig {
     package private(set) var wallTime = WallTime(milliseconds: 1_700_000_000_000)
     package var random: SeededRandom
     package let options: RigOptions
-    /// What the tenants use.
+    /// The tenants' resource usage.
     package let accounts: TenantAccountTable
-    /// Mail on its way, by receiver.
+    /// The mail in flight, by receiving loop.
     private let mail: [RigMailbox]
     private var nodes: [NodeState]
     /// The node of each loop.
     private let loopNodes: [Int]
-    /// Whether mail waits, by sending and receiving loop.
+    /// Whether mail is blocked, for each pair of sending and receiving loop.
     private var cuts: [Bool]
-    /// Kept for their memory: orders of workers, of senders and of connections.
+    /// Scratch arrays for the shuffled workers, senders and connections, reused to avoid
+    /// allocations.
     private var order: [Int] = []
     private var senders: [Int] = []
     private var connections: [RigPort.Connection] = []
-    /// Of several nodes: their disks, and their cluster loops, whose mail stands behind that of all
+    /// The disks and cluster loops of a multi-node rig. In `mail`, the cluster loops come after all
     /// workers.
     private var disks: [RigDisk] = []
     private var consensus: [RigConsensus] = []
-    /// What each node is started with.
+    /// The options with which each node is started.
     private var settings = NodeOptions()
-    /// Nodes, from 0, whose process has ended.
+    /// The indices, from 0, of the nodes whose process is not running.
     package private(set) var dead: Set<Int> = [] { didSet { recordFaults() } }
-    /// Processes that have ended.
+    /// The number of processes that were killed.
     package private(set) var deaths = 0
-    /// Checkpoints of processes that have been followed by others.
+    /// The number of checkpoints written by processes that have since been restarted.
     private(set) var earlierCheckpoints = 0
-    /// What it took several nodes to be ready.
+    /// The time that a multi-node rig took to become ready.
     package private(set) var startedAfter = Duration.zero
     private var nextKey: UInt64 = 1
-    /// Something moved in this step, so the next one is a millisecond later.
+    /// Whether any work was done in this step. If so, the next step is only one millisecond later.
     private var isMoving = false
     private var steps = 0
-    /// Blocks that were made to wait.
+    /// The number of mail blocks that were delayed.
     package private(set) var lateBlocks = 0
-    /// Changes whenever a range's leader does.
+    /// A counter that changes whenever the leader of a range changes.
     package var leaderChanges: UInt64 { rigWorkers.reduce(0) { $0 &+ $1.worker.host.homeChanges } }
-    /// Workers whose mail, in both directions, waits: their ranges are out of reach.
+    /// The workers whose mail is blocked in both directions, which makes their ranges unreachable.
     package var isolated: Set<Int> = [] { didSet { recordFaults() } }
-    /// Nodes, from 0, that no other hears and that hear nobody.
+    /// The indices, from 0, of the nodes that are partitioned from all other nodes.
     package var cutOff: Set<Int> = [] { didSet { recordFaults() } }
-    /// Ways on which mail waits.
+    /// The directions in which mail is blocked.
     var severed: Set<Direction> = [] { didSet { recordFaults() } }
-    /// Nodes whose process stands still.
+    /// The nodes whose process is suspended.
     var paused: Set<Int> = [] { didSet { recordFaults() } }
-    /// How long mail takes between a node and any other.
+    /// The latency of mail between a node and any other node.
     var latencies: [Int: Duration] = [:]
     /// When the last block of a slow link arrives.
     private var slowUntil = Instant.zero
-    /// Workers whose links to a life that begins are late: they know of it by the roster alone.
+    /// The workers whose links to a newly started process open late. They learn of that process
+    /// only from the node registry.
     package var lateLinks: Set<Int> = []
-    /// Steps until a node that is within reach again must know of what it missed.
+    /// The number of steps within which a node must learn what it missed, once it is reachable
+    /// again.
     private static let learningSteps = 3_000
-    /// What the workers reported, where that is kept.
+    /// The events that the workers reported, if `keepsEvents` is set.
     package private(set) var events: [EventRecord] = []
     /// Covers client output, closes, mail, admin responses and events so far.
     private var runningDigest = SimulationDigest()
@@ -199,15 +206,15 @@ package final class Rig {
             disks.append(RigDisk(id, ranges, seed: random.next()))
             start(index)
         }
-        // A node takes clients when it is ready.
+        // A node accepts clients only when it is ready.
         let isReady = run(20_000) { rigWorkers.allSatisfy { $0.worker.isReady } }
         precondition(isReady, "the cluster did not become ready")
         startedAfter = now - Instant(nanoseconds: 1_000_000_000)
     }
 
-    // MARK: Lives of nodes
+    // MARK: Node lifecycle
 
-    /// Begins a life of a node, from what is on its disk.
+    /// Starts a node's process from its disk, in a new epoch.
     private func start(_ node: Int) {
         let disk = disks[node]
         let stage = SnapshotStage(disk.store)
@@ -215,7 +222,8 @@ package final class Rig {
         nodes[node].clock = nil
         settings.node = disk.node
         settings.epoch = disk.epoch
-        // What is addressed to a connection of an earlier life must not find one of this.
+        // Use a new seed, so that a message for a connection of an earlier epoch matches no
+        // connection of this one.
         settings.seed = random.next()
         let workers = (0..<options.workers).map { index in
             let port = RigPort(random: SeededRandom(seed: random.next()), options)
@@ -239,7 +247,7 @@ package final class Rig {
         openLinks(of: node)
     }
 
-    /// Links lead to a new process, and from it.
+    /// Opens the links to and from a newly started process.
     private func openLinks(of node: Int) {
         for index in rigWorkers.indices where !lateLinks.contains(index) {
             let own = self.node(of: index)
@@ -260,8 +268,8 @@ package final class Rig {
 
     func id(of node: Int) -> NodeID { disks[node].node }
 
-    /// A node with an empty disk and a new id knocks, to take the place of a dead one. It starts
-    /// once all others would take its links: true then.
+    /// Asks to join a node with an empty disk and a new ID, to replace a dead node. Starts the new
+    /// node and returns true once all other nodes would accept its links.
     func replace(_ node: Int) -> Bool {
         let id = NodeID(id(of: node).rawValue + UInt64(options.nodes))
         let unaware = rigWorkers.indices.filter {
@@ -278,13 +286,13 @@ package final class Rig {
         return true
     }
 
-    /// A node gives away what it leads, before its process ends.
+    /// Starts a graceful shutdown, in which the node transfers its leaderships.
     func beginShutdown(_ node: Int) {
         consensus[node].beginShutdown()
         isMoving = true
     }
 
-    /// The process of a node ends at this moment; with its power what was not synced is lost.
+    /// Kills a node's process immediately. If `losesPower` is true, unsynced writes are lost.
     package func kill(_ node: Int, losesPower: Bool) {
         deaths += 1
         dead.insert(node)
@@ -295,15 +303,16 @@ package final class Rig {
         if losesPower { disks[node].losePower() }
     }
 
-    /// How often a worker's node has begun anew: what it was asked before, it no longer knows.
+    /// The number of restarts of a worker's node. A restarted node has forgotten all earlier
+    /// requests.
     package func life(of worker: Int) -> Int { nodes[node(of: worker)].lives }
 
-    /// Whether the process that a connection was made to still runs.
+    /// Whether the process that accepted the connection is still running.
     package func isAlive(_ link: Link, in life: Int) -> Bool {
         !dead.contains(node(of: link.worker)) && self.life(of: link.worker) == life
     }
 
-    /// Its next life begins; what was sent to the last one never arrives.
+    /// Restarts a node. Mail in flight to or from its previous process is dropped.
     package func revive(_ node: Int) {
         nodes[node].lives += 1
         for loop in mail.indices where self.node(of: loop) == node {
@@ -317,7 +326,8 @@ package final class Rig {
         isMoving = true
     }
 
-    /// Nodes that the others have given up begin anew, as their processes would. Returns them.
+    /// Restarts the nodes that the cluster has fenced, as their real processes would. Returns those
+    /// nodes.
     @discardableResult
     package func reviveEnded() -> [Int] {
         var ended: [Int] = []
@@ -332,7 +342,7 @@ package final class Rig {
         return ended
     }
 
-    /// Whether a node takes clients: from the moment on at which it was ready first.
+    /// Whether a node accepts clients, which it does from the moment it first becomes ready.
     package func isServing(_ node: Int) -> Bool {
         if consensus.isEmpty { return true }
         guard nodes[node].isRunning else { return false }
@@ -342,7 +352,7 @@ package final class Rig {
         return nodes[node].isServing
     }
 
-    /// Where the mail of a place is kept; nil if its node was replaced, or has not started yet.
+    /// The index of an address in `mail`, or nil if its node was replaced or has not started yet.
     private func index(of address: WorkerAddress) -> Int? {
         let node = (Int(address.node.rawValue) - 1) % nodes.count
         guard disks.isEmpty || disks[node].node == address.node else { return nil }
@@ -350,7 +360,7 @@ package final class Rig {
             ? rigWorkers.count + node : node * options.workers + Int(address.worker.rawValue)
     }
 
-    /// Fills the tables that every step reads.
+    /// Recomputes the fault tables that every step reads.
     private func recordFaults() {
         for node in nodes.indices {
             nodes[node].isRunning = !dead.contains(node) && !paused.contains(node)
@@ -366,14 +376,14 @@ package final class Rig {
         }
     }
 
-    /// Whether something that a node has sent, or was about to, is being held up.
+    /// Whether a fault is holding up mail that a node has sent or is about to send.
     var isHoldingMail: Bool {
         !cutOff.isEmpty || !severed.isEmpty || !paused.isEmpty || now < slowUntil
     }
 
-    // MARK: Clients' side
+    // MARK: Client side
 
-    /// Opens a connection to a worker; nil if the worker does not take it.
+    /// Opens a connection to a worker. Returns nil if the worker does not accept it.
     package func connect(to worker: Int) -> Link? {
         guard isServing(node(of: worker)) else { return nil }
         let rigWorker = rigWorkers[worker]
@@ -420,7 +430,7 @@ package final class Rig {
         return digest
     }
 
-    /// From now on so many per cent of what ranges are asked is lost, refused or late.
+    /// Makes the range hosts drop, reject or delay this percentage of requests from now on.
     package func setHostFaults(percent: Int) {
         for rigWorker in rigWorkers {
             rigWorker.worker.host.fault =
@@ -429,13 +439,13 @@ package final class Rig {
         }
     }
 
-    /// The client ends the connection, or loses it.
+    /// Closes the connection from the client's side, as if the client had closed or lost it.
     package func cut(_ link: Link) {
         rigWorkers[link.worker].port[link.key]?.isLost = true
         isMoving = true
     }
 
-    /// The connection breaks.
+    /// Breaks the connection with an error.
     package func fail(_ link: Link, _ cause: String) {
         let connection = rigWorkers[link.worker].port[link.key]
         connection?.isLost = true
@@ -443,13 +453,13 @@ package final class Rig {
         isMoving = true
     }
 
-    /// Still there, as far as the server is concerned.
+    /// Whether the connection is open from the server's point of view.
     package func isOpen(_ link: Link) -> Bool {
         guard let connection = rigWorkers[link.worker].port[link.key] else { return false }
         return !connection.isClosing && !connection.isLost
     }
 
-    /// Whether the others have given a connection's node up, and it may not know yet.
+    /// Whether the cluster has fenced the connection's node, which may not know that yet.
     package func isBehind(_ link: Link) -> Bool {
         let node = node(of: link.worker)
         guard let apartAt = nodes[node].apartAt, steps < apartAt + Self.learningSteps else {
@@ -461,16 +471,16 @@ package final class Rig {
         }
     }
 
-    /// Closed, and everything it said has been taken.
+    /// Whether the connection is closed and the client has read all its output.
     package func isGone(_ link: Link) -> Bool {
         guard let connection = rigWorkers[link.worker].port[link.key] else { return true }
         return connection.isLost || connection.isClosing && connection.output.isEmpty
     }
 
-    /// The server has nothing of it any more.
+    /// Whether the server has released the connection.
     package func isForgotten(_ link: Link) -> Bool { rigWorkers[link.worker].port[link.key] == nil }
 
-    /// Blocks of frames on their way between two workers.
+    /// The blocks of frames in flight between two workers.
     package func blocks(from sender: Int, to receiver: Int) -> [[UInt8]] {
         mail[receiver].lanes[sender].waiting
     }
@@ -491,7 +501,7 @@ package final class Rig {
         steps += 1
     }
 
-    /// Steps until `condition` holds; false if it does not within `limit` steps.
+    /// Steps until `condition` holds. Returns false if it does not hold within `limit` steps.
     package func run(_ limit: Int = 2_000, until condition: () -> Bool) -> Bool {
         for _ in 0..<limit {
             if condition() { return true }
@@ -506,7 +516,7 @@ package final class Rig {
         isMoving = true
     }
 
-    /// Somebody sets a node's wall clock.
+    /// Steps a node's wall clock.
     package func setClock(of node: Int, byMilliseconds jump: Int64) {
         let time = wallTime(of: node)
         nodes[node].clock = SteadyClock(now: now, wallTime: time)
@@ -519,7 +529,7 @@ package final class Rig {
     /// Whether some node's wall clock is behind another's.
     var areClocksApart: Bool { nodes.contains { $0.clockLead != nodes[0].clockLead } }
 
-    /// The time of a node's loops.
+    /// The wall time that a node's loops see.
     private func wallTime(of node: Int) -> WallTime {
         let shown = WallTime(
             milliseconds: UInt64(Int64(wallTime.milliseconds) + nodes[node].clockLead))
@@ -534,7 +544,8 @@ package final class Rig {
             let deadlines =
                 alive.map { rigWorkers[$0].deadline } + loops.map { consensus[$0].nextDeadline }
             let earliest = deadlines.min() ?? next
-            // In steps, so that what a test waits for does not lie far behind it.
+            // Limit the jump, so that time does not run far past the condition that a test waits
+            // for.
             next = max(next, min(earliest, now + .milliseconds(250)))
         }
         let milliseconds = (next.nanoseconds(since: now) + 999_999) / 1_000_000
@@ -546,7 +557,8 @@ package final class Rig {
 
     // MARK: A turn
 
-    /// Something is about to be handed to a worker; its turn ends in the next step at the latest.
+    /// Starts a worker's turn before the rig passes it input. The turn ends in the next step at the
+    /// latest.
     func beginTurn(_ index: Int) {
         let rigWorker = rigWorkers[index]
         rigWorker.wakesAt = .zero
@@ -648,7 +660,7 @@ package final class Rig {
             address.port.remove(key)
             address.worker.closed(connection.slot, connection.loss)
         } else if connection.isClosing {
-            // Gone for the worker once the client has had what was written before.
+            // The worker sees the close once the client has read the remaining output.
             if connection.output.isEmpty {
                 address.port.remove(key)
                 address.worker.closed(connection.slot, .byUs)
@@ -663,7 +675,7 @@ package final class Rig {
         }
     }
 
-    /// Hands input over, often not all of it at once: packets come in pieces.
+    /// Passes input to the worker, often only in part, so that packets arrive fragmented.
     private func hand(_ connection: RigPort.Connection, to rigWorker: RigWorker) {
         guard !connection.isPaused, !connection.input.isEmpty else { return }
         isMoving = true
@@ -702,13 +714,13 @@ package final class Rig {
     }
 }
 
-/// One worker of a rig and its outside.
+/// One worker of a rig, with its simulated port.
 package final class RigWorker {
     package let worker: Worker<RigPort>
     package let port: RigPort
-    /// To the node's state store, if it has a disk.
+    /// The port to the node's state store, if the node has a disk.
     let storePort: SimulatedStateStorePort?
-    /// The deadline that its last turn has left.
+    /// The deadline that the worker's last turn set.
     fileprivate var wakesAt = Instant.zero
     /// The number of the port's admin responses that the digest covers.
     fileprivate var observedResponseCount = 0

@@ -1,15 +1,16 @@
 import Base
 import Broker
 
-/// The query door of a rig: letters go straight to a worker, answers are read from its port.
+/// The admin client of a rig. It passes requests directly to a worker and reads the responses from
+/// that worker's port.
 package final class RigAdminClient {
     private let rig: Rig
     private var nextTicket: UInt64 = 1
 
     package init(_ rig: Rig) { self.rig = rig }
 
-    /// Hands a request over, to its worker or to another that passes it on; its answer is found
-    /// with `responses`.
+    /// Submits a request to `worker`, either directly or through the worker `asked`, which forwards
+    /// it. Returns the ticket with which `responses` finds the response.
     package func post(_ request: NodeRequest, to worker: Int, at asked: Int? = nil) -> UInt64 {
         let ticket = nextTicket
         nextTicket += 1
@@ -20,19 +21,19 @@ package final class RigAdminClient {
         return ticket
     }
 
-    /// Every answer with this ticket: there must be one.
+    /// All responses with this ticket. There must be exactly one.
     package func responses(_ ticket: UInt64) -> [AdminResponse] {
         rig.rigWorkers.flatMap { $0.port.adminResponses.filter { $0.ticket == ticket } }
             .compactMap { AdminResponse.decode($0.response) }
     }
 
-    /// What a worker has answered; nil if nothing yet.
+    /// The worker's response, or nil if it has not responded yet.
     package func respond(_ ticket: UInt64, by worker: Int) -> AdminResponse? {
         rig.rigWorkers[worker].port.adminResponses.last { $0.ticket == ticket }
             .flatMap { AdminResponse.decode($0.response) }
     }
 
-    /// Asks and waits; nil if no answer comes.
+    /// Submits a request and runs the rig until the response arrives. Returns nil on timeout.
     package func ask(
         _ request: NodeRequest, worker: Int = 0, at asked: Int? = nil,
         while clients: [RigClient] = []
@@ -45,7 +46,8 @@ package final class RigAdminClient {
         return isAnswered ? responses(ticket).first : nil
     }
 
-    /// All pages of a list: of the ranges, then of the first node's workers.
+    /// Reads all pages of the session list, first from the ranges and then from the first node's
+    /// workers.
     package func sessions(_ list: AdminList) -> [AdminSession] {
         pages(of: list) { (.storedSessions($0), WorkerIndex(0)) }
             + pages(of: list) {

@@ -9,24 +9,25 @@ package struct RigMessage: Equatable, Sendable {
     package var isDuplicate: Bool
     package var isRetained: Bool
     package var subscriptionIDs: [UInt32]
-    /// Which of the client's connections it came by, from 1.
+    /// The number of the client's connection on which it arrived, starting at 1.
     package var connection: Int
 }
 
-/// A correct client over a rig's connection: answers by the protocol and notes what it got.
+/// A conforming MQTT client on a rig's connection. It responds as the protocol requires and records
+/// what it receives.
 ///
-/// Its session state (what it has sent and not had acknowledged, what it received by QoS 2 and has
-/// not released) outlives connections, as a client's with a stored session does.
+/// Its session state (unacknowledged publishes, and received QoS 2 messages that are not yet
+/// released) survives reconnects, as in a client with a persistent session.
 package final class RigClient {
-    /// A QoS 1 or 2 PUBLISH on its way to the server.
+    /// An in-flight QoS 1 or 2 PUBLISH to the server.
     package struct Sending: Sendable {
         package var topic: String
         package var payload: String
         package var qos: QoS
         package var isRetained: Bool
-        /// Of the retained messages of its topic, from 0.
+        /// The index, from 0, among the client's retained messages on this topic.
         package var number = 0
-        /// PUBREC has come: PUBREL is owed.
+        /// Whether PUBREC has arrived, so that PUBREL is the packet to send.
         package var isReleased = false
     }
 
@@ -36,32 +37,32 @@ package final class RigClient {
     package private(set) var link: Rig.Link?
     package private(set) var connack: ConnackPacket?
     package private(set) var disconnect: DisconnectPacket?
-    /// Connections that the server has ended with 0x97.
+    /// The number of connections that the server closed with 0x97.
     package private(set) var quotaDisconnects = 0
     package private(set) var received: [RigMessage] = []
-    /// Packet ids of SUBACK and UNSUBACK with their codes.
+    /// The reason codes of SUBACK and UNSUBACK packets, by packet ID.
     package private(set) var responses: [UInt16: [ReasonCode]] = [:]
     /// The code of the last acknowledgement of each packet id, also of packets sent by `sendRaw`.
     package private(set) var codes: [UInt16: ReasonCode] = [:]
     /// PUBLISH packets that were acknowledged (PUBACK, PUBCOMP), by payload.
     package private(set) var acknowledged: [String: ReasonCode] = [:]
-    /// The same in the order of their acknowledgements.
+    /// The acknowledged payloads, in the order of their acknowledgements.
     package private(set) var acknowledgedInOrder: [String] = []
-    /// Retained messages that the server did not want, by topic and number.
+    /// The retained messages that the server rejected, by topic and index.
     package private(set) var refusedRetained: [String: Set<Int>] = [:]
     private var retainedCounts: [String: Int] = [:]
     /// Payloads of PUBLISH packets that were sent again.
     package private(set) var repeated: Set<String> = []
-    /// In the order of sending.
+    /// The in-flight publishes, in the order in which they were sent.
     package private(set) var sending: [(packetID: UInt16, message: Sending)] = []
     private var unreleased: Set<UInt16> = []
     private var lastPacketID: UInt16 = 0
-    /// Connections begun.
+    /// The number of connection attempts.
     package private(set) var connectionCount = 0
     private var input: [UInt8] = []
-    /// What the server sent and should not have.
+    /// The protocol violations of the server.
     package private(set) var complaints: [String] = []
-    /// Answers QoS 1 and 2; a test may hold them back.
+    /// Whether the client acknowledges QoS 1 and 2 messages. A test may turn this off.
     package var acknowledges = true
     /// PUBACK and PUBREC wait for `sendDeferred`, as those of a slow consumer do.
     package var defersAcknowledgements = false
@@ -151,7 +152,7 @@ package final class RigClient {
         }
     }
 
-    /// What a client does after a CONNACK: with a session, everything again that is open.
+    /// Resends all in-flight packets, as a client does after a CONNACK that resumes its session.
     package func resumeSending() {
         for (packetID, message) in sending {
             if message.isReleased {
@@ -163,20 +164,20 @@ package final class RigClient {
         }
     }
 
-    /// A new session knows nothing of what was under way.
+    /// Discards the in-flight state, because the server has started a new session.
     package func forgetSession() {
         sending = []
         unreleased = []
     }
 
-    /// Says goodbye; the server closes.
+    /// Sends DISCONNECT. The server then closes the connection.
     package func leave(_ reasonCode: ReasonCode = .normalDisconnection) {
         send {
             _ = DisconnectPacket(reasonCode: reasonCode).encode(version, limit: .max, into: &$0)
         }
     }
 
-    /// Goes without a word.
+    /// Drops the connection without DISCONNECT.
     package func cut() {
         if let link { rig.cut(link) }
         link = nil
@@ -202,7 +203,7 @@ package final class RigClient {
 
     // MARK: Receiving
 
-    /// Handles everything that has come. Bytes that are no packet are a complaint.
+    /// Handles all received bytes. A malformed packet is recorded in `complaints`.
     package func receive() {
         guard let link else { return }
         let new = rig.take(link)
@@ -216,7 +217,7 @@ package final class RigClient {
         }
     }
 
-    /// Returns how many bytes the whole packets have.
+    /// Calls `handle` for each complete packet. Returns the number of bytes consumed.
     private func forEachPacket(
         of output: [UInt8], _ handle: (Packet, RawSpan) -> Void
     ) -> Int {

@@ -2,7 +2,7 @@ import Base
 import KV
 import RangeSimulation
 
-/// The cluster loop of a rig's node, with the threads that write its log and move its snapshots.
+/// The cluster loop of a rig's node, with its simulated log writer and snapshot threads.
 final class RigConsensus {
     let address: WorkerAddress
     let sendBuffer = SendBuffer()
@@ -36,7 +36,7 @@ final class RigConsensus {
         precondition(isWhole, "a mail block is corrupt")
     }
 
-    /// The node is to end in good order.
+    /// Starts a graceful shutdown of the node.
     func beginShutdown() { machine.beginShutdown() }
 
     func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime) {

@@ -2,7 +2,7 @@ import Base
 import KV
 import RangeSimulation
 
-/// What outlives the process of a rig's node: its log, its state store and the count of its lives.
+/// The durable state of a rig's node: its log, its state store and its epoch.
 final class RigDisk: RangeSource {
     let node: NodeID
     let store = MemoryStateStore()
@@ -21,10 +21,10 @@ final class RigDisk: RangeSource {
         store.load(applied, into: machine)
     }
 
-    /// What was not synced is lost, or torn.
+    /// Loses or tears the unsynced writes.
     func losePower() { disk.restart() }
 
-    /// Begins another life.
+    /// Opens the log and starts a new epoch.
     func open() -> (log: EntryLog, recovery: LogRecovery) {
         epoch.rawValue += 1
         do throws(StoreError) {

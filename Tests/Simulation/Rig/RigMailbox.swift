@@ -1,15 +1,15 @@
 import Base
 
-/// The blocks that are on their way to one loop of a rig, in the order of each sender.
+/// The mail blocks in flight to one loop of a rig, in order for each sender.
 ///
-/// Memory is kept from block to block: a run carries hundreds of thousands. Bounded by what a run
-/// sends while a link is cut.
+/// Buffers are reused, because a run carries hundreds of thousands of blocks. The size is bounded
+/// by what a run sends during a partition.
 final class RigMailbox {
     /// The blocks of one sender.
     final class Lane {
         private var bytes = ByteWriter(capacity: 256)
         private var blocks: [(part: Range<Int>, from: WorkerAddress, due: Instant)] = []
-        /// Blocks before it have been delivered.
+        /// The index of the first undelivered block.
         private var head = 0
 
         var isEmpty: Bool { head == blocks.count }
@@ -40,7 +40,7 @@ final class RigMailbox {
     }
 
     let lanes: [Lane]
-    /// Loops whose lanes are not empty, in ascending order.
+    /// The loops that have undelivered blocks, in ascending order.
     private(set) var senders: [Int] = []
 
     init(loops: Int) { lanes = (0..<loops).map { _ in Lane() } }
@@ -55,7 +55,7 @@ final class RigMailbox {
         lane.append(block, from: address, due: due)
     }
 
-    /// Follows the taking of blocks.
+    /// Removes the senders that have no blocks left. Call it after taking blocks.
     func settle() { senders.removeAll { lanes[$0].isEmpty } }
 
     func drop(from sender: Int) {

@@ -3,11 +3,11 @@ import Broker
 import KV
 import Policy
 
-/// The outside of one simulated worker: connections as byte arrays, authenticators that let
-/// everyone in, at once or some turns later.
+/// The I/O of one simulated worker. Connections are byte arrays, and the default authenticator
+/// accepts every client, immediately or some turns later.
 ///
-/// The second conformer of `WorkerPort`. Keeps what the worker writes until the rig's clients take
-/// it, and tells the rig what was closed; it never calls the worker.
+/// This is the simulator's implementation of `WorkerPort`. It buffers the worker's output until the
+/// rig's clients take it, and marks closed connections for the rig. It never calls the worker.
 package final class RigPort: WorkerPort {
     /// One connection as its worker sees it.
     package final class Connection {
@@ -19,45 +19,45 @@ package final class RigPort: WorkerPort {
         package var output: [UInt8] = []
         package var inputLimit = Int.max
         package var isPaused = false
-        /// The worker has closed it; the rig confirms in the next turn.
+        /// The worker has closed the connection. The rig confirms the close in the next turn.
         package var isClosing = false
-        /// The client has gone; the worker hears of it in the next turn.
+        /// The client has disconnected. The worker is notified in the next turn.
         package var isLost = false
-        /// How, then.
+        /// The cause that is reported when `isLost` is set.
         package var loss = ConnectionEnd.peerClosed
-        /// Output was above the low watermark's height, so that draining it is news.
+        /// The output exceeded the watermark, so the worker must be notified when it has drained.
         package var wasFull = false
 
         init(_ key: ConnectionKey) { self.key = key }
 
-        /// A poller would report it.
+        /// Whether a poller would report an event for this connection.
         var isReadyToPoll: Bool {
             isLost || (isClosing || wasFull) && output.isEmpty
                 || !isClosing && !isPaused && !input.isEmpty
         }
     }
 
-    /// In the order of their opening.
+    /// The connections, in the order in which they were opened.
     private(set) var connections: [Connection] = []
-    /// The same at the numbers of their keys, which a rig counts up.
+    /// The same connections, indexed by key. The rig assigns keys sequentially.
     private var table: [Connection?] = []
     package var keys: [ConnectionKey] { connections.map(\.key) }
-    /// Questions to the authenticator that are answered later.
+    /// The authentication results that are delivered in a later turn.
     package private(set) var queries: [(token: UInt64, result: AuthenticationResult)] = []
-    /// Answers of the query door in the order in which they came.
+    /// The responses to admin requests, in order of arrival.
     package private(set) var adminResponses: [(ticket: UInt64, response: [UInt8])] = []
-    /// The cluster has gone on without this node.
+    /// Whether the cluster has fenced this node.
     package private(set) var isNodeFenced = false
-    /// Bytes that other workers have not taken, as this one is told.
+    /// The mail backlog to other workers that is reported to this worker, in bytes.
     package var backlog = 0
     private var random: SeededRandom
     private let lateResponsePercent: Int
     private let authenticator: (any Authenticator)?
     private let authoriser: (any Authoriser)?
-    /// Answers of the authenticator and of the authoriser that came later.
+    /// The asynchronous results of the authenticator and of the authoriser.
     private let lateResults = Guarded<[(token: UInt64, result: AuthenticationResult)]>([])
     private let verdicts = Guarded<[(token: UInt64, verdict: AccessVerdict)]>([])
-    /// Room that the worker is writing into.
+    /// The output buffers that the worker is writing into.
     private var claims: [(key: ConnectionKey, room: UnsafeMutableRawBufferPointer)] = []
     private static let outputHigh = 1 << 20
 
@@ -84,21 +84,21 @@ package final class RigPort: WorkerPort {
         connections.removeAll { $0.key == key }
     }
 
-    /// The process has ended: its connections are gone, and what was under way in them.
+    /// Drops all connections and their buffered data, because the process has exited.
     package func die() { (connections, table) = ([], []) }
 
     package subscript(key: ConnectionKey) -> Connection? {
         key.rawValue < table.count ? table[Int(key.rawValue)] : nil
     }
 
-    /// Whether something would wake the worker. A test's authenticator or authoriser may at any
-    /// time.
+    /// Whether any event would wake the worker. A test's authenticator or authoriser may do so at
+    /// any time.
     var isReadyToPoll: Bool {
         !queries.isEmpty || authenticator != nil || authoriser != nil
             || connections.contains { $0.isReadyToPoll }
     }
 
-    /// Everything written so far that the client has not had.
+    /// Removes and returns the output that the client has not read yet.
     package func takeOutput(_ key: ConnectionKey) -> [UInt8] {
         guard let connection = self[key], !connection.output.isEmpty else { return [] }
         defer { connection.output = [] }
@@ -130,7 +130,7 @@ package final class RigPort: WorkerPort {
         _ connection: ConnectionKey, atLeast count: Int
     ) -> UnsafeMutableRawBufferPointer {
         invariant(!isClaimed(connection), "output is claimed twice")
-        // Often just what was asked for, so that claims end at every place.
+        // Often allocate exactly the requested size, so that buffers end at every possible offset.
         let room = UnsafeMutableRawBufferPointer.allocate(
             byteCount: random.chance(percent: 50) ? count : count + random.below(200),
             alignment: 16)

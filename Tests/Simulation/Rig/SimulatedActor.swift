@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// A client of the simulation with what it does for a living.
+/// A simulated client with its role: publisher or subscriber.
 package final class SimulatedActor {
     package enum Kind: Equatable, Sendable {
         case publisher
@@ -11,32 +11,34 @@ package final class SimulatedActor {
     package let client: RigClient
     package let kind: Kind
     package let isStored: Bool
-    /// Nobody cuts it or sends it away.
+    /// Whether the run never disconnects this client on purpose.
     package let isLeftAlone: Bool
-    /// What its CONNECT announces.
+    /// The Receive Maximum in its CONNECT.
     package var receiveMaximum = UInt16.max
     private let rig: Rig
-    /// A connection that the client no longer reads, until the server has closed it.
+    /// A connection that the client no longer reads. It is tracked until the server closes it.
     private struct Abandoned {
         let link: Rig.Link
-        /// Of its node, then.
+        /// The node's restart count when the connection was abandoned.
         let life: Int
         var since: Int?
     }
 
     private var abandoned: [Abandoned] = []
-    /// The steps in which a connection that nobody read was served, until its node died.
+    /// The spans of steps during which the broker delivered to an abandoned connection, until that
+    /// connection's node crashed.
     private var diedUnread: [ClosedRange<Int>] = []
     private var wasGreeted = false
     private var asked: UInt16?
     /// The step of the SUBACK since which the session has had its subscription without a gap.
     package private(set) var subscribedSince: Int?
-    /// The step of the first SUBACK by connection; 0 stands for all of a stored session's.
+    /// The step of the first SUBACK on each connection. Key 0 stands for all connections of a
+    /// persistent session.
     package private(set) var firstSubscribed: [Int: Int] = [:]
     private var serials: [String: Int] = [:]
-    /// The step in which each of the client's messages came.
+    /// The step in which each received message arrived.
     package private(set) var receivedAt: [Int] = []
-    /// The step in which each of its own was acknowledged.
+    /// The step in which each of the client's publishes was acknowledged.
     package private(set) var acknowledgedAt: [Int] = []
 
     package init(
@@ -49,7 +51,7 @@ package final class SimulatedActor {
         client = RigClient(rig, name)
     }
 
-    /// A subscriber of its own, not a member of a group.
+    /// Whether this is a subscriber that is not a member of a shared subscription.
     package var isPlainSubscriber: Bool {
         switch kind {
         case .publisher: false
@@ -84,13 +86,13 @@ package final class SimulatedActor {
         }
     }
 
-    /// Connects elsewhere while the old connection is still open.
+    /// Opens a new connection while the old one is still open.
     package func takeOver(_ worker: Int) {
         abandon()
         connect(to: worker)
     }
 
-    /// Loses its connection.
+    /// Drops the connection without DISCONNECT.
     package func cut() {
         abandon()
         client.cut()
@@ -101,8 +103,8 @@ package final class SimulatedActor {
         abandoned.append(Abandoned(link: link, life: rig.life(of: link.worker)))
     }
 
-    /// Whether a group's message of this step may have been held by a connection that nobody read,
-    /// and ended with its node.
+    /// Whether a group's message that was sent in this step may have gone to an abandoned
+    /// connection, and been lost with that connection's node.
     package func mayHaveHeld(_ step: Int) -> Bool { diedUnread.contains { $0.contains(step) } }
 
     /// Retains a message on a topic that only this client writes, or clears it.
@@ -156,7 +158,7 @@ package final class SimulatedActor {
         guard !abandoned.isEmpty else { return }
         for at in abandoned.indices {
             let one = abandoned[at]
-            // What was sent a little before is read no more either.
+            // Messages that were sent shortly before are not read either.
             abandoned[at].since = one.since ?? step - Self.unreadSteps
             _ = rig.take(one.link)
             if rig.isForgotten(one.link), !rig.isAlive(one.link, in: one.life) {
@@ -164,7 +166,7 @@ package final class SimulatedActor {
             }
         }
         abandoned.removeAll { rig.isForgotten($0.link) }
-        // One on a node that is cut off does not count.
+        // An old connection on a partitioned node that has been fenced does not count.
         if client.isConnected,
             abandoned.contains(where: { rig.isOpen($0.link) && !rig.isBehind($0.link) })
         {

@@ -1,9 +1,9 @@
 import MQTT
 
-/// The members of one shared subscription: some that come and go, and a steady one, which is never
-/// without its subscription (its session is stored, or nobody disturbs it).
+/// The members of one shared subscription. Some connect and disconnect. One steady member always
+/// keeps its subscription, because its session is persistent or it is never disconnected.
 package final class SimulatedGroup {
-    /// The steady one is the last.
+    /// The steady member is the last one.
     package let members: [SimulatedActor]
     package private(set) var journal: GroupJournal
 
@@ -21,7 +21,7 @@ package final class SimulatedGroup {
             ]
     }
 
-    /// The filter without group and prefix.
+    /// The filter without the share prefix and the group name.
     package var innerFilter: String {
         journal.filter.split(separator: "/", maxSplits: 2).last.map(String.init) ?? ""
     }

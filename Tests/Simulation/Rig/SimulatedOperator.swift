@@ -3,20 +3,20 @@ import Broker
 import MQTT
 import Policy
 
-/// Whoever runs the broker: asks nodes by their query door while everything goes wrong, publishes
-/// and throws clients out, and in the end finds every session from every node.
+/// Simulates an operator. During faults it sends admin requests that query nodes, publish messages
+/// and disconnect clients. At the end it checks that every node can list every session.
 package final class SimulatedOperator {
     private struct Errand {
         var ticket: UInt64
         var worker: Int
         var step: Int
-        /// Of the worker's node: the next one knows nothing of the request.
+        /// The restart count of the worker's node. A restarted node has forgotten the request.
         var life: Int
-        /// Of a message of its own.
+        /// The payload, if the request is a publish.
         var payload: String?
     }
 
-    /// Steps until a request is given up.
+    /// The request timeout, in steps.
     private static let patience = 4_000
 
     private let rig: Rig
@@ -60,7 +60,7 @@ package final class SimulatedOperator {
         _ request: NodeRequest, _ step: Int, at rigWorker: Int? = nil, payload: String? = nil,
         _ random: inout SeededRandom
     ) {
-        // A node's own loops are asked directly.
+        // Workers on the same node are addressed directly.
         var asked = random.below(rig.rigWorkers.count)
         if let rigWorker, rig.options.isSameNode(asked, rigWorker) { asked = rigWorker }
         guard rig.isServing(asked / rig.options.workers) else { return }
@@ -99,7 +99,7 @@ package final class SimulatedOperator {
         }
     }
 
-    /// What only a session's own place knows, or does.
+    /// Follows up with a request that only the worker that owns the connection can serve.
     private func follow(
         _ session: AdminSession, _ step: Int, _ random: inout SeededRandom
     ) {
@@ -117,7 +117,8 @@ package final class SimulatedOperator {
         }
     }
 
-    /// Every client is found, where it is, from a worker of each node.
+    /// Checks that the session lists, requested through each node, contain exactly these clients
+    /// and show them online.
     package func verify(_ clients: [(client: RigClient, isStored: Bool)], _ journal: inout Journal)
     {
         let workers = rig.options.workers

@@ -1,52 +1,57 @@
-/// How large a simulated run is, and what goes wrong in it.
+/// The size and the fault settings of a `SimulationRun`.
 package struct SimulationOptions: Sendable {
-    /// Steps in which clients act; quiet ones follow.
+    /// The number of steps in which clients are active. A quiet phase follows.
     package var steps = 1_200
     package var nodes = 1
     package var votersMax = 3
-    /// Nodes that replicate the routes; further ones ask them.
+    /// The number of nodes that replicate the routes. Other nodes query them.
     package var copiesMax = 7
     package var workers = 3
     package var publishers = 3
     package var subscribers = 8
-    /// Further ones that all hear the same, so that what is listed for few is indexed.
+    /// The number of additional subscribers to one topic, enough to turn a small subscriber list
+    /// into an index.
     package var crowd = 0
-    /// Members of each shared group beside its steady one.
+    /// The number of members of each shared group, in addition to its steady member.
     package var members = 2
-    /// Clients that come at some time and ask for what is retained.
+    /// The number of clients that connect at a random time and check the retained messages.
     package var retainedCheckers = 5
-    /// Stored sessions whose subscriptions come and go. With them comes an operator.
+    /// The number of persistent sessions that keep subscribing and unsubscribing. A nonzero value
+    /// also enables the simulated operator.
     package var resubscribers = 2
-    /// Clients with wills.
+    /// The number of clients with wills.
     package var willClients = 3
     /// `SessionInboxSize`. Short queues are paged, fill up, slow publishers and refuse messages.
     package var queueLength = 65_000
-    /// Adds subscribers, and makes a member of each group one, that trickle and stall at times.
+    /// Adds two slow subscribers, and makes one member of each group slow. Slow consumers trickle
+    /// and stall at times.
     package var hasSlowConsumers = false
     package var hostFaultPercent = 10
     package var splitsMax = 2
-    /// Trie nodes visited for one page of a match; 0 for what a node has.
+    /// The number of trie nodes visited per page of a match. 0 means the node's default.
     package var matchVisits = 0
     package var lateMailPercent = 10
     package var lateResponsePercent = 20
-    /// Receivers that a message reaches in one turn; 0 is as many as on a node.
+    /// The number of receivers that a message reaches in one turn. 0 means the node's default.
     package var fanOutSlice = 1
-    /// Per mille of steps, for each client.
+    /// The probabilities per client and step, in thousandths.
     package var cutPerMille = 8
     package var leavePerMille = 4
     package var takeoverPerMille = 4
-    /// Bytes of changes between two checkpoints of a worker; 0 for what a node has.
+    /// The size of changes between two checkpoints of a worker, in bytes. 0 means the node's
+    /// default.
     package var checkpointBytes = 0
-    /// Steps between the end of one fault of nodes and the next; 0 for none.
+    /// The number of steps between the end of one node fault and the start of the next. 0 disables
+    /// node faults.
     package var stepsBetweenDeaths = 0
 
     package init() {}
 
-    /// A cluster whose nodes suffer every `NodeFault`.
+    /// The options for a cluster into which every kind of `NodeFault` is injected.
     package static var dying: SimulationOptions {
         var options = SimulationOptions()
         options.nodes = 3
-        // So many that some worker has two of a topic.
+        // Enough that some worker has two subscribers to one topic.
         options.subscribers = 12
         options.splitsMax = 2
         options.hostFaultPercent = 5
@@ -60,9 +65,11 @@ package struct SimulationOptions: Sendable {
         return options
     }
 
-    /// The same for one seed. Nodes go ways of their own where ranges lose nothing (workers look
-    /// into them instead of asking), where one worker has everything, where many hear the same, and
-    /// where an answer takes many pages.
+    /// Varies the options by seed, to cover special code paths:
+    /// - Range hosts without faults, whose ranges workers read directly instead of querying them.
+    /// - A single worker that has all ranges and clients.
+    /// - Many subscribers to one topic.
+    /// - Responses that take many pages.
     func varied(by seed: UInt64) -> SimulationOptions {
         guard hostFaultPercent > 0 else { return self }
         var options = self
@@ -79,7 +86,7 @@ package struct SimulationOptions: Sendable {
         return options
     }
 
-    /// Nothing goes wrong: what a run with faults is compared with.
+    /// The options without faults, as a baseline for runs with faults.
     package static var calm: SimulationOptions {
         var options = SimulationOptions()
         options.hostFaultPercent = 0

@@ -6,7 +6,7 @@ import MQTT
 import Policy
 import Retain
 
-/// What happened in a run, and what was wrong.
+/// The counters and failures of one `SimulationRun`.
 package struct SimulationReport: Sendable {
     package var seed: UInt64
     package var counts: [(name: String, count: Int)] = []
@@ -20,10 +20,12 @@ package struct SimulationReport: Sendable {
     }
 }
 
-/// One node's workers under clients that come and go, from a seed: first safety under faults, then
-/// everybody comes back and everything open must end.
+/// One run of the broker simulator, derived from a seed, with clients that connect and disconnect.
+/// It first checks safety under faults. Then all clients reconnect, and all pending work must
+/// complete.
 ///
-/// The workload acts, `Journal` judges from outside; neither knows the other's rules.
+/// The workload generates traffic, and `Journal` checks it as a black box. Neither depends on the
+/// other's rules.
 package final class SimulationRun {
     private let options: SimulationOptions
     private let seed: UInt64
@@ -50,7 +52,7 @@ package final class SimulationRun {
     private var leaderChanges: UInt64 = 0
     private let faultInjector: FaultInjector
 
-    /// Steps until everything open must have ended.
+    /// The number of quiet steps within which all pending work must complete.
     private static let quietStepsMax = 40_000
 
     package init(seed: UInt64, _ options: SimulationOptions = SimulationOptions()) {
@@ -169,7 +171,7 @@ package final class SimulationRun {
             advance(isQuiet: true)
             left -= 1
         }
-        // What is on its way to subscribers still arrives.
+        // Let the deliveries in flight arrive.
         for _ in 0..<3_000 { advance(isQuiet: true) }
         drainSlowConsumers()
         if left == 0 { journal.fail("work is still pending: \(openEnds)") }
@@ -192,7 +194,8 @@ package final class SimulationRun {
         }
     }
 
-    /// What is said of sessions, and of their subscriptions, when everything is over.
+    /// Checks what the admin API reports about sessions and their subscriptions at the end of the
+    /// run.
     private func askAtTheEnd() {
         var connected = 0
         for worker in rig.rigWorkers.indices {
@@ -213,7 +216,8 @@ package final class SimulationRun {
                 + willClients.map { ($0.client, $0.isStored) } + reader, &journal)
     }
 
-    /// Who comes when everything is over finds exactly the last retained message of each topic.
+    /// Checks that a subscriber that connects at the end of the run receives exactly the last
+    /// retained message of each topic.
     private func lookAtTheEnd() {
         let last = RetainedChecker(rig, "last", start: step)
         var wait = Self.quietStepsMax
@@ -228,7 +232,7 @@ package final class SimulationRun {
         for failure in retained.failures { journal.fail(failure) }
     }
 
-    /// Ranges keep nothing whose time is over.
+    /// Checks that no range still stores an expired retained message.
     private func lookIntoStores() {
         forEachLeader { range, machine in
             let left = (machine as? RetainMachine)?.expiringCount ?? 0
@@ -236,7 +240,7 @@ package final class SimulationRun {
         }
     }
 
-    /// What ranges took upon themselves and have not done yet: outboxes and intents.
+    /// The number of outbox entries and intents that ranges have accepted and not yet completed.
     private var unfinished: Int {
         var count = 0
         forEachLeader { count += ($1 as? InboxMachine)?.metrics.unfinished ?? 0 }
@@ -253,7 +257,7 @@ package final class SimulationRun {
 
     private func advance(isQuiet: Bool) {
         step += 1
-        // Settings change under clients that are connected: their sessions hear of it.
+        // Change a setting while clients are connected, so that their sessions must apply it.
         if step % 500 == 0 { Self.setQueues(tenants, options.queueLength + step / 500 % 2) }
         rig.step()
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
@@ -289,8 +293,8 @@ package final class SimulationRun {
         }
     }
 
-    /// What is acknowledged of the topics on which an acknowledgement means that it is retained: a
-    /// QoS 2 message may still be in its publisher's outbox.
+    /// The acknowledged writes of the QoS 1 topics, where an acknowledgement means that the message
+    /// is retained. An acknowledged QoS 2 message may still be in its publisher's outbox.
     private var settledQoS1: [String: Int] {
         retained.settled(by: writers).filter { $0.key.hasSuffix("/1") }
     }
@@ -305,7 +309,7 @@ package final class SimulationRun {
     private func act(_ actor: SimulatedActor) {
         guard actor.kind == .publisher, random.chance(percent: 30) else { return }
         let qos = QoS(rawValue: UInt8(random.below(3))) ?? .atMostOnce
-        // Fewer than the server takes at once.
+        // Stay below the server's limit on in-flight publishes.
         guard actor.client.sending.count < 50 else { return }
         if options.retainedCheckers > 0, qos != .atMostOnce, random.chance(percent: 20) {
             actor.retain(
@@ -361,7 +365,7 @@ package final class SimulationRun {
             + faultInjector.openEnds
     }
 
-    // MARK: Judging
+    // MARK: Checks
 
     private func verify() {
         journal.repeated = Set(actors.flatMap(\.client.repeated))
@@ -390,7 +394,8 @@ package final class SimulationRun {
         checkThatItHappened()
     }
 
-    /// A run without the faults that it was to have proves nothing.
+    /// Fails the run if a configured fault or workload never occurred, because such a run does not
+    /// test it.
     private func checkThatItHappened() {
         let wanted = [
             ("cuts", options.cutPerMille, cuts), ("departures", options.leavePerMille, departures),
@@ -400,14 +405,14 @@ package final class SimulationRun {
             ("late mail", rig.rigWorkers.count > 1 ? options.lateMailPercent : 0, rig.lateBlocks),
             ("acknowledged publishes", 1, journal.acknowledgedCount),
             ("retained messages", options.retainedCheckers, retained.writeCount),
-            // The workers of several nodes have too few connections for every seed.
+            // In a multi-node run, some seeds give the workers too few connections for this.
             ("fan-outs in slices", options.nodes > 1 ? 0 : options.fanOutSlice, slicedCount),
             (
                 "connections that waited for a turn", options.nodes > 1 ? 0 : options.fanOutSlice,
                 yieldedCount
             ),
             ("changed subscriptions", options.resubscribers, subscriptionChanges),
-            // A short run has few that must come.
+            // A short run may have none of these.
             (
                 "admin responses", options.steps < 6_000 ? 0 : options.resubscribers,
                 manager.responses
@@ -418,7 +423,7 @@ package final class SimulationRun {
                 expiry.receivedCount
             ),
             ("group messages", options.members, groups.reduce(0) { $0 + $1.journal.receivedCount }),
-            // Nodes may die so often that each loss has an excuse.
+            // Nodes may crash so often that every loss is allowed.
             (
                 "required group deliveries", options.nodes > 1 ? 0 : options.members,
                 groups.reduce(0) { $0 + $1.journal.owedCount }

@@ -1,7 +1,7 @@
 import Base
 import MQTT
 
-/// Makes a subscriber take turns at keeping up, trickling and stalling.
+/// Makes a subscriber alternate between keeping up, trickling and stalling.
 package struct SlowConsumer {
     private enum Pace {
         case fast

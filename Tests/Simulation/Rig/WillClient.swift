@@ -4,17 +4,18 @@ import KV
 import MQTT
 import Policy
 
-/// A client with a will, whose connections end in every way: each will comes once or never, and the
-/// session lives as long as it was to.
+/// A client with a will, whose connections close in every possible way. Checks that each will is
+/// published once or never, as required, and that the session lasts for its expiry interval.
 ///
-/// Its wills are messages of the journal, so that whoever subscribes to them is judged as for all
-/// others.
+/// Its wills are recorded in the `Journal`, so their subscribers are checked as for any other
+/// message.
 package final class WillClient {
-    /// What must become of a will.
+    /// Whether a will must be published.
     private enum Fate {
         case comes
         case never
-        /// Nobody can say: its connection was not confirmed, or a node died just then.
+        /// Either outcome is allowed: the connection got no CONNACK, or a node crashed at about
+        /// that time.
         case open
     }
 
@@ -22,16 +23,16 @@ package final class WillClient {
         case leaves
         case leavesWill
         case breaks
-        /// The next connection is there before this one has ended.
+        /// A new connection takes over while this one is still open.
         case isTakenOver
-        /// By an administrator, with the session.
+        /// An administrator terminates the connection and its session.
         case isEnded(publishesWill: Bool)
     }
 
-    /// One connection, or what was to be one.
+    /// One connection attempt.
     private struct Life {
         var payload: String
-        /// Milliseconds until the will comes if nobody takes the session up.
+        /// The delay until the will is published unless the session is resumed, in milliseconds.
         var delay: UInt64
         let beganAt: UInt64
         var isConfirmed = false
@@ -41,13 +42,14 @@ package final class WillClient {
     }
 
     package static let topic = "last-will"
-    /// Milliseconds that a server may take to notice what is over, if no node dies.
+    /// How long the server may take to detect a closed connection or an expiry if no node crashes,
+    /// in milliseconds.
     private static let slack: UInt64 = 700
-    /// How long a death makes things uncertain, before and after.
+    /// How long before and after a node crash outcomes are uncertain, in milliseconds.
     private static let deathSpan: UInt64 = 6_000
-    /// Milliseconds until nobody waits for an answer any more.
+    /// The timeout of an admin request, in milliseconds.
     private static let patience: UInt64 = 4_000
-    /// Milliseconds for which a request may wait for what it needs.
+    /// How long a request may wait in the broker before it is proposed, in milliseconds.
     private static let requestSpan = UInt64(RangeLimits.unproposedTimeMax.nanoseconds / 1_000_000)
 
     package let client: RigClient
@@ -55,16 +57,16 @@ package final class WillClient {
     private let admin: RigAdminClient
     private let expirySeconds: UInt32
     private var lives: [Life] = []
-    /// The last one that was confirmed, and has ended.
+    /// The index of the last connection that got a CONNACK and has since closed.
     private var former: Int?
     private var cleanStart = false
     private var comesBackAt: UInt64 = 0
     private var deaths: [UInt64] = []
-    /// What the administrator has asked for, until it is answered.
+    /// The pending admin request.
     private var request: (ticket: UInt64, worker: Int, askedAt: UInt64)?
-    /// Until then a request that nobody has answered may still be carried out.
+    /// Until this time, an admin request that timed out may still take effect.
     private var mayEndUntil: UInt64 = 0
-    /// The administrator was told that it is done.
+    /// Whether the last admin request succeeded.
     private var isAgreed = false
 
     package init(_ rig: Rig, _ admin: RigAdminClient, _ name: String, expirySeconds: UInt32) {
@@ -96,7 +98,8 @@ package final class WillClient {
         if client.isConnected, lives.last?.isConfirmed == false { confirm(&journal) }
         if client.link == nil {
             if let last = lives.indices.last, lives[last].isConfirmed, lives[last].ending == nil {
-                // The server has ended it: its node is about to die, or has lost its life.
+                // The server closed the connection, because its node is shutting down or was
+                // fenced.
                 end(.breaks)
             }
             guard isQuiet || now >= comesBackAt else { return }
@@ -127,7 +130,7 @@ package final class WillClient {
 
     private func leave(_ step: Int, _ random: inout SeededRandom, _ journal: inout Journal) {
         cleanStart = random.chance(percent: 20)
-        // At once, or when everything that was to end with it has ended.
+        // Reconnect either soon, or after the will delay and a short session expiry have passed.
         comesBackAt = now + (random.chance(percent: 25) ? 4_000 : UInt64(random.below(300)))
         switch random.below(5) {
         case 0:
@@ -170,14 +173,15 @@ package final class WillClient {
         former = last
     }
 
-    // MARK: Judging
+    // MARK: Checks
 
-    /// A connection has been confirmed: now it is known what the one before it has left.
+    /// Handles a CONNACK, which reveals what happened to the previous connection's will and
+    /// session.
     private func confirm(_ journal: inout Journal) {
         let last = lives.count - 1
         lives[last].isConfirmed = true
         if let former {
-            // Attempts in between may have had the session without our knowing.
+            // Attempts in between that got no CONNACK may have attached to the session.
             let isKnown = former == last - 1 && !isDisturbed(since: lives[former].endedAt)
             settle(former, isKnown: isKnown)
             judgeSession(lives[former], isKnown: isKnown, &journal)
@@ -189,16 +193,16 @@ package final class WillClient {
         let life = lives[index]
         let isDisturbed = isDisturbed(since: life.endedAt)
         if case .isEnded(let publishesWill) = life.ending {
-            // A node that died may have brought it before the administrator's word was heard.
+            // A node crash may have published the will before the admin request took effect.
             let isNever = isAgreed && !isDisturbed
             lives[index].fate = publishesWill && isAgreed ? .comes : isNever ? .never : .open
         } else if life.ending == .leaves {
             lives[index].fate = isDisturbed ? .open : .never
         } else if life.endedAt < mayEndUntil {
-            // A request that was meant for an earlier connection may have ended it, without a will.
+            // An admin request for an earlier connection may have closed this one, without a will.
             lives[index].fate = .open
         } else if life.delay == 0 || cleanStart {
-            // With a clean start the session ends, whichever connection that was.
+            // A clean start ends the session, whichever connection performed it.
             lives[index].fate = .comes
         } else if isKnown, now < life.endedAt + life.delay {
             lives[index].fate = .never
@@ -207,7 +211,7 @@ package final class WillClient {
         }
     }
 
-    /// When the newest connection was asked for.
+    /// The time at which the newest connection attempt started.
     private var began: UInt64 { lives.last?.beganAt ?? 0 }
 
     private func judgeSession(_ life: Life, isKnown: Bool, _ journal: inout Journal) {
@@ -221,7 +225,7 @@ package final class WillClient {
         } else if cleanStart || !isStored {
             if isPresent { journal.fail("\(client.clientID) resumed a session that had ended") }
         } else if passed < span {
-            // The others may have given the connection's node up soon after it began.
+            // The cluster may have fenced the connection's node soon after the connection started.
             let mayBeOver = isDisturbed(since: life.beganAt) && now >= life.beganAt + span
             if !isPresent, !mayBeOver, life.endedAt >= mayEndUntil {
                 journal.fail("\(client.clientID) lost its session after \(passed) ms")
@@ -231,11 +235,11 @@ package final class WillClient {
         }
     }
 
-    /// Everything is over: wills that must have come are owed like acknowledged messages. Returns
-    /// how many those are.
+    /// The final check. Records the wills that must have been published as acknowledged messages,
+    /// and returns their number.
     package func verify(received: Set<String>, _ journal: inout Journal) -> Int {
         for complaint in client.complaints { journal.fail(complaint) }
-        // It is still there.
+        // The last connection is still open.
         if let last = lives.indices.last, lives[last].ending == nil { lives[last].fate = .never }
         for life in lives {
             switch life.fate {

@@ -1,11 +1,12 @@
 import Glibc
 import Simulation
 
-// simulate                 runs 20 seeds
-// simulate SEED [COUNT]    runs COUNT seeds from SEED on (1 unless told); the same seed does the
-//                          same again
-// simulate cluster SEED [COUNT [NODES [STEPS]]]   the same with three nodes unless told, which
-//                          suffer the faults of `NodeFault`
+// Usage:
+//   simulate               Runs 20 seeds.
+//   simulate SEED [COUNT]  Runs COUNT seeds (default 1), starting at SEED.
+//   simulate cluster SEED [COUNT [NODES [STEPS]]]
+//                          The same with NODES nodes (default 3) and the faults of `NodeFault`.
+// A run is deterministic for a given seed.
 
 let isCluster = CommandLine.arguments.dropFirst().first == "cluster"
 var options = isCluster ? SimulationOptions.dying : SimulationOptions()

@@ -1,6 +1,6 @@
 import Base
 
-/// What is to happen, in the order of time, and of planning where times are equal: a binary heap.
+/// A binary heap of scheduled events, ordered by time and then by insertion order.
 struct EventQueue<Event> {
     private struct Item {
         var time: Instant

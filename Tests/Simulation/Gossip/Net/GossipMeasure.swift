@@ -1,30 +1,30 @@
 import Base
 import Cluster
 
-/// Figures of a large cluster: how soon a dead member is found, who is suspected wrongly, what it
-/// costs.
+/// Measurements of a large cluster: failure detection time, false suspicions and network cost.
 package struct GossipMeasure: Sendable {
     package var members = 0
-    /// Until every member knew every other, from the start of the last.
+    /// The time from the start of the last member until every member knew every other.
     package var joining = Duration.zero
-    /// From kills to the first suspicion, the first who held the member dead, and the last.
+    /// For each killed member, the time until it was first suspected, until the first member
+    /// declared it dead, and until the last member did.
     package var suspected: [Duration] = []
     package var detected: [Duration] = []
     package var known: [Duration] = []
-    /// Of living members under loss, by all observers: members that were suspected by anybody, and
-    /// that were held dead by anybody.
+    /// The number of live members that any observer suspected, and that any observer declared dead,
+    /// under packet loss.
     package var falseSuspicions = 0
     package var falseDeaths = 0
     package var lossPermille = 0
     package var lossTime = Duration.zero
-    /// Sent by one member in a second: datagrams and exchanges, in a calm net and while members
-    /// die.
+    /// Traffic sent per member per second (datagrams and state exchanges), without faults and while
+    /// members are being killed.
     package var calmBytes = 0
     package var calmDatagrams = 0
     package var busyBytes = 0
 
-    /// `kills` members die one after the other, then `lossPermille` of all datagrams are lost for
-    /// `lossTime`.
+    /// Kills `kills` members one after another, then drops `lossPermille` per thousand datagrams
+    /// for `lossTime`.
     package init(
         seed: UInt64, members count: Int, kills: Int, lossPermille: Int, lossTime: Duration
     ) {
@@ -39,7 +39,7 @@ package struct GossipMeasure: Sendable {
         let begin = net.now
         net.run(for: .seconds(300)) { net.firstDifference() == nil }
         joining = net.now - begin
-        // News of the joining have been passed on by now.
+        // Wait until the join updates have been disseminated.
         net.run(for: .seconds(20))
         (calmBytes, calmDatagrams) = Self.cost(of: net, .seconds(30)) { net.run(for: .seconds(30)) }
         let span = Duration.seconds(30 * max(kills, 1))

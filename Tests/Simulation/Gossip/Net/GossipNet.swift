@@ -1,21 +1,21 @@
 import Base
 import Cluster
 
-/// Many membership machines on one thread, with a network that loses, delays and cuts, all from one
-/// seed: the same seed does the same again.
+/// Runs many membership state machines on one thread, over a network with loss, delay and
+/// partitions. A run is deterministic for a given seed.
 ///
-/// Faults are set from outside (`loss`, `cuts`, `kill`, `pause`, ...); checkers read what machines
-/// know (`members`) and when they learned it (`sightings`).
+/// The caller injects faults (`lossPermille`, `isCut`, `kill`, `pause`, ...). Checkers read each
+/// member's view (`members`) and the times at which views changed (`viewChanges`).
 package final class GossipNet {
     enum Event {
         case tick(Int, life: Int)
         case datagram([UInt8], from: MemberAddress, to: MemberAddress)
-        /// A message of an exchange that `opener` began with `other`.
+        /// A message of a state exchange that `opener` started with `other`.
         case exchange([UInt8], opener: Int, other: Int, toOpener: Bool, lives: (Int, Int))
         case resume(Int)
     }
 
-    /// One member's view of another has changed.
+    /// A change in one member's view of another member.
     package struct Sighting {
         package var at: Instant
         package var observer: Int
@@ -27,15 +27,16 @@ package final class GossipNet {
     package let members: [SimulatedMember]
     package var sightings: [Sighting] = []
     package var warnings: [(observer: Int, warning: MembershipWarning)] = []
-    /// Datagrams lost, in thousandths.
+    /// The datagram loss rate, per thousand.
     package var lossPermille = 0
-    /// Whether datagrams and streams from one member to another are cut, by their numbers.
+    /// Whether datagrams and streams from one member to another are blocked. The arguments are
+    /// member indices.
     package var isCut: (Int, Int) -> Bool = { _, _ in false }
     package private(set) var datagramsLost = 0
-    /// Datagrams that members sent, and the bytes of these and of exchanges.
+    /// The number of datagrams sent, and the bytes sent in datagrams and state exchanges.
     package private(set) var datagramCount = 0
     package private(set) var sentBytes = 0
-    /// What a datagram has besides the message: headers of IP and UDP, and the seal.
+    /// The overhead of a datagram: the IP and UDP headers, and encryption.
     private static let datagramOverhead = 28 + CipherFormat.overhead
 
     package var random: SeededRandom
@@ -59,9 +60,9 @@ package final class GossipNet {
         return WallTime(milliseconds: UInt64(time + members[index].clockOffset))
     }
 
-    // MARK: Lives
+    // MARK: Node lifecycle
 
-    /// Starts a node, at a new address, as a restarted process in a new place would.
+    /// Starts a node at a new address, like a process that is restarted on another host.
     package func start(_ index: Int, seeds: [Int]) {
         let member = members[index]
         if member.address != .unknown { addresses[member.address] = nil }
@@ -92,7 +93,7 @@ package final class GossipNet {
         members[index].life += 1
     }
 
-    /// Stops a process for a while; it learns of it only by the clock.
+    /// Suspends a process for `span`. The process can detect the pause only from its clock.
     package func pause(_ index: Int, for span: Duration) {
         members[index].pausedUntil = now + span
         queue.insert(.resume(index), at: now + span)
@@ -113,7 +114,8 @@ package final class GossipNet {
 
     package func run(for span: Duration) { run(for: span, until: { false }) }
 
-    /// Runs until the condition holds, looked at every 50 ms; false if it never did.
+    /// Runs until `condition` holds, checking it every 50 ms. Returns false if it never holds
+    /// within `span`.
     @discardableResult
     package func run(for span: Duration, until condition: () -> Bool) -> Bool {
         let end = now + span
@@ -205,7 +207,8 @@ package final class GossipNet {
             .datagram(bytes, from: members[index].address, to: address), at: now + delay())
     }
 
-    /// A stream needs both ways; loss only delays it.
+    /// Opens a state exchange. A stream needs connectivity in both directions. Packet loss only
+    /// delays it.
     private func open(_ index: Int, with address: MemberAddress) {
         guard let other = addresses[address], members[other].isRunning, !isCut(index, other),
             !isCut(other, index), let message = members[index].machine?.openExchange()

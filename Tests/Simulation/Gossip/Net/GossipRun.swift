@@ -1,11 +1,12 @@
 import Base
 import Cluster
 
-/// A story from one seed: nodes join, are killed, restarted elsewhere, stopped, cut off, leave,
-/// under loss and with wrong clocks. Then everything heals, and every running node must know
-/// exactly the running nodes, where they are and what they say of themselves.
+/// One gossip simulation, derived from a seed. Nodes join, are killed, restart at new addresses,
+/// pause, are partitioned and leave, under packet loss and clock skew. Then all faults are healed.
+/// Every running node must then list exactly the running nodes, with the right addresses and
+/// metadata.
 package struct GossipRun {
-    /// What may happen to a net.
+    /// The faults and other events that a run injects.
     enum Disturbance: Int, CaseIterable {
         case kill, restart, pause, leave, cutInTwo, cutOneWay, bridge, heal, loss, metadataEntry
     }
@@ -15,7 +16,7 @@ package struct GossipRun {
     package private(set) var failures: [String] = []
     private var happened = [Int](repeating: 0, count: Disturbance.allCases.count)
     private let net: GossipNet
-    /// From the end of the faults to one view everywhere.
+    /// The time from the end of the faults until all views converged.
     package private(set) var healing = Duration.zero
     private static let seedCount = 3
 
@@ -26,7 +27,7 @@ package struct GossipRun {
         net = GossipNet(seed: random.next(), count: self.count)
     }
 
-    /// One line, with what happened and what failed.
+    /// A one-line summary of the run, followed by its failures.
     package var text: String {
         let counts = Disturbance.allCases.map { "\($0) \(happened[$0.rawValue])" }
         return "seed \(seed): \(count) nodes, \(counts.joined(separator: ", ")), "
@@ -69,7 +70,7 @@ package struct GossipRun {
         case .leave: if net.members[index].isRunning { net.leave(index) }
         case .cutInTwo: net.isCut = { ($0 < border) != ($1 < border) }
         case .cutOneWay: net.isCut = { $0 < border && $1 >= border }
-        // Two halves that see each other only through one node.
+        // The two halves can reach each other only through one node.
         case .bridge: net.isCut = { ($0 < border) != ($1 < border) && $0 != index && $1 != index }
         case .heal: net.isCut = { _, _ in false }
         case .loss: net.lossPermille = net.random.below(200)
@@ -80,7 +81,7 @@ package struct GossipRun {
     private mutating func heal() {
         net.isCut = { _, _ in false }
         net.lossPermille = 0
-        // Seeds are up again, so that a node which knew nobody else can find the others.
+        // Restart the seed nodes, so that a node that knows no other member can find the cluster.
         for index in 0..<min(Self.seedCount, count) where !net.members[index].isRunning {
             start(index)
         }
@@ -90,7 +91,7 @@ package struct GossipRun {
         if !isOne { failures.append("views did not converge: \(net.firstDifference() ?? "")") }
         net.sightings = []
         net.run(for: .seconds(60))
-        // Without faults nobody is suspected any more.
+        // Without faults, no member may be declared dead.
         for sighting in net.sightings where sighting.state == .dead {
             failures.append("node \(sighting.node.rawValue) was declared dead without any fault")
         }
@@ -101,7 +102,8 @@ package struct GossipRun {
 }
 
 extension GossipNet {
-    /// What a running node has wrong about the others, if anything.
+    /// Describes the first error in any running node's view of the members, or returns nil if all
+    /// views are correct.
     package func firstDifference() -> String? {
         let running = members.indices.filter { members[$0].isRunning }
         for observer in running {

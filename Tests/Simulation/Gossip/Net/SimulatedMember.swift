@@ -1,26 +1,29 @@
 import Base
 import Cluster
 
-/// One node of the simulated net: its machine while it runs, and what outlives it.
+/// One node of the simulated network: its state machine while it runs, and the state that survives
+/// a restart.
 package final class SimulatedMember {
     package let node: NodeID
-    /// Rises with every start, as the data directory keeps it.
+    /// Incremented at every start, like the epoch that is stored in the data directory.
     package internal(set) var epoch = LivenessEpoch(0)
     package internal(set) var address = MemberAddress.unknown
     package internal(set) var machine: MembershipMachine?
-    /// What this node's wall clock is ahead by, in milliseconds.
+    /// How far this node's wall clock is ahead, in milliseconds.
     package var clockOffset: Int64 = 0
-    /// While stopped (and later continued), datagrams wait as in a socket.
+    /// While the process is paused, datagrams queue in `waiting`, as in a socket buffer.
     var pausedUntil: Instant?
     var waiting: [(bytes: [UInt8], from: MemberAddress)] = []
-    /// A socket holds no more.
+    /// The capacity of the simulated socket buffer, in datagrams.
     static let waitingMax = 256
-    /// Whether an event of an earlier life is meant for this one.
+    /// Incremented at every start and kill, so that events scheduled for an earlier process are
+    /// ignored.
     var life = 0
-    /// Members whose names are its seeds: names outlive addresses.
+    /// The indices of the members that are this node's seeds. An index stands for a host name,
+    /// which stays valid when the address changes.
     var seeds: [Int] = []
     var nextLookup = Instant.zero
-    /// Facts that the node has said, by name.
+    /// The metadata that the node has published, by name.
     package internal(set) var metadata: [String: [UInt8]] = [:]
 
     init(node: NodeID) { self.node = node }

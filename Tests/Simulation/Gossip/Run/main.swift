@@ -1,14 +1,14 @@
 import GossipSimulation
 import Glibc
 
-// simulate-gossip                      runs 20 stories
-// simulate-gossip SEED [COUNT [NODES]] runs COUNT stories from SEED on (1 unless told), with as
-//                                      many nodes (2 to 31 by the seed unless told)
-// simulate-gossip measure [NODES [SECONDS]]
-//                                      figures of a large cluster (1,000 members unless told),
-//                                      with losses for so long (120 s unless told)
-// The same seed does the same again. Prints a line for each story that failed, and with one seed in
-// any case.
+// Usage:
+//   simulate-gossip                       Runs 20 seeds.
+//   simulate-gossip SEED [COUNT [NODES]]  Runs COUNT seeds (default 1), starting at SEED,
+//                                         with NODES nodes (default 2 to 31, by seed).
+//   simulate-gossip measure [NODES [SECONDS]]
+//                                         Measures a cluster of NODES members (default
+//                                         1,000), with SECONDS of packet loss (default 120).
+// A run is deterministic for a given seed. Prints a summary of each failed run, or of the only run.
 
 func line(_ text: String) {
     let bytes = Array((text + "\n").utf8)

@@ -1,15 +1,17 @@
 import Base
 import Raft
 
-/// One group's run from a seed: first safety under faults, then it is healed and must go on.
+/// One simulation of a Raft group, derived from a seed. It checks safety under faults, then heals
+/// the group and checks liveness.
 package struct GroupRun {
     private static let steps = 20_000
     private let seed: UInt64
     private let count: Int
     private let keepsStory: Bool
 
-    /// `count` replicas; 3 or 5 by the seed unless told. Every eighth run keeps its story from the
-    /// start: what replicas tell must change nothing.
+    /// `count` is the number of replicas. The default is 3 or 5, depending on the seed. Every
+    /// eighth seed runs with logging enabled from the start, to check that logging does not change
+    /// behaviour.
     package init(seed: UInt64, count: Int? = nil) {
         self.seed = seed
         self.count = count ?? (seed.isMultiple(of: 2) ? 3 : 5)
@@ -19,7 +21,7 @@ package struct GroupRun {
     package func run() -> GroupReport {
         let report = run(GroupStory(isKept: keepsStory))
         if report.failures.isEmpty || keepsStory { return report }
-        // The same again, and now somebody listens.
+        // Repeat the failed run with logging enabled.
         return run(GroupStory(isKept: true))
     }
 
@@ -27,7 +29,7 @@ package struct GroupRun {
         var rig = SafetyRig(count: count, random: SeededRandom(seed: seed), lines: story.sink)
         for _ in 0..<Self.steps where rig.fault == nil { rig.step() }
         var report = GroupReport(seed: seed, count: count)
-        // A run in which nothing happened proves nothing.
+        // A run without commits, elections or crashes tests nothing, so it fails.
         if rig.ledger.appliedCount == 0 { report.failures.append("nothing was applied") }
         if rig.ledger.electionCount == 0 { report.failures.append("no leader was elected") }
         if rig.crashCount < 6 { report.failures.append("only \(rig.crashCount) crashes") }
@@ -45,7 +47,7 @@ package struct GroupRun {
     }
 }
 
-/// What happened in a group's run, and what was wrong.
+/// The counters and failures of one `GroupRun`.
 package struct GroupReport: Sendable {
     package let seed: UInt64
     package let count: Int
@@ -55,7 +57,7 @@ package struct GroupReport: Sendable {
     package var snapshots = 0
     package var changes = 0
     package var failures: [String] = []
-    /// The last lines that the replicas told, if it failed.
+    /// The last log lines of the replicas, if the run failed.
     package var story: [String] = []
 
     package var text: String {
@@ -67,7 +69,7 @@ package struct GroupReport: Sendable {
     }
 }
 
-/// The latest lines of all replicas.
+/// A ring buffer of the most recent log lines of all replicas.
 private final class GroupStory {
     private static let linesMax = 60
     private let isKept: Bool

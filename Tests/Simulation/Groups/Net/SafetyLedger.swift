@@ -1,20 +1,21 @@
 import Raft
 
-/// What must never happen in a group, seen from outside (Raft paper, figure 3). Returns what is
-/// wrong, if anything.
+/// Checks Raft's safety properties from outside the replicas (Raft paper, figure 3). Each check
+/// returns a description of the violation, or nil.
 struct SafetyLedger {
-    /// Who led in which term.
+    /// The leader of each term.
     private var leaders: [UInt64: ReplicaID] = [:]
     /// Every entry that was ever written, by term and index.
     private var written: [[UInt64]: RaftEntry] = [:]
-    /// What was applied at an index, and the lowest term in which it was known to be committed.
+    /// `applied` holds the entry applied at each index. `committed` holds the entry committed at
+    /// each index, and the lowest term in which it was known to be committed.
     private var applied: [UInt64: RaftEntry] = [:]
     private var committed: [UInt64: (entry: EntryID, term: UInt64)] = [:]
     private(set) var electionCount = 0
     var appliedCount: Int { applied.count }
 
-    /// Election safety: at most one leader in a term. Leader completeness: its log has everything
-    /// that was committed in earlier terms.
+    /// Election safety: a term has at most one leader. Leader completeness: the leader's log
+    /// contains every entry that was committed in earlier terms.
     mutating func lead(_ node: borrowing RaftNode, _ log: MemoryLog) -> String? {
         if leaders[node.term] == nil { electionCount += 1 }
         if let other = leaders[node.term], other != node.id {
@@ -32,7 +33,7 @@ struct SafetyLedger {
         return nil
     }
 
-    /// A leader has raised its commit index.
+    /// Records the entries up to a leader's commit index.
     mutating func commit(_ node: borrowing RaftNode, _ log: MemoryLog) {
         var index = node.committedIndex
         while index >= log.firstIndex, index <= log.lastIndex {
@@ -43,7 +44,8 @@ struct SafetyLedger {
         }
     }
 
-    /// Log matching: entries of one term and index are the same everywhere, now and ever.
+    /// Log matching: entries with the same term and index are identical on all replicas, at all
+    /// times.
     mutating func write(_ entries: [RaftEntry]) -> String? {
         for entry in entries {
             let key = [entry.term, entry.index]

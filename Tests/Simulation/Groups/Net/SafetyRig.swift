@@ -1,17 +1,17 @@
 import Base
 import Raft
 
-/// One replica of the rig. A crash takes the node and all work that its storage has not done; what
-/// is in `disk` stays, but for a commit index that was never synced.
+/// One replica of `SafetyRig`. A crash loses the Raft node and all pending storage work. The
+/// contents of `disk` survive, except for a commit index that was never synced.
 final class RigReplica {
     let disk: MemoryLog
-    /// Only looked at while `isUp`.
+    /// Valid only while `isUp`.
     var node: RaftNode
     var isUp = true
     var appendWork: [RaftMessage] = []
     var applyWork: [RaftMessage] = []
     var syncedState = HardState()
-    /// The state machine: the payloads' sum, and up to where.
+    /// The state machine: a checksum of the applied payloads, and the last applied entry.
     var machine: RaftSnapshot
 
     var id: ReplicaID { node.id }
@@ -24,18 +24,19 @@ final class RigReplica {
     }
 }
 
-/// A group on one thread under faults, all of them drawn from one seed: messages are lost, doubled
-/// and overtaken, replicas crash at every step of a batch, logs are cut, members come and go.
+/// Runs a Raft group on one thread, with faults derived from a seed. Messages are lost, duplicated
+/// and reordered, replicas crash at every stage of a batch, logs are compacted, and members are
+/// added and removed.
 struct SafetyRig {
     private(set) var replicas: [RigReplica] = []
     private(set) var ledger = SafetyLedger()
-    /// The first thing that went wrong.
+    /// The first violation that was found.
     private(set) var fault: String?
     private(set) var crashCount = 0
     private(set) var snapshotCount = 0
     private(set) var changeCount = 0
-    /// Whether members come and go. Such a group may end up without a leader for ever, for the
-    /// reason given at `RaftNode.propose`.
+    /// Whether the run changes the membership. Such a group may end up permanently without a
+    /// leader, for the reason given at `RaftNode.propose`.
     let changesMembers: Bool
     private var messages: [RaftMessage] = []
     private var random: SeededRandom
@@ -80,7 +81,7 @@ struct SafetyRig {
         if self.fault == nil { self.fault = fault }
     }
 
-    /// One thing happens somewhere.
+    /// Performs one random action on a random replica.
     mutating func step() {
         let replica = replicas[random.below(replicas.count)]
         guard replica.isUp else {
@@ -128,14 +129,15 @@ extension SafetyRig {
         observe(replica)
     }
 
-    /// The carrier knows what became of a snapshot, and says so.
+    /// Reports to the sender whether its snapshot was delivered, as the transport does.
     private func reportSnapshot(_ message: RaftMessage, isDelivered: Bool) {
         let sender = replicas[Int(message.from.rawValue) - 1]
         guard message.kind == .snapshot, sender.isUp else { return }
         sender.node.reportSnapshot(to: message.to, isDelivered: isDelivered)
     }
 
-    /// Looks at a replica after something has happened to it.
+    /// Records the replica's commit index if it is the leader. Called after every input to the
+    /// replica.
     private mutating func observe(_ replica: RigReplica) {
         if replica.node.role == .leader { ledger.commit(replica.node, replica.disk) }
     }
@@ -176,7 +178,7 @@ extension SafetyRig {
     ) {
         note(ledger.write(entries))
         if let state { replica.disk.save(state) }
-        // One sync covers all that was written before.
+        // A sync makes all earlier writes durable.
         if isSynced { replica.syncedState = replica.disk.hardState }
         if let snapshot {
             replica.disk.install(snapshot)
@@ -213,7 +215,7 @@ extension SafetyRig {
     }
 
     private mutating func apply(_ entries: [RaftEntry], on replica: RigReplica) {
-        // A snapshot may have overtaken work that was on its way.
+        // Skip entries that a snapshot covered while this work was queued.
         for entry in entries where entry.index > replica.machine.last.index {
             note(ledger.apply(entry, by: replica.id))
             if entry.index != replica.machine.last.index + 1 {
@@ -241,7 +243,7 @@ extension SafetyRig {
         _ = replica.node.propose(writer.array)
     }
 
-    /// Cuts the log behind what the machine has applied, which is then what a restart begins with.
+    /// Compacts the log up to the last applied entry. A restart then begins from that state.
     private mutating func compact(_ replica: RigReplica) {
         let last = replica.machine.last
         guard last.index > replica.disk.base.index, last.index <= replica.disk.lastIndex else {
@@ -269,10 +271,10 @@ extension SafetyRig {
     }
 }
 
-// MARK: - A healed group
+// MARK: - Liveness after healing
 
 extension SafetyRig: CustomStringConvertible {
-    /// Where every replica stands.
+    /// The Raft state of every replica, one per line.
     var description: String {
         replicas.map { replica in
             guard replica.isUp else { return "\(replica.id) down" }
@@ -285,8 +287,8 @@ extension SafetyRig: CustomStringConvertible {
 }
 
 extension SafetyRig {
-    /// Ends all faults. True if the group then commits something new in reasonable time, and all
-    /// members have it.
+    /// Heals all faults. Returns true if the group then commits a new entry and all voters apply it
+    /// within the round limit.
     mutating func recovers() -> Bool {
         for replica in replicas where !replica.isUp { restart(replica) }
         for replica in replicas { replica.node.wake() }
@@ -308,12 +310,12 @@ extension SafetyRig {
         return false
     }
 
-    /// Handles a batch and all storage work.
+    /// Handles one batch and all pending storage work.
     private mutating func settle(_ replica: RigReplica) {
         handleBatch(replica)
         while !replica.appendWork.isEmpty { workOnLog(replica) }
         while !replica.applyWork.isEmpty { workOnMachine(replica) }
-        // A snapshot is made when it is asked for.
+        // Keep the snapshot current, as if it were created on demand.
         if replica.machine.last.index >= replica.disk.base.index {
             replica.disk.note(replica.machine)
         }

@@ -1,11 +1,11 @@
 import Glibc
 import RaftSimulation
 
-// simulate-groups                          runs 100 seeds
-// simulate-groups SEED [COUNT [REPLICAS]]  runs COUNT seeds from SEED on (1 unless told), with as
-//                                          many replicas (3 or 5 by the seed unless told); the same
-//                                          seed does the same again
-// Prints a line for each run that failed, and with one seed in any case.
+// Usage:
+//   simulate-groups                          Runs 100 seeds.
+//   simulate-groups SEED [COUNT [REPLICAS]]  Runs COUNT seeds (default 1), starting at SEED,
+//                                            with REPLICAS replicas (default 3 or 5, by seed).
+// A run is deterministic for a given seed. Prints a summary of each failed run, or of the only run.
 
 let arguments = CommandLine.arguments.dropFirst().compactMap(UInt64.init)
 let first = arguments.first ?? 1

@@ -1,15 +1,16 @@
 import Base
 import KV
 
-/// Nodes with their disks and the network between them, on one thread, in steps of a millisecond.
+/// Simulates nodes, their disks and the network between them on one thread, in steps of one
+/// millisecond.
 ///
-/// The same seed does the same again. It decides nothing about faults: see `ClusterRun`.
+/// Deterministic for a given seed. `ClusterRun` decides which faults to inject.
 package final class ClusterNet {
     package let nodes: [SimulatedNode]
     let network: SimulatedNetwork
     package private(set) var step = 0
     private var random: SeededRandom
-    /// What must never happen, as it happened.
+    /// The invariant violations found so far.
     var faults: [String] = []
 
     package init(nodes count: Int, voters: Int, workers: Int, ranges: Int, seed: UInt64) {
@@ -36,8 +37,8 @@ package final class ClusterNet {
         fenceEndedEpochs()
     }
 
-    /// Tells every range that what a node was before its last start is over. Those that have no
-    /// leader now do not hear it.
+    /// Tells every range to fence the earlier epochs of each restarted node. A range that currently
+    /// has no leader misses the request.
     func fenceEndedEpochs() {
         for node in nodes where node.epoch > 1 {
             for worker in alive.flatMap({ $0.life?.workers ?? [] }) {
@@ -46,7 +47,7 @@ package final class ClusterNet {
         }
     }
 
-    /// A node tells another which ranges it knows of, as gossip does.
+    /// Sends the range map of one random node to another, as gossip does.
     private func gossip() {
         guard let speaker = alive.randomElement(using: &random),
             let listener = alive.randomElement(using: &random), speaker !== listener,
@@ -56,7 +57,7 @@ package final class ClusterNet {
         listener.life?.hear(known)
     }
 
-    /// One millisecond of every loop that runs.
+    /// Advances every running event loop by one millisecond.
     func turn() {
         step += 1
         if step % 10 == 0 { gossip() }
@@ -70,7 +71,7 @@ package final class ClusterNet {
             do throws(StoreError) {
                 try life.write(at: step)
             } catch {
-                // Only a power cut stops a simulated disk.
+                // A simulated disk fails only on power loss.
                 node.stop(withPower: true)
             }
         }
@@ -78,10 +79,11 @@ package final class ClusterNet {
 }
 
 extension ClusterNet {
-    /// Not `inbox`: its ranges answer only after a roll call of sessions, and here are none.
+    /// Not `inbox`, because inbox ranges respond only after an owner resync, and this simulation
+    /// has no sessions.
     static let store = StoreKind.retain
 
-    /// A key of the workload: they lie all over the key space.
+    /// The workload's key with this number. The keys are spread over the whole key space.
     static func key(_ number: Int) -> [UInt8] {
         let (tenant, id) = (Array("acme".utf8), Array("client-\(number)".utf8))
         var writer = ByteWriter()

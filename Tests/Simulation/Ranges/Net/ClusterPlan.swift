@@ -1,61 +1,61 @@
 import Base
 import KV
 
-/// What befalls a cluster. A run that was to have one of these and had none fails.
+/// A fault that a run can inject. A run fails if a planned fault was never injected.
 package enum ClusterFault: String, CaseIterable, Sendable {
-    /// A process ends at once; what it has written stays.
+    /// A process exits immediately. Its writes survive.
     case crash
-    /// The power fails, perhaps in the middle of a write.
+    /// The power fails, possibly during a write.
     case powerCut
-    /// Processes end and start again at once, one after the other, also in the middle of elections.
+    /// Processes crash and restart immediately, one after another, including during elections.
     case restarts
-    /// Two groups of nodes do not hear each other.
+    /// Two groups of nodes cannot reach each other.
     case partition
-    /// One node does not hear another, which hears it.
+    /// A one-way partition: one node receives nothing from another, but the other direction works.
     case deafness
-    /// Messages between machines of consensus get lost, come twice and late.
+    /// Raft messages are lost, duplicated and delayed.
     case loss
-    /// A process stands still, and goes on.
+    /// A process is suspended and later resumed.
     case pause
-    /// A disk takes long to sync.
+    /// A disk syncs slowly.
     case slowDisk
-    /// A wall clock is set.
+    /// A wall clock jumps.
     case clockStep
-    /// A range is cut in two.
+    /// A range is split.
     case split
-    /// A bit of a log changes while its node is down.
+    /// A bit of a Raft log is flipped while its node is down.
     case bitFlip
-    /// A node is away for so long that the others have cut their logs.
+    /// A node is down for so long that the other nodes compact their logs.
     case absence
-    /// A process ends in the middle of a snapshot, on either side.
+    /// The sender or the receiver of a snapshot crashes during the transfer.
     case snapshotCrash
-    /// Other nodes are to replicate a range.
+    /// A range gets a new replica set.
     case members
-    /// A bit of a log changes and stays so: the node has to give up its replicas.
+    /// A bit of a Raft log is flipped permanently, so the node must retire its replicas.
     case damage
 }
 
-/// The shape of a run, from its seed: how large the cluster is, what befalls it, and when.
+/// The parameters of a run, derived from its seed: the cluster size and the fault schedule.
 package struct ClusterPlan: Sendable {
     package var seed: UInt64
     package var nodes: Int
     var workers: Int
     var ranges: Int
     var keys: Int
-    /// Nodes that replicate each range at first; the others may come to.
+    /// The initial number of replicas of each range. Other nodes may get replicas later.
     var voters: Int
-    /// Steps with traffic and faults.
+    /// The number of steps with traffic and faults.
     var steps: Int
-    /// Commands of a worker in a hundred steps.
+    /// How many times each worker proposes commands per 100 steps.
     var load: Int
     package var faults: [ClusterFault]
-    /// By step, rising.
+    /// The fault schedule, sorted by step.
     var events: [(step: Int, fault: ClusterFault)] = []
 
     package init(seed: UInt64, nodes: Int? = nil) {
         var random = SeededRandom(seed: seed)
         self.seed = seed
-        // Drawn in any case: a run that is told its nodes is the same as one that is not.
+        // Always draw the number, so that passing `nodes` does not change the random sequence.
         let drawn = [1, 3, 3, 3, 5][random.below(5)]
         self.nodes = nodes ?? drawn
         workers = 1 + random.below(3)
@@ -73,10 +73,11 @@ package struct ClusterPlan: Sendable {
             }
         }
         faults = possible.filter { _ in random.chance(percent: 60) }
-        // Without somebody who was away there may be no snapshot to disturb.
+        // Without an absent node there may be no snapshot to interrupt.
         if faults.contains(.snapshotCrash), !faults.contains(.absence) { faults.append(.absence) }
         for fault in faults {
-            // A second node that forgets what it promised would be more than a minority.
+            // At most one log is corrupted. Two nodes that lose Raft state could be more than a
+            // minority.
             for _ in 0...random.below(fault == .damage ? 1 : 4) {
                 events.append((100 + random.below(steps - 200), fault))
             }
@@ -85,7 +86,7 @@ package struct ClusterPlan: Sendable {
     }
 }
 
-/// What a run did, and what went wrong.
+/// The counters and failures of one `ClusterRun`.
 package struct ClusterReport: Sendable {
     package var plan: ClusterPlan
     package var counts: [ClusterFault: Int] = [:]
@@ -95,19 +96,19 @@ package struct ClusterReport: Sendable {
     package var elections = 0
     package var checkpoints = 0
     package var tornWrites = 0
-    /// Replicas that came as a snapshot, and that nodes had to give up.
+    /// The number of replicas that were installed from a snapshot, and that nodes had to retire.
     package var snapshots = 0
     package var retired = 0
-    /// Processes that ended in the middle of a snapshot, by where it was.
+    /// The number of crashes during a snapshot, by phase.
     package var moments: [SnapshotMoment: Int] = [:]
     package var compared = 0
-    /// Steps from the end of all faults until everything had ended well.
+    /// The number of steps from the end of all faults until the cluster converged.
     package var healedAfter = 0
     package var failures: [String] = []
 
     package init(plan: ClusterPlan) { self.plan = plan }
 
-    /// Where snapshots were when a process ended.
+    /// The snapshot phases in which processes crashed, as text.
     package var momentsText: String {
         let found = SnapshotMoment.allCases.compactMap { moment in
             moments[moment].map { "\(moment.rawValue) \($0)" }
@@ -115,7 +116,8 @@ package struct ClusterReport: Sendable {
         return found.isEmpty ? "" : "; snapshots interrupted: " + found.joined(separator: ", ")
     }
 
-    /// One line, which begins with the command that does the same again.
+    /// A one-line summary that begins with the command to replay the run, followed by the first
+    /// failures.
     package var text: String {
         let befallen = plan.faults.map { "\($0.rawValue) \(counts[$0] ?? 0)" }
         let head =

@@ -1,9 +1,10 @@
 import Base
 import KV
 
-/// One run: traffic and faults at first, then a healed cluster that must finish everything.
+/// One run of the range simulator: traffic and faults first, then a healed cluster that must
+/// complete all pending work.
 ///
-/// Workload, disturber and checkers know nothing of each other.
+/// The workload, the fault injection and the checkers are independent of each other.
 package final class ClusterRun {
     private let plan: ClusterPlan
     private let net: ClusterNet
@@ -11,22 +12,22 @@ package final class ClusterRun {
     private var check = ReplicaCheck()
     private var random: SeededRandom
     private var report: ClusterReport
-    /// What ends a fault, by the step in which it does.
+    /// The actions that heal faults, each with the step in which it runs.
     private var remedies: [(step: Int, apply: (ClusterNet) -> Void)] = []
     private var events: ArraySlice<(step: Int, fault: ClusterFault)>
-    /// The step in which the cluster begins to heal.
+    /// The step in which all faults are healed.
     private var end: Int
-    /// Commands of the healed cluster.
+    /// The tokens of the commands that were proposed after healing.
     private var last: [UInt64] = []
-    /// Moments of a snapshot in which a process is to end.
+    /// The snapshot phases in which a process is to be crashed.
     private var traps: [SnapshotMoment] = []
     private var members: MembersDriver
-    /// Processes that ended since the last look.
+    /// The process of each node in the previous step, used to detect processes that have exited.
     private var lives: [NodeID: NodeLife] = [:]
 
     private var diary: ClusterTrace?
 
-    /// `tell` is given a line for whatever happens to a replica.
+    /// `tell` receives a trace line for every state change of a replica.
     package init(_ plan: ClusterPlan, tell: ((String) -> Void)? = nil) {
         self.plan = plan
         diary = tell.map { ClusterTrace(write: $0) }
@@ -34,7 +35,7 @@ package final class ClusterRun {
         net = ClusterNet(
             nodes: plan.nodes, voters: plan.voters, workers: plan.workers, ranges: plan.ranges,
             seed: random.next())
-        // Where a node is to forget what it promised, the others must be enough without it.
+        // If a node will lose its Raft state, the other nodes must form a quorum without it.
         members = MembersDriver(
             nodes: net.nodes.map(\.id), voterCountMin: plan.faults.contains(.damage) ? 3 : 1,
             seed: random.next())
@@ -138,7 +139,7 @@ package final class ClusterRun {
             if cause(event.fault) {
                 if event.fault != .split { report.counts[event.fault, default: 0] += 1 }
             } else if net.step < plan.steps + 15_000 {
-                // Not possible now: somewhat later.
+                // The fault cannot be injected now. Retry later.
                 let later = (step: net.step + 20, fault: event.fault)
                 end = max(end, later.step + 100)
                 events.insert(
@@ -152,7 +153,7 @@ package final class ClusterRun {
         remedies.append((net.step + wait, apply))
     }
 
-    /// False if there is nobody whom it could befall.
+    /// Injects the fault. Returns false if it has no possible target at the moment.
     private func cause(_ fault: ClusterFault) -> Bool {
         guard let node = net.alive.randomElement(using: &random) else { return false }
         diary?.note(net.step, "\(fault.rawValue) \(node.id.rawValue)")
@@ -180,7 +181,7 @@ package final class ClusterRun {
         case .bitFlip: return flip(node)
         case .absence:
             node.stop(withPower: random.chance(percent: 30))
-            // Nobody can tell how much the others do meanwhile, but little it is not.
+            // The amount of traffic in this time is random, but it is substantial.
             later(1_000...2_500) { net in if node.life == nil { net.start(node) } }
             end = max(end, net.step + 3_000)
         case .snapshotCrash:
@@ -191,7 +192,7 @@ package final class ClusterRun {
         return true
     }
 
-    /// Ends a process that has come to where it was to end.
+    /// Crashes a process that has reached the first snapshot phase in `crashPoints`.
     private func spring() {
         guard let trap = traps.first else { return }
         for node in net.alive where node.life?.snapshotMoments.contains(trap) == true {
@@ -207,7 +208,8 @@ package final class ClusterRun {
     }
 
     private func cutPower(of node: SimulatedNode) {
-        // At once, or all nodes together, or in one of the next operations of the disk.
+        // Cut the power of all nodes now, of this node now, or of this node during one of its next
+        // disk operations.
         switch random.below(4) {
         case 0: for node in net.alive { stop(node, withPower: true) }
         case 1: stop(node, withPower: true)
@@ -250,7 +252,7 @@ package final class ClusterRun {
         later(200...1_500) { $0.network.joinAll() }
     }
 
-    /// Counted when it is applied.
+    /// Proposes a split. The split is counted when it is applied.
     private func split() -> Bool {
         for node in net.alive {
             for worker in node.life?.workers ?? [] {
@@ -266,7 +268,7 @@ package final class ClusterRun {
     }
 
     private func flip(_ node: SimulatedNode) -> Bool {
-        // Opened once more, so that a last write that was cut short is gone.
+        // Reopen the log first, so that a torn final write is truncated.
         node.stop(withPower: false)
         net.start(node)
         guard node.life != nil else { return false }
@@ -278,7 +280,7 @@ package final class ClusterRun {
         return true
     }
 
-    /// A node forgets for good what it promised: only where the others are enough without it.
+    /// Corrupts a node's log permanently, but only if the other nodes form a quorum without it.
     private func damage(_ node: SimulatedNode) -> Bool {
         guard net.alive.count == plan.nodes, members.canSpare(node, net) else { return false }
         node.stop(withPower: false)
@@ -287,7 +289,7 @@ package final class ClusterRun {
         return isDone
     }
 
-    // MARK: The end
+    // MARK: Healing and final checks
 
     private func heal() {
         remedies = []
@@ -301,20 +303,22 @@ package final class ClusterRun {
             node.layerBytesMax = 256
             if node.life == nil { net.start(node) }
         }
-        // Only now are all ranges known: one may have had its replica on a node that was off.
+        // Only now are all ranges visible: a range's only replica may have been on a node that was
+        // down.
         members.settle(net)
     }
 
-    /// New commands of every worker must succeed soon, and all replicas become equal.
+    /// New commands from every worker must succeed within the time limit, and all replicas must
+    /// converge.
     private func finish() {
         let begin = net.step
         proposeLast()
-        // Safety first: who has broken a promise need not be waited for.
+        // If a safety check has already failed, do not wait for liveness.
         let limit = begin + (hasFailed ? 0 : 20_000)
         while net.step < limit {
             for _ in 0..<50 { turn() }
             if !isFenced { net.fenceEndedEpochs() }
-            // The last ones may have been lost with their leader.
+            // The last split proposals may have been lost with their leader.
             if plan.faults.contains(.split), splitCount == 0 {
                 _ = split()
                 continue
@@ -332,7 +336,8 @@ package final class ClusterRun {
         }
     }
 
-    /// A node of the idle cluster ends for good: the others must notice, and go on.
+    /// Stops one node of the idle cluster permanently. The other nodes must detect it and make
+    /// progress.
     private func endWithout(_ node: SimulatedNode) {
         for _ in 0..<300 { turn() }
         node.stop(withPower: false)
@@ -346,7 +351,7 @@ package final class ClusterRun {
             && report.failures.isEmpty)
     }
 
-    /// Commands that have no excuse.
+    /// Proposes commands that must succeed, because no fault is active.
     private func proposeLast() {
         for node in net.alive {
             for worker in node.life?.workers ?? [] {
@@ -369,7 +374,7 @@ package final class ClusterRun {
         if !hasFailed { story.check(lists) }
     }
 
-    /// No range keeps a lane of a life that has ended.
+    /// Whether no range keeps a lane of an earlier node epoch.
     private var isFenced: Bool {
         net.nodes.allSatisfy { node in
             (node.life?.workers ?? []).allSatisfy { worker in
@@ -378,7 +383,8 @@ package final class ClusterRun {
         }
     }
 
-    /// Every range is where it is to be, up to the same entry, and nothing is due any more.
+    /// Whether every range has the requested replicas, all at the same log index and without
+    /// pending timers.
     private var isSettled: Bool { members.differences(net).isEmpty }
 
     private var lists: [[UInt8]: [UInt64]] {
@@ -393,7 +399,7 @@ package final class ClusterRun {
 }
 
 extension ClusterNet {
-    /// The network as it is on a good day.
+    /// Resets the network to no loss, no duplication and low delay.
     func calm() {
         network.lossPercent = 0
         network.repeatPercent = 0

@@ -1,13 +1,14 @@
 import Base
 import KV
 
-/// What clients all over the cluster have asked for and were told: the checker, which stands
-/// outside and knows nothing of ranges, logs and leaders.
+/// The workload and its black-box checker. It records the requests and responses of clients on all
+/// nodes, and knows nothing about ranges, logs or leaders.
 ///
-/// A key's value is a list that only grows, so its length orders everything: what a client was told
-/// is there, and at that place, for ever; whoever asks later sees at least as much.
+/// The value of a key is an append-only list, so its length orders all operations. An acknowledged
+/// element must stay at its acknowledged position, and a later query must return a list that is at
+/// least as long.
 final class ClusterStory {
-    /// A worker in one life of its node.
+    /// A worker in one epoch of its node.
     private struct Proposer: Hashable {
         var address: WorkerAddress
         var epoch: UInt64
@@ -15,15 +16,15 @@ final class ClusterStory {
 
     private struct Proposal {
         var key: Int
-        /// Their commands to a key stay in order.
+        /// The commands of one proposer for one key must be applied in order.
         var proposer: Proposer
-        /// It is appended later, by a timer.
+        /// Whether a timer appends the element later.
         var isTimed: Bool
     }
 
     private struct OpenQuery {
         var key: Int
-        /// Length that somebody had been told of before it was asked.
+        /// The greatest list length that any client had observed before the query was sent.
         var least: Int
         var life: ObjectIdentifier
         var isByRows: Bool
@@ -33,14 +34,14 @@ final class ClusterStory {
     private var lastToken: UInt64 = 0
     private var proposals: [UInt64: Proposal] = [:]
     private var queries: [UInt64: OpenQuery] = [:]
-    /// Commands without an end, by the process that proposed them.
+    /// The commands in flight, each with the process that proposed it.
     private(set) var open: [UInt64: ObjectIdentifier] = [:]
-    /// Acknowledged: the place in the list.
+    /// The acknowledged commands, each with its position in the list.
     private(set) var done: [UInt64: Int] = [:]
     private var unavailable: Set<UInt64> = []
     private(set) var unknownCount = 0
     private(set) var answeredCount = 0
-    /// By key: how long the list is at least, and the longest one that was seen.
+    /// For each key, the minimum length of the list, and the longest list that a query returned.
     private var lengths: [Int]
     private var seen: [[UInt64]]
     private(set) var faults: [String] = []
@@ -57,7 +58,7 @@ final class ClusterStory {
 
     // MARK: Workload
 
-    /// Proposes an append; returns its token if it was taken.
+    /// Proposes an append. Returns its token, or nil if the proposal was rejected.
     @discardableResult
     func propose(_ node: SimulatedNode, _ worker: NodeLife.Worker, key: Int? = nil) -> UInt64? {
         guard let life = node.life else { return nil }
@@ -80,7 +81,7 @@ final class ClusterStory {
         return token
     }
 
-    /// Asks for a list: from the machine, or by way of its stored rows.
+    /// Queries a list, either from the state machine's memory or from its stored row.
     func ask(_ node: SimulatedNode, _ worker: NodeLife.Worker) {
         guard let life = node.life else { return }
         let number = random.below(keyCount)
@@ -99,7 +100,7 @@ final class ClusterStory {
             isByRows: kind == 2)
     }
 
-    // MARK: What clients are told
+    // MARK: Responses
 
     func take(from worker: NodeLife.Worker) {
         worker.completions.forEach { completion, bytes in
@@ -112,7 +113,8 @@ final class ClusterStory {
         worker.completions.removeAll()
     }
 
-    /// A process has ended: its clients never hear what became of their commands.
+    /// Forgets the pending requests of a process that has exited. Its clients never learn the
+    /// results.
     func forget(_ life: NodeLife) {
         let id = ObjectIdentifier(life)
         open = open.filter { $0.value != id }
@@ -135,7 +137,7 @@ final class ClusterStory {
         }
     }
 
-    /// What became of a command, for a report.
+    /// Describes the outcome of a command, for a failure message.
     func fate(of token: UInt64) -> String {
         guard let proposal = proposals[token] else { return "never proposed" }
         let end = open[token] != nil ? "open" : unavailable.contains(token) ? "refused" : "unknown"
@@ -165,9 +167,9 @@ final class ClusterStory {
         if list.count > seen[key].count { seen[key] = list }
     }
 
-    // MARK: The end
+    // MARK: Final checks
 
-    /// What the cluster holds in the end against what was promised.
+    /// Checks the final state of the cluster against the responses that clients received.
     func check(_ lists: [[UInt8]: [UInt64]]) {
         var found: Set<UInt64> = []
         for key in 0..<keyCount {

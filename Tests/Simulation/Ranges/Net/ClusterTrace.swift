@@ -1,7 +1,7 @@
 import Base
 import KV
 
-/// What became of every replica, step by step: for whoever looks for the cause of a failure.
+/// Traces the state changes of every replica, step by step, for debugging a failed run.
 struct ClusterTrace {
     private struct Entry: Equatable {
         var bounds: KeyBounds
@@ -21,7 +21,7 @@ struct ClusterTrace {
 
     func note(_ step: Int, _ what: String) { write("\(step) \(what)") }
 
-    /// Writes down what has changed since the last look.
+    /// Writes a line for each replica that changed since the last call.
     mutating func look(at net: ClusterNet) {
         var found: [Replica: Entry] = [:]
         for node in net.alive {
@@ -43,7 +43,7 @@ struct ClusterTrace {
                 }
             }
         }
-        // In one order: the same seed must tell the same story.
+        // Sort, so that the same seed produces the same trace.
         let gone = known.keys.filter { found[$0] == nil }
         for replica in gone.sorted(by: { ($0.node, $0.range) < ($1.node, $1.range) }) {
             note(net.step, "node \(replica.node.rawValue) range \(Self.name(replica.range)) gone")
@@ -51,7 +51,7 @@ struct ClusterTrace {
         known = found
     }
 
-    /// The end of a number is enough to tell ranges apart.
+    /// The last four digits of the ID are enough to distinguish ranges.
     private static func name(_ range: RangeID) -> String { "\(range.number % 10_000)" }
 
     private static func text(_ bounds: KeyBounds) -> String {

@@ -1,33 +1,38 @@
 import Base
 import KV
 
-/// A small machine for tests: a list of numbers per key, to which commands append.
+/// A small state machine for tests. It keeps a list of numbers per key, and commands append to the
+/// lists.
 ///
 /// ```
-///  command:  0 append | key length u16 | key | number u64        result: place in the list u32
-///            1 append, answer held until released: as above, then hold number u64
-///            2 append at a time: as above, then milliseconds u64; the list grows when it is due
-///  question: 0 list | key length u16 | key     answer: number u64 ...
-///            1 all keys                        answer: (key length u16 | key | count u32) ...
-///            2 list, by way of the engine      answer: number u64 ...
-///  message:  number u64: releases held answers through it
-///  rows:     key -> number u64 ...             key | FF | at u64 | number u64 -> nothing: a timer
-///  summary:  digest u64
+///   command:  0 append | key length u16 | key | number u64     result: list position u32
+///             1 append, response held until released: as above, then hold number u64
+///             2 timed append: as above, then milliseconds u64; appends when that time is due
+///   query:    0 list | key length u16 | key    response: number u64 ...
+///             1 all keys                       response: (key length u16 | key | count u32) ...
+///             2 list, read from the engine     response: number u64 ...
+///   message:  number u64: releases the held responses up to that number
+///   rows:     key -> number u64 ...
+///             key | FF | at u64 | number u64 -> empty (a timer)
+///   summary:  digest u64
 /// ```
 package final class JournalMachine: RangeMachine {
     package private(set) var lists: [[UInt8]: [UInt64]] = [:]
     /// Appends that are not due yet.
     package private(set) var timers: [Timer] = []
     package private(set) var messages = 0
-    /// It copies nothing itself: tests say when it is not done.
+    /// This machine copies nothing incrementally. Tests clear the flag to simulate an unfinished
+    /// copy.
     package var isWhole = true
-    /// How often it was to take back what it has counted: nothing, but hosts must say so once.
+    /// The number of `takeBackUsage` calls. The machine counts no usage, but a host must call it
+    /// exactly once.
     package private(set) var usageReturns = 0
-    /// Where each command stood.
+    /// The log position of each applied command.
     package private(set) var positions: [(index: UInt64, ordinal: UInt32)] = []
-    /// Of everything that was applied, and where: equal on all replicas that have applied the same.
+    /// A digest of all applied commands and their positions. It is equal on replicas that have
+    /// applied the same entries.
     package private(set) var digest: UInt64 = 0
-    /// Questions that wait for a read, by token.
+    /// The queries that are waiting for a storage read, by token.
     private var pending: [UInt64: QueryTicket] = [:]
     private var nextToken: UInt64 = 1
 
@@ -36,7 +41,8 @@ package final class JournalMachine: RangeMachine {
         var key: [UInt8]
         var number: UInt64
 
-        /// Behind the rows of its key, before those of any other.
+        /// The timer's row key. It sorts after the row of `key` and before the rows of any later
+        /// key.
         var row: [UInt8] {
             var writer = ByteWriter()
             writer.append(key)
@@ -49,7 +55,7 @@ package final class JournalMachine: RangeMachine {
         static let mark: UInt8 = 0xFF
         static let tailCount = 17
 
-        /// Nil if the row is no timer's.
+        /// Returns nil if the row is not a timer row.
         package init?(row: [UInt8]) {
             let start = row.count - Self.tailCount
             guard start > 0, row[start] == Self.mark else { return nil }
@@ -119,7 +125,8 @@ package final class JournalMachine: RangeMachine {
     }
 
     package func applyDue(at position: ApplyPosition, output: MachineOutput) {
-        // One at a time: a slice as small as can be. The order in memory is not replicated.
+        // Apply one timer per call, the smallest possible slice. Choose it by number, because the
+        // order in memory is not replicated.
         let due = timers.indices.filter { timers[$0].at <= position.time.milliseconds }
         guard let index = due.min(by: { timers[$0].number < timers[$1].number }) else { return }
         let timer = timers.remove(at: index)

@@ -1,19 +1,21 @@
 import Base
 import KV
 
-/// Says which nodes are to replicate which range, and sees to it: what a balancer does.
+/// Chooses the replica set of each range and drives the range towards it, as a balancer does.
 ///
-/// It tells whoever leads, again and again: leaders change, and the next one knows of nothing.
+/// The request is sent to the current leader repeatedly, because a new leader does not know earlier
+/// requests.
 struct MembersDriver {
     private let nodes: [NodeID]
     private var random: SeededRandom
-    /// The last word on each range; others stay as they are.
+    /// The latest requested replica set of each range. Ranges without an entry are left unchanged.
     private var requests: [RangeID: [NodeID]] = [:]
-    /// What a leader was told last: unless that is the wish, it may still go after an older one.
+    /// The replica set that was last sent to a leader. If it differs from the requested one, the
+    /// leader may still be working on an older request.
     private var told: [RangeID: [NodeID]] = [:]
     private var isSettling = false
 
-    /// Voters of a range, at least.
+    /// The minimum number of voters of a range.
     private let voterCountMin: Int
 
     init(nodes: [NodeID], voterCountMin: Int, seed: UInt64) {
@@ -41,7 +43,7 @@ struct MembersDriver {
         return found
     }
 
-    /// Other nodes for one range. False if there is none yet.
+    /// Chooses a new replica set for a random range. Returns false if no running node has a range.
     mutating func change(_ net: ClusterNet) -> Bool {
         let ranges = replicas(net).keys.sorted()
         guard let range = ranges.randomElement(using: &random) else { return false }
@@ -50,7 +52,7 @@ struct MembersDriver {
         return true
     }
 
-    /// From now on every range is where the loss of one node does no harm.
+    /// Gives every range a replica set that tolerates the loss of one node.
     mutating func settle(_ net: ClusterNet) {
         isSettling = nodes.count > 2
         for range in replicas(net).keys.sorted() where nodes.count > 2 {
@@ -59,7 +61,8 @@ struct MembersDriver {
         }
     }
 
-    /// Whether each range has three voters, all of which have everything.
+    /// Whether every range has at least three voters, all of which are running and agree on the
+    /// membership.
     func canSpare(_ node: SimulatedNode, _ net: ClusterNet) -> Bool {
         replicas(net).values.allSatisfy { replicas in
             let members = replicas[0].state.members
@@ -72,7 +75,7 @@ struct MembersDriver {
     mutating func drive(_ net: ClusterNet) {
         for worker in net.alive.flatMap({ $0.life?.workers ?? [] }) {
             for range in worker.host.ranges where range.leader == worker.address {
-                // Cut off since, perhaps in the middle of a change.
+                // The range was split off after `settle`, possibly during a membership change.
                 if isSettling, requests[range.id] == nil {
                     requests[range.id] = Array(nodes.prefix(3))
                 }
@@ -86,7 +89,8 @@ struct MembersDriver {
         }
     }
 
-    /// What is not yet as it is to be on the nodes that live.
+    /// Describes the ranges whose replicas on live nodes have not yet converged to the requested
+    /// state.
     func differences(_ net: ClusterNet) -> [String] {
         let alive = Set(net.alive.map(\.id))
         var found: [String] = []

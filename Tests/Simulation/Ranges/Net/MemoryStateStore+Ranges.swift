@@ -1,9 +1,9 @@
 import Base
 import KV
 
-/// A state store as a start finds it: its ranges, and what each machine has of them.
+/// Writes and reads the range states and state machine rows that a node loads at startup.
 extension MemoryStateStore {
-    /// What a new node begins with, as it lies on its disk before anything else.
+    /// Writes the initial ranges of a new node.
     package func format(_ ranges: [RangeDescriptor]) {
         let rows = ranges.map { AppliedState($0).row }
         ingest { writer in

@@ -1,9 +1,10 @@
 import Base
 import KV
 
-/// Applied state in memory, for the simulator.
+/// An in-memory store of applied state, for the simulator.
 ///
-/// The same contract as on disk, but for power cuts. A snapshot copies what lies in its bounds.
+/// It has the same contract as the disk store, except for power loss. A snapshot copies the rows
+/// within its bounds.
 package final class MemoryStateStore: StateStore {
     private let engine: Guarded<MemoryEngine>
 
@@ -87,7 +88,7 @@ package final class MemoryStateStore: StateStore {
         }
     }
 
-    /// A checkpoint that is being written, or a snapshot that is coming.
+    /// The changes of a checkpoint that is being written, or of a snapshot that is being received.
     private final class Changes: StateIntake {
         private let store: MemoryStateStore
         var batch = WriteBatch()

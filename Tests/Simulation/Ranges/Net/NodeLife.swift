@@ -1,9 +1,10 @@
 import Base
 import KV
 
-/// A running process: workers with client and host, and the cluster loop, joined by their mail.
+/// One running process of a node: the cluster loop and the workers, each with a range client and a
+/// range host, connected by mail.
 ///
-/// Every loop does in a turn what its shell does, in the same order.
+/// In a turn, each loop performs the same steps in the same order as its real shell.
 package final class NodeLife {
     package final class Worker {
         package let address: WorkerAddress
@@ -13,7 +14,7 @@ package final class NodeLife {
         let sendBuffer = SendBuffer()
         let storePort: SimulatedStateStorePort
         var mail: [(from: WorkerAddress, bytes: [UInt8])] = []
-        /// What the broker would act on.
+        /// The recovery messages that the broker would handle.
         var recoveryUpdate: [RecoveryMessage] = []
 
         init(
@@ -87,7 +88,7 @@ package final class NodeLife {
 
     func deliver(_ flight: SimulatedNetwork.Flight) { post(flight.bytes, flight.from, flight.to) }
 
-    /// News of ranges from another node, for every worker.
+    /// Delivers range descriptors from another node to every worker.
     func hear(_ ranges: [RangeDescriptor]) {
         let address = WorkerAddress(node: node.id, worker: .outside)
         let sendBuffer = SendBuffer()
@@ -109,7 +110,7 @@ package final class NodeLife {
 
     // MARK: Turns
 
-    /// A turn of every loop, but for those that chance leaves out.
+    /// Runs one turn of every loop, except for loops that are skipped at random.
     func turn(at step: Int, _ network: SimulatedNetwork, _ random: inout SeededRandom) {
         for worker in workers where !random.chance(percent: 15) {
             turn(worker, step)
@@ -121,7 +122,7 @@ package final class NodeLife {
         carry(consensusSendBuffer, from: consensus.address, step, network)
     }
 
-    /// The log's thread; throws when the power fails.
+    /// Does the work of the log writer thread. Throws if the power fails.
     func write(at step: Int) throws(StoreError) {
         try log.work(at: step, latency: node.syncLatency)
     }
@@ -145,7 +146,8 @@ package final class NodeLife {
                 if kind == .recovery, let update = try? RecoveryMessage(body) {
                     worker.recoveryUpdate.append(update)
                 }
-                // News of the map goes to both: hosts pass messages on by it.
+                // Range map updates go to both client and host, because the host uses the map to
+                // forward messages.
                 if kind == .proposalResponse || kind == .queryResponse || kind == .rangeMap {
                     worker.client.receive(
                         kind, body, from: from, now: node.now, completions: worker.completions)
@@ -190,12 +192,12 @@ package final class NodeLife {
         }
     }
 
-    /// Where this node is with snapshots, its own and others'.
+    /// The current phases of the snapshots that this node is sending or receiving.
     var snapshotMoments: [SnapshotMoment] {
         consensus.snapshotMoments + workers.flatMap(\.host.snapshotMoments)
     }
 
-    /// Frames that no loop understood: none may be.
+    /// The number of frames that could not be parsed. Must be zero.
     var damagedFrames: UInt64 {
         workers.reduce(consensus.metrics.damagedFrames) {
             $0 + $1.host.damagedFrames + $1.client.damagedFrames

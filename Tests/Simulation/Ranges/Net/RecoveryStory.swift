@@ -1,11 +1,15 @@
 import Base
 import KV
 
-/// One run in which nodes are destroyed amid traffic, cuts and changes of members, and an operator
-/// recovers what is left.
+/// One run in which nodes are destroyed during traffic, splits and membership changes. An operator
+/// then recovers the cluster from the surviving nodes.
 ///
-/// Checked: what any survivor had applied stays; replicas never differ; every range takes commands
-/// again; requests that are refused or not accepted change nothing; nor do ranges with a majority.
+/// The run checks that:
+/// - Everything that a survivor had applied is kept.
+/// - Replicas never diverge.
+/// - Every range accepts commands again.
+/// - A rejected request, or one that does not accept data loss, changes nothing.
+/// - Ranges that still have a quorum are not changed.
 package final class RecoveryStory {
     private static let keyCount = 24
     private let net: ClusterNet
@@ -16,10 +20,11 @@ package final class RecoveryStory {
     private let strands: Bool
     private var response: RecoveryResponse?
     private var failures: [String] = []
-    /// As the nodes have told of them.
+    /// The ranges that nodes have reported as recovered.
     package private(set) var recovered: [RangeID] = []
 
-    /// `strands`: one range moves to the nodes that will be lost, and to those alone.
+    /// If `strands` is true, one range is moved so that all its replicas are on the nodes that will
+    /// be lost.
     package init(nodes: Int, lost count: Int, strands: Bool = false, seed: UInt64) {
         self.strands = strands
         random = SeededRandom(seed: seed)
@@ -30,7 +35,7 @@ package final class RecoveryStory {
         lost = Set(net.nodes.map(\.id).shuffled(using: &random).prefix(count))
     }
 
-    /// Returns what went wrong.
+    /// Returns the failures.
     package func run() -> [String] {
         live()
         destroy()
@@ -57,7 +62,7 @@ package final class RecoveryStory {
         return failures + net.faults + check.faults
     }
 
-    // MARK: Before
+    // MARK: Before the recovery
 
     private func live() {
         for _ in 0..<4 {
@@ -76,7 +81,7 @@ package final class RecoveryStory {
                 if random.chance(percent: 15) { move(range.id, worker) }
                 if random.chance(percent: 2) { _ = worker.host.splitInMiddle(range.id) }
             }
-            // Survivors fall behind, each by another amount.
+            // Make the survivors lag behind by different amounts.
             if steps - step < 100, !lost.contains(node.id), random.chance(percent: 3) {
                 for other in net.nodes { net.network.part(node.id, from: other.id) }
             }
@@ -84,7 +89,7 @@ package final class RecoveryStory {
         }
     }
 
-    /// Other voters. Of five nodes one has no replica of some ranges.
+    /// Gives a range new voters. In a five-node cluster, one node has no replica of some ranges.
     private func move(_ range: RangeID, _ worker: NodeLife.Worker) {
         if strands, range.number == 2 {
             _ = worker.host.replicate(range, on: lost.sorted())
@@ -131,7 +136,7 @@ package final class RecoveryStory {
             for node in net.alive where random.chance(percent: 50) { restart(node) }
         }
         net.network.lossPercent = 0
-        // An earlier request may still restart the node that is asked.
+        // An earlier request may still restart the node that receives this one.
         for _ in 0..<3 where response?.verdict != .possible || !isWell {
             _ = ask(lost, accepts: true)
             for _ in 0..<60 where !isWell { pass(100) }
@@ -171,7 +176,7 @@ package final class RecoveryStory {
         return response
     }
 
-    /// In the place of `system`, which these nodes do not have.
+    /// Sends the node registry in place of the `system` range, which these nodes do not have.
     private func sendNodeRegistry(_ life: NodeLife, _ worker: NodeLife.Worker) {
         var nodeRegistry = NodeRegistry()
         for node in net.nodes { nodeRegistry.restore(node.id, NodeRegistry.Node()) }
@@ -223,7 +228,7 @@ package final class RecoveryStory {
             && (0..<Self.keyCount).allSatisfy { holds(ClusterNet.key($0)) }
     }
 
-    /// It has a leader and a majority, and its surviving members have everything.
+    /// Whether the range has a leader and a quorum, and all its surviving members are up to date.
     private func isSound(_ range: RangeID) -> Bool {
         let states = workers.flatMap { worker in
             worker.host.states.filter { $0.descriptor.id == range }.map { (worker.address, $0) }

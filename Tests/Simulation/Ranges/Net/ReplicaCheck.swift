@@ -1,8 +1,8 @@
 import Base
 import KV
 
-/// Compares replicas: what one has at an entry of its range's log, all others have there, in memory
-/// and on disk, in this life and the next. Also counts who leads.
+/// Checks that all replicas of a range have the same state at the same log index, in memory and on
+/// disk, and across restarts. Also checks that a term has only one leader.
 struct ReplicaCheck {
     private struct Position: Hashable {
         var range: RangeID
@@ -14,7 +14,7 @@ struct ReplicaCheck {
         var term: UInt64
     }
 
-    /// A replica of one life that stands at an entry: it is looked at once.
+    /// A replica in one node epoch at one log index. Each is compared only once.
     private struct Sight: Hashable {
         var position: Position
         var node: NodeID
@@ -25,9 +25,9 @@ struct ReplicaCheck {
     private var sights: Set<Sight> = []
     private var leaders: [Reign: NodeID] = [:]
     private(set) var faults: [String] = []
-    /// Comparisons with another replica, or another life.
+    /// The number of comparisons with another replica, or with the same replica before a restart.
     private(set) var comparedCount = 0
-    /// Ranges and terms that had a leader.
+    /// The number of (range, term) pairs that had a leader.
     var electionCount: Int { leaders.count }
 
     mutating func look(at node: SimulatedNode) {
@@ -74,7 +74,7 @@ struct ReplicaCheck {
         }
     }
 
-    /// Of everything that is replicated.
+    /// A digest of all replicated state.
     private static func digest(_ state: AppliedState, _ machine: JournalMachine) -> UInt64 {
         var writer = ByteWriter(capacity: 4_096)
         writer.append(state.summary)

@@ -1,27 +1,27 @@
 import Base
 import KV
 
-/// A disk in memory that has bad days, from a seed: for tests and the simulator.
+/// An in-memory disk with faults derived from a seed, for tests and the simulator.
 ///
-/// Keeps apart what was written and what would survive a power cut. A crash loses what was not
-/// synced, or tears it: by sectors, which then read as zeros, or at any byte.
+/// It tracks which written bytes would survive a power loss. A crash loses unsynced data or tears
+/// it: whole sectors read as zeros, or the file ends at an arbitrary byte.
 package final class SimulatedDisk: LogDisk {
     private struct File {
         var bytes: [UInt8]
         var syncedSize: Int
-        /// Its name survives a power cut.
+        /// Whether the file's directory entry survives a power loss.
         var isNamed = true
     }
 
     private var files: [UInt64: File] = [:]
     private var newest: UInt64 = 0
     private var random: SeededRandom
-    /// Bytes that fit in all.
+    /// The total capacity, in bytes.
     package var capacity = Int.max
-    /// Operations that change something until the power fails in the middle of one; nil for never.
+    /// The number of write operations until the power fails during one. Nil means never.
     package var operationsUntilCrash: Int?
     package private(set) var hasCrashed = false
-    /// Changes so far, and syncs among them.
+    /// The number of write operations so far, and how many of them were syncs.
     package private(set) var operations = 0
     package private(set) var syncs = 0
     /// The checksum of all bytes appended so far, in order.
@@ -82,12 +82,12 @@ package final class SimulatedDisk: LogDisk {
         files[segment] = nil
     }
 
-    /// Changes one bit of what is stored.
+    /// Flips one stored bit.
     package func flipBit(_ bit: Int, of segment: UInt64) {
         files[segment]?.bytes[bit / 8] ^= 1 << UInt8(bit % 8)
     }
 
-    /// What is left after a power cut; the disk then works again.
+    /// Reduces the files to what survives a power loss, and makes the disk usable again.
     package func restart() {
         hasCrashed = false
         operationsUntilCrash = nil
@@ -121,7 +121,7 @@ package final class SimulatedDisk: LogDisk {
         throw StoreError(.full, path(of: segment), "the disk is full")
     }
 
-    /// True if the power fails during this operation.
+    /// Counts a write operation. Returns true if the power fails during it.
     private func operate() -> Bool {
         invariant(!hasCrashed, "a disk is used after its power failed")
         operations += 1

@@ -1,13 +1,13 @@
 import Base
 import KV
 
-/// What lies between the nodes: frames under way, and what befalls them.
+/// The network between the nodes: the frames in flight and their faults.
 ///
 /// ```
-///  worker to worker:        one stream for each pair, in order; cut where the nodes are parted
-///  consensus to consensus:  each message by itself: late, twice, never, in any order
+///   worker to worker:        one ordered stream per pair; a partition drops its frames
+///   consensus to consensus:  independent messages: delayed, duplicated, lost or reordered
 /// ```
-/// Time is counted in steps of a millisecond. Everything happens by the seed.
+/// Time advances in steps of one millisecond. Deterministic for a given seed.
 final class SimulatedNetwork {
     struct Flight {
         var from: WorkerAddress
@@ -23,16 +23,16 @@ final class SimulatedNetwork {
     private var flights: [Int: [Flight]] = [:]
     /// The step in which the last frame of each stream arrives.
     private var lastArrival: [Pair: Int] = [:]
-    /// Nodes that do not hear another, as (deaf, speaker).
+    /// The blocked directions, as (receiver, sender) pairs.
     private var parted: Set<[NodeID]> = []
     private var random: SeededRandom
-    /// Of messages between machines of consensus, in per cent.
+    /// The loss and duplication rates of Raft messages, in percent.
     var lossPercent = 0
     var repeatPercent = 0
     var delayMax = 3
     private(set) var lostCount = 0
     private(set) var repeatedCount = 0
-    /// Frames that a parting has swallowed.
+    /// The number of frames that were dropped by a partition.
     private(set) var cutCount = 0
 
     init(seed: UInt64) { random = SeededRandom(seed: seed) }
@@ -49,7 +49,7 @@ final class SimulatedNetwork {
         isParted(to.node, from: from.node)
     }
 
-    /// Takes what a loop has for a place on another node.
+    /// Sends a loop's block of frames to a worker address on another node.
     func send(_ block: borrowing ByteWriter, from: WorkerAddress, to: WorkerAddress, at step: Int) {
         guard to.worker == .consensus else {
             return sendStream(Flight(from: from, to: to, bytes: block.array), step)
@@ -83,7 +83,7 @@ final class SimulatedNetwork {
         }
     }
 
-    /// What arrives now.
+    /// Removes and returns the frames that arrive in this step.
     func arrivals(at step: Int) -> [Flight] {
         guard let arrived = flights.removeValue(forKey: step) else { return [] }
         return arrived.filter { flight in

@@ -1,10 +1,11 @@
 import Base
 import KV
 
-/// A node of the simulated cluster: what outlives its process, and the process while it runs.
+/// A node of the simulated cluster: its durable state, and its process while it runs.
 ///
-/// Starts as the real one does: log, states, homes in turn, machines from their rows. Its clocks
-/// run a little too fast or too slow, and its wall clock is off.
+/// It starts like a real node: it opens the log, reads the range states, assigns home workers
+/// round-robin and loads the state machines from their rows. Its clocks drift slightly, and its
+/// wall clock is skewed.
 package final class SimulatedNode {
     package let id: NodeID
     let disk: SimulatedDisk
@@ -14,21 +15,21 @@ package final class SimulatedNode {
     /// The liveness epoch of the running process, or of the last one.
     package private(set) var epoch: UInt64 = 0
     package private(set) var life: NodeLife?
-    /// Steps until which it does nothing, although it runs.
+    /// The step until which the process is suspended.
     var pausedUntil = 0
-    /// Memory of changes above which a checkpoint begins.
+    /// The size of in-memory changes, in bytes, above which a checkpoint starts.
     var layerBytesMax = 4_096
-    /// Memory for entries that others may lack.
+    /// The memory limit for log entries that other replicas may still need, in bytes.
     var logMemoryMax = 64 << 10
-    /// Steps that a sync takes.
+    /// The number of steps that a sync takes.
     var syncLatency = 1
-    /// Nanoseconds of its clocks in a millisecond.
+    /// The nanoseconds by which the node's clocks advance in one step (one millisecond).
     var nanosecondsPerStep = 1_000_000
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private var wallNanoseconds: Int64 = 1_000_000_000_000
-    /// Its log has lost something.
+    /// Whether the node's log has been corrupted.
     private(set) var isDamaged = false
-    /// Last writes that a crash had cut short.
+    /// The number of torn final writes that were found at startup.
     package private(set) var tornWrites = 0
 
     init(id: NodeID, workers: Int, seed: UInt64) {
@@ -40,7 +41,7 @@ package final class SimulatedNode {
 
     var wallTime: WallTime { WallTime(milliseconds: UInt64(wallNanoseconds / 1_000_000)) }
 
-    /// The wall clock is set, forwards or back.
+    /// Steps the wall clock forwards or backwards.
     func setWallClock(by milliseconds: Int) {
         wallNanoseconds += Int64(milliseconds) * 1_000_000
     }
@@ -50,14 +51,15 @@ package final class SimulatedNode {
         wallNanoseconds += Int64(nanosecondsPerStep)
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// What a new node begins with, as it lies on its disk before anything else.
+    /// Writes the initial ranges of a new node to its store.
     func format(_ ranges: [RangeDescriptor]) {
         store.format(ranges)
     }
 
-    /// Starts the process. Returns what is wrong with its disk, which must be nothing.
+    /// Starts the process. Returns a failure message if the log has unexpected corruption or cannot
+    /// be opened.
     func start() -> String? {
         epoch += 1
         do throws(StoreError) {
@@ -74,7 +76,7 @@ package final class SimulatedNode {
                 workers: workerCount, seed: seed &+ epoch &* 0x9E37)
             return nil
         } catch {
-            // The power failed once more.
+            // The power failed again during startup.
             if disk.hasCrashed {
                 disk.restart()
                 return nil
@@ -83,13 +85,15 @@ package final class SimulatedNode {
         }
     }
 
-    /// Ends the process at this moment; with the power what was not synced may be lost.
+    /// Stops the process immediately. If `losesPower` is true, the power fails too, and unsynced
+    /// data may be lost.
     func stop(withPower: Bool) {
         life = nil
         if withPower { disk.restart() }
     }
 
-    /// One bit of the log is changed, for good. False if no part of it would miss it.
+    /// Flips one bit of the log permanently. Returns false if it found no bit whose change is
+    /// reported as corruption.
     func damageLog(_ random: inout SeededRandom) -> Bool {
         for _ in 0..<20 where !isDamaged {
             guard let segment = disk.segments().randomElement(using: &random),
@@ -104,7 +108,8 @@ package final class SimulatedNode {
         return isDamaged
     }
 
-    /// One bit of the log is changed: opening it must notice. The bit is put right again.
+    /// Flips one bit of the log, and returns whether opening the log detects the corruption.
+    /// Restores the bit afterwards.
     func noticesFlippedBit(_ random: inout SeededRandom) -> Bool {
         guard life == nil, let segment = disk.segments().randomElement(using: &random),
             let size = try? disk.read(segment).count
@@ -117,7 +122,7 @@ package final class SimulatedNode {
         return !recovery.damage.isEmpty
     }
 
-    /// As the node's shell reads them: homed in turn on the workers.
+    /// The stored range states, with home workers assigned round-robin as in the node's shell.
     private func states() -> [AppliedState] {
         var found = store.states
         found.sort { $0.descriptor.id < $1.descriptor.id }

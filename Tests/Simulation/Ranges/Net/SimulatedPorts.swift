@@ -1,14 +1,15 @@
 import Base
 import KV
 
-/// The log's writer thread: what has queued up is one write and one sync, and complete when that
-/// has taken its time.
+/// Simulates the log writer thread. All queued batches share one write and one sync, and complete
+/// after the sync latency.
 package final class SimulatedLogPort: LogPort {
     private let log: EntryLog
     private var waiting: [LogBatch] = []
     private var syncing: [LogBatch] = []
     private var syncedAt = 0
-    /// As safe as they were to be; taken by the cluster loop in its next turn.
+    /// The batches that have reached their required durability. The cluster loop takes them in its
+    /// next turn.
     private(set) var written: [LogBatch] = []
 
     package init(_ log: EntryLog) { self.log = log }
@@ -17,7 +18,7 @@ package final class SimulatedLogPort: LogPort {
 
     package func write(_ batch: LogBatch) { waiting.append(batch) }
 
-    /// What the node's shell asks for where the log has grown too long.
+    /// Moves log tails if the log has grown too long, as the node's shell does.
     func moveTails(by consensus: ConsensusMachine) {
         consensus.moveTails(of: log.rangesPinningOldest, logBytes: log.byteCount)
     }
@@ -27,7 +28,8 @@ package final class SimulatedLogPort: LogPort {
         return written
     }
 
-    /// The order is that of `LogWriter`. `latency`: steps that a sync takes.
+    /// Performs the same steps in the same order as `LogWriter`. `latency` is the number of steps
+    /// that a sync takes.
     package func work(at step: Int, latency: Int) throws(StoreError) {
         if !syncing.isEmpty {
             guard step >= syncedAt else { return }
@@ -46,8 +48,8 @@ package final class SimulatedLogPort: LogPort {
     }
 }
 
-/// The state store's threads: reads are answered in any order, a checkpoint is written at one
-/// moment and known to be at a later one.
+/// Simulates the state store's threads. Reads complete in any order. A checkpoint is written in one
+/// step, and its completion is reported in a later one.
 package final class SimulatedStateStorePort: StateStorePort {
     private enum Job {
         case read([[UInt8]], ticket: UInt64)
@@ -55,7 +57,7 @@ package final class SimulatedStateStorePort: StateStorePort {
         case install(RangeID, KeyBounds?)
         case remove(RangeID, KeyBounds)
         case load(KeyBounds)
-        /// What was done a while ago is known.
+        /// Reports the completion of an earlier job to the host.
         case tell((RangeHost) -> Void)
     }
 
@@ -63,7 +65,7 @@ package final class SimulatedStateStorePort: StateStorePort {
     private let stage: SnapshotStage
     private var jobs: [(step: Int, job: Job)] = []
     private var random: SeededRandom
-    /// Of the worker's last turn.
+    /// The step of the worker's last turn.
     private var step = 0
     var delayMax = 20
 
@@ -91,7 +93,7 @@ package final class SimulatedStateStorePort: StateStorePort {
 
     private func add(_ job: Job) { jobs.append((step + 1 + random.below(delayMax), job)) }
 
-    /// Does what is due by now, and tells the host.
+    /// Runs the jobs that are due and reports their results to the host.
     package func deliver(to host: RangeHost, at step: Int) {
         self.step = step
         let due = jobs.filter { $0.step <= step }
@@ -119,7 +121,7 @@ package final class SimulatedStateStorePort: StateStorePort {
     }
 }
 
-/// The thread that moves snapshots: one job after the other.
+/// Simulates the snapshot transfer thread, which runs its jobs in order.
 package final class SimulatedSnapshotPort: SnapshotPort {
     private let stage: SnapshotStage
     private var jobs: [(step: Int, job: (SnapshotStage, ConsensusMachine) -> Void)] = []
@@ -160,7 +162,7 @@ package final class SimulatedSnapshotPort: SnapshotPort {
         jobs.append((max(step + 1 + random.below(8), jobs.last?.step ?? 0), job))
     }
 
-    /// Does what is due by now.
+    /// Runs the jobs that are due.
     package func work(for consensus: ConsensusMachine, at step: Int) {
         self.step = step
         while let next = jobs.first, next.step <= step {

@@ -1,12 +1,12 @@
 import Glibc
 import RangeSimulation
 
-// simulate-ranges                          runs 20 seeds
-// simulate-ranges SEED [COUNT [NODES]]     runs COUNT seeds from SEED on (1 unless told), with as
-//                                          many nodes (1, 3 or 5 by the seed unless told); the same
-//                                          seed does the same again
-// simulate-ranges tell SEED 1 [NODES]      also tells what became of every replica, step by step
-// Prints a line for each run that failed, and with one seed in any case.
+// Usage:
+//   simulate-ranges                       Runs 20 seeds.
+//   simulate-ranges SEED [COUNT [NODES]]  Runs COUNT seeds (default 1), starting at SEED,
+//                                         with NODES nodes (default 1, 3 or 5, by seed).
+//   simulate-ranges tell SEED 1 [NODES]   Also traces every replica, step by step.
+// A run is deterministic for a given seed. Prints a summary of each failed run, or of the only run.
 
 let arguments = CommandLine.arguments.dropFirst().compactMap(UInt64.init)
 let first = arguments.first ?? 1
