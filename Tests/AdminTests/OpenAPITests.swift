@@ -167,7 +167,7 @@ struct OpenAPITests {
         ]
         clients[1].subscribe("kept/#")
         #expect(rig.request("DELETE", "/api/v1/sessions/away")?.status == 204)
-        waitUntilAway(rig)
+        waitUntilOffline(rig)
         var seen: Set<String> = []
         withExtendedLifetime(clients) {
             for exchange in Self.exchanges {
@@ -180,7 +180,7 @@ struct OpenAPITests {
 
     /// Waits until the session `away` is shown as offline, which happens once its owner has been
     /// released.
-    private func waitUntilAway(_ rig: AdminRig) {
+    private func waitUntilOffline(_ rig: AdminRig) {
         let isAway = Patience.waits {
             let reply = rig.request("GET", "/api/v1/sessions/away")
             return reply?.text.contains(#""online":false"#) == true

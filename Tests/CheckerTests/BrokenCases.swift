@@ -18,7 +18,7 @@ enum BrokenCases {
     private static let causes = [
         Case(
             name: "a message that was never published", history: pair + "2 deliver m1 topic=t",
-            broken: .cause, story: [7]),
+            broken: .cause, proofLines: [7]),
         Case(
             name: "published after UNSUBACK",
             history: pair + """
@@ -26,7 +26,7 @@ enum BrokenCases {
                 2 ok u1
                 1 publish m1 topic=t qos=1
                 2 deliver m1 topic=t qos=1
-                """, broken: .cause, story: [5, 8, 9, 10]),
+                """, broken: .cause, proofLines: [5, 8, 9, 10]),
         Case(
             name: "subscribed after the publish was acknowledged",
             history: """
@@ -36,46 +36,46 @@ enum BrokenCases {
                 1 ok m1
                 1 subscribe s1 filter=t qos=1
                 1 deliver m1 topic=t qos=1
-                """, broken: .cause, story: [3, 4, 5, 6]),
+                """, broken: .cause, proofLines: [3, 4, 5, 6]),
         Case(
             name: "delivered with the wrong topic",
             history: pair + """
                 1 publish m1 topic=t
                 2 deliver m1 topic=u
-                """, broken: .cause, story: [7, 8]),
+                """, broken: .cause, proofLines: [7, 8]),
         Case(
             name: "a higher QoS than published",
             history: pair + """
                 1 publish m1 topic=t qos=1
                 2 deliver m1 topic=t qos=2
-                """, broken: .cause, story: [5, 7, 8]),
+                """, broken: .cause, proofLines: [5, 7, 8]),
         Case(
             name: "a lower QoS than granted",
             history: pair + """
                 1 publish m1 topic=t qos=1
                 2 deliver m1 topic=t
-                """, broken: .cause, story: [5, 7, 8]),
+                """, broken: .cause, proofLines: [5, 7, 8]),
         Case(
             name: "a publish that was refused",
             history: pair + """
                 1 publish m1 topic=t qos=1
                 1 fail m1
                 2 deliver m1 topic=t qos=1
-                """, broken: .cause, story: [7, 8, 9]),
+                """, broken: .cause, proofLines: [7, 8, 9]),
         Case(
             name: "expired",
             history: pair + """
                 1 publish m1 topic=t qos=1 expiry=10
                 1 ok m1
                 @30 2 deliver m1 topic=t qos=1
-                """, broken: .cause, story: [7, 8, 9]),
+                """, broken: .cause, proofLines: [7, 8, 9]),
         Case(
             name: "QoS 0 twice",
             history: pair + """
                 1 publish m1 topic=t
                 2 deliver m1 topic=t
                 2 deliver m1 topic=t
-                """, broken: .cause, story: [7, 8, 9]),
+                """, broken: .cause, proofLines: [7, 8, 9]),
         Case(
             name: "its own message in spite of no-local",
             history: """
@@ -85,7 +85,7 @@ enum BrokenCases {
                 1 ok s1
                 1 publish m1 topic=t
                 1 deliver m1 topic=t
-                """, broken: .cause, story: [3, 5, 6]),
+                """, broken: .cause, proofLines: [3, 5, 6]),
     ]
 
     private static let stored = [
@@ -104,7 +104,7 @@ enum BrokenCases {
                 3 connect client=a clean=0 expiry=never
                 3 connected resumed=1
                 0 settled
-                """, broken: .storedDelivery, story: [4, 8, 9]),
+                """, broken: .storedDelivery, proofLines: [4, 8, 9]),
         Case(
             name: "lost while a CONNECT that requested the same session had no response",
             history: """
@@ -123,7 +123,7 @@ enum BrokenCases {
                 4 connected resumed=1
                 0 bounds limbo=0
                 0 settled
-                """, broken: .storedDelivery, story: [4, 10, 11]),
+                """, broken: .storedDelivery, proofLines: [4, 10, 11]),
         Case(
             name: "a non-expiring session is lost, whichever CONNECT took effect",
             history: """
@@ -134,7 +134,7 @@ enum BrokenCases {
                 2 closed
                 3 connect client=a clean=0 expiry=never
                 3 connected resumed=0
-                """, broken: .sessionExpiry, story: [1, 2, 6, 7]),
+                """, broken: .sessionExpiry, proofLines: [1, 2, 6, 7]),
         Case(
             name: "dropped because of a broker error",
             history: """
@@ -146,7 +146,7 @@ enum BrokenCases {
                 1 ok m1
                 0 drop m1 client=a reason=storeError
                 0 settled
-                """, broken: .storedDelivery, story: [4, 5, 6, 7]),
+                """, broken: .storedDelivery, proofLines: [4, 5, 6, 7]),
         Case(
             name: "overtaken and never delivered, in a history that is not settled",
             history: """
@@ -158,21 +158,21 @@ enum BrokenCases {
                 1 ok m1
                 1 publish m2 topic=t qos=1
                 1 deliver m2 topic=t qos=1
-                """, broken: .storedDelivery, story: [5, 6, 7, 8]),
+                """, broken: .storedDelivery, proofLines: [5, 6, 7, 8]),
         Case(
             name: "lost by a session that is connected all the time",
             history: pair + """
                 1 publish m1 topic=t qos=1
                 1 ok m1
                 0 settled
-                """, broken: .subscribed, story: [6, 7, 8]),
+                """, broken: .subscribed, proofLines: [6, 7, 8]),
         Case(
             name: "QoS 2 twice",
             history: pair + """
                 1 publish m1 topic=t qos=2
                 2 deliver m1 topic=t qos=2
                 2 deliver m1 topic=t qos=2
-                """, broken: .exactlyOnce, story: [7, 8, 9]),
+                """, broken: .exactlyOnce, proofLines: [7, 8, 9]),
         Case(
             name: "QoS 2 again after it was released",
             history: """
@@ -187,7 +187,7 @@ enum BrokenCases {
                 2 connect client=a clean=0 expiry=never
                 2 connected resumed=1
                 2 deliver m1 topic=t qos=2 dup=1
-                """, broken: .exactlyOnce, story: [5, 6, 7, 11]),
+                """, broken: .exactlyOnce, proofLines: [5, 6, 7, 11]),
     ]
 
     private static let orders = [
@@ -198,7 +198,7 @@ enum BrokenCases {
                 1 publish m2 topic=t
                 2 deliver m2 topic=t
                 2 deliver m1 topic=t
-                """, broken: .order, story: [7, 8, 9, 10]),
+                """, broken: .order, proofLines: [7, 8, 9, 10]),
         Case(
             name: "overtaken by a message of the next connection",
             history: pair + """
@@ -210,7 +210,7 @@ enum BrokenCases {
                 3 publish m2 topic=t qos=1
                 2 deliver m2 topic=t qos=1
                 2 deliver m1 topic=t qos=1
-                """, broken: .order, story: [7, 12, 13, 14]),
+                """, broken: .order, proofLines: [7, 12, 13, 14]),
     ]
 
     private static let retained = [
@@ -225,7 +225,7 @@ enum BrokenCases {
                 1 ok m2
                 1 subscribe s1 filter=t qos=1
                 1 deliver m1 topic=t qos=1 retain=1
-                """, broken: .retained, story: [3, 4, 5, 6, 7, 8]),
+                """, broken: .retained, proofLines: [3, 4, 5, 6, 7, 8]),
         Case(
             name: "a value that was cleared",
             history: """
@@ -237,7 +237,7 @@ enum BrokenCases {
                 1 ok m2
                 1 subscribe s1 filter=t qos=1
                 1 deliver m1 topic=t qos=1 retain=1
-                """, broken: .retained, story: [3, 4, 5, 6, 7, 8]),
+                """, broken: .retained, proofLines: [3, 4, 5, 6, 7, 8]),
         Case(
             name: "a new value, then the old one again",
             history: """
@@ -257,7 +257,7 @@ enum BrokenCases {
                 4 connected
                 4 subscribe s3 filter=t qos=1
                 4 deliver m2 topic=t qos=1 retain=1
-                """, broken: .retained, story: [3, 4, 8, 11, 12, 15, 16]),
+                """, broken: .retained, proofLines: [3, 4, 8, 11, 12, 15, 16]),
         Case(
             name: "no value for a new subscriber",
             history: """
@@ -268,13 +268,13 @@ enum BrokenCases {
                 1 subscribe s1 filter=t qos=1
                 1 ok s1
                 0 settled
-                """, broken: .retained, story: [3, 4, 5, 6]),
+                """, broken: .retained, proofLines: [3, 4, 5, 6]),
         Case(
             name: "delivered as retained but not published as retained",
             history: pair + """
                 1 publish m1 topic=t
                 2 deliver m1 topic=t retain=1
-                """, broken: .retained, story: [7, 8]),
+                """, broken: .retained, proofLines: [7, 8]),
         Case(
             name: "a replay to a shared subscription",
             history: """
@@ -284,7 +284,7 @@ enum BrokenCases {
                 1 ok m1
                 1 subscribe s1 filter=$share/g/t qos=1
                 1 deliver m1 topic=t qos=1 retain=1
-                """, broken: .retained, story: [3, 6]),
+                """, broken: .retained, proofLines: [3, 6]),
     ]
 
     private static let connections = [
@@ -297,7 +297,7 @@ enum BrokenCases {
                 2 connected
                 1 publish m1 topic=t qos=1
                 1 ok m1
-                """, broken: .oneConnection, story: [2, 4, 5, 6]),
+                """, broken: .oneConnection, proofLines: [2, 4, 5, 6]),
         Case(
             name: "two concurrent connections are both alive",
             history: """
@@ -309,7 +309,7 @@ enum BrokenCases {
                 2 publish m2 topic=t qos=1
                 1 ok m1
                 2 ok m2
-                """, broken: .oneConnection, story: [3, 4, 5, 6, 8]),
+                """, broken: .oneConnection, proofLines: [3, 4, 5, 6, 8]),
         Case(
             name: "a session is lost before it expires",
             history: """
@@ -318,7 +318,7 @@ enum BrokenCases {
                 1 closed
                 2 connect client=a clean=0 expiry=60
                 2 connected
-                """, broken: .sessionExpiry, story: [1, 2, 4, 5]),
+                """, broken: .sessionExpiry, proofLines: [1, 2, 4, 5]),
         Case(
             name: "a session is resumed long after it expired",
             history: """
@@ -329,7 +329,7 @@ enum BrokenCases {
                 1 closed
                 @99 2 connect client=a clean=0 expiry=60
                 2 connected resumed=1
-                """, broken: .sessionExpiry, story: [1, 3, 6, 7]),
+                """, broken: .sessionExpiry, proofLines: [1, 3, 6, 7]),
         Case(
             name: "an old session for a clean start",
             history: """
@@ -338,13 +338,13 @@ enum BrokenCases {
                 1 closed
                 2 connect client=a
                 2 connected resumed=1
-                """, broken: .sessionExpiry, story: [4, 5]),
+                """, broken: .sessionExpiry, proofLines: [4, 5]),
         Case(
             name: "a session that never existed is resumed",
             history: """
                 1 connect client=a clean=0 expiry=60
                 1 connected resumed=1
-                """, broken: .sessionExpiry, story: [1, 2]),
+                """, broken: .sessionExpiry, proofLines: [1, 2]),
     ]
 
     /// Client `w` on connection 1 subscribes to wills. Client `a` on connection 2 has a will.
@@ -364,28 +364,28 @@ enum BrokenCases {
             history: will + """
                 2 closed
                 @60 0 settled
-                """, broken: .will, story: [4, 5, 7]),
+                """, broken: .will, proofLines: [4, 5, 7]),
         Case(
             name: "a will in spite of DISCONNECT",
             history: will + """
                 2 disconnect d1
                 2 ok d1
                 1 deliver w1 topic=will qos=1
-                """, broken: .will, story: [5, 7, 9]),
+                """, broken: .will, proofLines: [5, 7, 9]),
         Case(
             name: "a will of a client that is still connected",
             history: will + """
                 1 deliver w1 topic=will qos=1
                 2 publish m1 topic=t qos=1
                 2 ok m1
-                """, broken: .will, story: [5, 7, 8]),
+                """, broken: .will, proofLines: [5, 7, 8]),
         Case(
             name: "a will twice",
             history: will + """
                 2 closed
                 1 deliver w1 topic=will qos=1
                 1 deliver w1 topic=will qos=1
-                """, broken: .will, story: [5, 8, 9]),
+                """, broken: .will, proofLines: [5, 8, 9]),
         Case(
             name: "a delayed will although the client reconnected",
             history: will.replacing("will-qos=1", with: "will-qos=1 will-delay=30") + """
@@ -393,7 +393,7 @@ enum BrokenCases {
                 3 connect client=a clean=0 expiry=99
                 3 connected resumed=1
                 1 deliver w1 topic=will qos=1
-                """, broken: .will, story: [5, 9, 10]),
+                """, broken: .will, proofLines: [5, 9, 10]),
     ]
 
     /// Clients `a` and `b` share a subscription.
@@ -423,7 +423,7 @@ enum BrokenCases {
                 2 ok s1
                 1 publish m1 topic=t
                 2 deliver m1 topic=t
-                """, broken: .tenants, story: [7, 8]),
+                """, broken: .tenants, proofLines: [7, 8]),
         Case(
             name: "delivered to two members while the first is still connected",
             history: group + """
@@ -433,7 +433,7 @@ enum BrokenCases {
                 2 publish m3 topic=u qos=1
                 1 ok m2
                 2 ok m3
-                """, broken: .sharedOnce, story: [11, 12, 13, 14]),
+                """, broken: .sharedOnce, proofLines: [11, 12, 13, 14]),
         Case(
             name: "redelivered although the first member had acknowledged",
             history: group + """
@@ -445,7 +445,7 @@ enum BrokenCases {
                 2 deliver m1 topic=t qos=1
                 2 publish m3 topic=u qos=1
                 2 ok m3
-                """, broken: .sharedOnce, story: [11, 12, 13, 16, 17]),
+                """, broken: .sharedOnce, proofLines: [11, 12, 13, 16, 17]),
         Case(
             name: "delivered to two members with QoS 0",
             history: group + """
@@ -453,10 +453,10 @@ enum BrokenCases {
                 1 deliver m2 topic=t
                 1 closed
                 2 deliver m2 topic=t
-                """, broken: .sharedOnce, story: [12, 14]),
+                """, broken: .sharedOnce, proofLines: [12, 14]),
         Case(
             name: "delivered to no member", history: group + "0 settled",
-            broken: .sharedOnce, story: [6, 9, 10]),
+            broken: .sharedOnce, proofLines: [6, 9, 10]),
         Case(
             name: "delivered after the permission was revoked",
             history: pair + """
@@ -464,6 +464,6 @@ enum BrokenCases {
                 0 ok r1
                 @20 1 publish m1 topic=t
                 2 deliver m1 topic=t
-                """, broken: .revoked, story: [7, 8, 9, 10]),
+                """, broken: .revoked, proofLines: [7, 8, 9, 10]),
     ]
 }

@@ -7,7 +7,7 @@ struct Case: Sendable, CustomStringConvertible {
     /// The invariant that the history violates, if any.
     var broken: Invariant?
     /// The lines of `history` that prove the violation, numbered from 1.
-    var story: [Int] = []
+    var proofLines: [Int] = []
 
     var description: String { name }
 

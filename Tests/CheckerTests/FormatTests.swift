@@ -113,11 +113,11 @@ struct FormatTests {
 
     @Test("an event is formatted as readable text")
     func narrates() throws {
-        var narrator = Narrator()
+        var formatter = EventFormatter()
         let events = try HistoryReader.events(Self.all)
-        for event in events { narrator.follow(event) }
+        for event in events { formatter.follow(event) }
         #expect(
-            narrator.tell(events[8])
+            formatter.tell(events[8])
                 == "    0.000008 s  x/a b=% #7        gets m1 from t, QoS 2, retained, DUP")
     }
 }

@@ -13,7 +13,7 @@ struct InvariantTests {
     func finds(broken: Case) throws {
         let report = try HistoryChecker.check(HistoryReader.events(broken.text))
         #expect(report.violations.map(\.invariant) == [broken.broken])
-        #expect(report.violations.first?.events.map { $0 + 1 } == broken.story)
+        #expect(report.violations.first?.events.map { $0 + 1 } == broken.proofLines)
     }
 
     @Test("every invariant has an allowed and a violating case")
@@ -29,12 +29,14 @@ struct InvariantTests {
         // Operations and their responses are valid only in pairs, so only deliveries are removed.
         for broken in BrokenCases.all {
             let lines = broken.history.split(separator: "\n")
-            for line in broken.story where lines[line - 1].contains(" deliver ") {
+            for line in broken.proofLines where lines[line - 1].contains(" deliver ") {
                 var rest = lines
                 rest[line - 1] = "0 bounds"
                 let text = Case(name: "", history: rest.joined(separator: "\n")).text
                 let report = try? HistoryChecker.check(HistoryReader.events(text))
-                let same = report?.violations.filter { $0.events.map { $0 + 1 } == broken.story }
+                let same = report?.violations.filter {
+                    $0.events.map { $0 + 1 } == broken.proofLines
+                }
                 #expect(same?.isEmpty != false, "\(broken.name), line \(line)")
             }
         }

@@ -11,10 +11,10 @@ struct RandomTests {
         #expect(report.isSettled)
         #expect(report.violations.isEmpty, "\(seed)")
         for violation in report.violations.prefix(3) {
-            var narrator = Narrator()
-            for event in run.events { narrator.follow(event) }
-            let story = violation.events.map { narrator.tell(run.events[$0]) }
-            Issue.record("\(violation.summary)\n\(story.joined(separator: "\n"))")
+            var formatter = EventFormatter()
+            for event in run.events { formatter.follow(event) }
+            let proofLines = violation.events.map { formatter.tell(run.events[$0]) }
+            Issue.record("\(violation.summary)\n\(proofLines.joined(separator: "\n"))")
         }
         for invariant in Invariant.allCases where invariant != .revoked {
             #expect(report.checked[invariant.rawValue] > 0, "\(invariant.name) was not exercised")

@@ -42,7 +42,7 @@ struct LinkEndpointTests {
                 }
                 #expect(handler.events == [.reachable(other.id, LivenessEpoch(1))])
                 #expect(handler.links.backlog == 0)
-                #expect(handler.letters.isEmpty)
+                #expect(handler.otherMail.isEmpty)
             }
         }
     }
@@ -66,7 +66,7 @@ struct LinkEndpointTests {
         let fresh = try LinkRig.Node(
             2, life: 2, poller, cluster: LinkRig.cluster, options: old.options, port: old.port)
         rig.nodes[1] = fresh
-        fresh.know(rig.nodes[0])
+        fresh.addPeer(rig.nodes[0])
         _ = fresh.handlers[1].send([3], to: rig.nodes[0].address(0))
         var eventsAtBlock = 0
         first.onBlock = { _, _ in eventsAtBlock = first.events.count }
@@ -97,7 +97,7 @@ struct LinkEndpointTests {
         let fresh = try LinkRig.Node(
             2, life: 2, .epoll, cluster: LinkRig.cluster, options: old.options, port: old.port)
         rig.nodes[1] = fresh
-        fresh.know(rig.nodes[0])
+        fresh.addPeer(rig.nodes[0])
         rig.run { !fresh.handlers[0].blocks.isEmpty && first.links.backlog == 0 }
         #expect(fresh.handlers[0].blocks.map(\.bytes) == [[3]])
     }
@@ -115,7 +115,7 @@ struct LinkEndpointTests {
         let fresh = try LinkRig.Node(
             2, life: 1, .epoll, cluster: LinkRig.cluster, options: old.options, port: old.port)
         rig.nodes[1] = fresh
-        fresh.know(rig.nodes[0])
+        fresh.addPeer(rig.nodes[0])
         _ = first.send([3], to: fresh.address(0))
         _ = fresh.handlers[0].send([4], to: rig.nodes[0].address(0))
         // Block 3 belongs to a stream that the new process does not know.

@@ -26,7 +26,7 @@ struct LinkGroupTests {
 
     /// Sends numbered blocks to every loop of the other node, as fast as the links accept them, and
     /// counts the blocks received from that node.
-    final class Talker: LoopHandler, LinkOwner {
+    final class BlockExchanger: LoopHandler, LinkOwner {
         unowned let loop: EventLoop
         private let node: UInt64
         private let finish: Finish
@@ -125,7 +125,7 @@ struct LinkGroupTests {
         let listener = ListenerOptions(address: .ip(PeerAddress(.v4Loopback, port: 0)))
         let groups = try (1...2).map { node in
             try LoopGroup(options: options, listeners: [listener]) {
-                Talker($0, node: UInt64(node), finish: finish)
+                BlockExchanger($0, node: UInt64(node), finish: finish)
             }
         }
         for (index, group) in groups.enumerated() {

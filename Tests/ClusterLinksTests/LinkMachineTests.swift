@@ -9,17 +9,17 @@ struct LinkMachineTests {
     struct Faults: CustomTestStringConvertible, Sendable {
         var name: String
         var breaks = 0
-        var cuts = 0
+        var partitions = 0
         var deaths = 0
         var removals = 0
         var testDescription: String { name }
 
         static let all = [
             Faults(name: "none"), Faults(name: "broken connections", breaks: 20),
-            Faults(name: "one-way silence", breaks: 5, cuts: 3),
+            Faults(name: "one-way silence", breaks: 5, partitions: 3),
             Faults(name: "restarts", breaks: 10, deaths: 3),
             Faults(name: "peers removed and added again", breaks: 10, removals: 5),
-            Faults(name: "everything", breaks: 10, cuts: 1, deaths: 1, removals: 2),
+            Faults(name: "everything", breaks: 10, partitions: 1, deaths: 1, removals: 2),
         ]
     }
 
@@ -99,10 +99,10 @@ struct LinkMachineTests {
     private func disturb(_ net: LinkNet, _ faults: Faults) {
         func happens(_ rate: Int) -> Bool { net.random.below(1000) < rate }
         if happens(faults.breaks) { net.breakOne() }
-        if happens(faults.cuts) {
-            net.cuts = [[net.random.below(3), net.random.below(3)]]
-        } else if happens(faults.cuts * 2) {
-            net.cuts = []
+        if happens(faults.partitions) {
+            net.partitions = [[net.random.below(3), net.random.below(3)]]
+        } else if happens(faults.partitions * 2) {
+            net.partitions = []
         }
         if happens(faults.deaths) {
             let node = net.random.below(3)
@@ -142,7 +142,7 @@ struct LinkMachineTests {
 
     /// Stops the faults: all nodes are alive and know each other.
     private func heal(_ net: LinkNet) {
-        net.cuts = []
+        net.partitions = []
         for node in 0..<3 where net.loops[node].isEmpty { net.start(node) }
     }
 

@@ -20,7 +20,7 @@ final class SimEnd {
     var endsAt: Instant?
     var wasAboveHigh = false
     /// Whether the pending bytes are delivered before the connection closes.
-    var hasFarewell = false
+    var deliversPendingBeforeClose = false
 
     init(key: LinkKey, loop: SimLoop) {
         self.key = key
@@ -55,7 +55,7 @@ final class SimLoop: LinkPort {
         guard let end = ends[connection], end.endsAt == nil else { return }
         if afterFlush, let other = end.other, other.endsAt == nil {
             other.pending += end.output
-            other.hasFarewell = true
+            other.deliversPendingBeforeClose = true
         }
         end.endsAt = net.now
         end.other?.endsAt = net.now + .milliseconds(Int64(net.random.below(30)))
@@ -114,13 +114,13 @@ final class LinkNet {
     var random: SeededRandom
     var now = Instant(nanoseconds: 1_000_000_000)
     var loops: [[SimLoop]] = []
-    var lives: [UInt64]
+    var epochs: [UInt64]
     let workers: Int
     let options: LinkOptions
     let cluster = ClusterID(high: 1, low: 2)
     /// The partitioned pairs of nodes, as [source, destination]. Each pair blocks only that
     /// direction.
-    var cuts: Set<[Int]> = []
+    var partitions: Set<[Int]> = []
     /// The total number of blocks delivered.
     var blocks = 0
     private var keys: UInt64 = 0
@@ -140,21 +140,21 @@ final class LinkNet {
         options.retryMax = .milliseconds(300)
         change(&options)
         self.options = options
-        lives = Array(repeating: 0, count: nodes)
+        epochs = Array(repeating: 0, count: nodes)
         loops = Array(repeating: [], count: nodes)
         for node in 0..<nodes { start(node) }
     }
 
     /// Starts a node in a new epoch. Each of its loops knows all other nodes.
     func start(_ node: Int) {
-        lives[node] += 1
+        epochs[node] += 1
         let names = (0..<workers).map { WorkerIndex(UInt16($0)) } + [.consensus]
-        loops[node] = names.map { SimLoop(self, node: node, worker: $0, life: lives[node]) }
+        loops[node] = names.map { SimLoop(self, node: node, worker: $0, life: epochs[node]) }
         for loop in loops[node] {
             let address = WorkerAddress(node: Self.id(node), worker: loop.worker)
             loop.machine = LinkMachine(
                 LinkIdentity(
-                    address: address, incarnation: LivenessEpoch(lives[node]), cluster: cluster),
+                    address: address, incarnation: LivenessEpoch(epochs[node]), cluster: cluster),
                 port: loop, options: options, seed: random.next(), now: now)
             for other in loops.indices where other != node {
                 loop.machine.setPeer(Self.id(other))
@@ -180,7 +180,7 @@ final class LinkNet {
         loop.ends[ours.key] = ours
         let target = Int(node.rawValue) - 100
         // Only workers accept connections, because the cluster loop has no listener.
-        guard !cuts.contains([loop.node, target]), !loops[target].isEmpty else {
+        guard !partitions.contains([loop.node, target]), !loops[target].isEmpty else {
             ours.endsAt = later(100)
             return ours.key
         }
@@ -232,7 +232,7 @@ final class LinkNet {
     private func move(_ end: SimEnd) {
         let machine = end.loop.machine!
         if let endsAt = end.endsAt, now >= endsAt {
-            if end.hasFarewell, end.slot >= 0, end.isConnected {
+            if end.deliversPendingBeforeClose, end.slot >= 0, end.isConnected {
                 _ = end.pending.withUnsafeBytes { machine.received(end.slot, $0) }
             }
             if end.slot >= 0 { machine.closed(end.slot, .broken("cut")) }
@@ -248,7 +248,7 @@ final class LinkNet {
     }
 
     private func read(_ end: SimEnd, _ machine: LinkMachine<SimLoop>) {
-        if let other = end.other, !cuts.contains([other.loop.node, end.loop.node]) {
+        if let other = end.other, !partitions.contains([other.loop.node, end.loop.node]) {
             let count = random.below(other.output.count + 1)
             end.pending += other.output.prefix(count)
             other.output.removeFirst(count)
@@ -276,7 +276,7 @@ final class BlockChecker {
         var number: UInt64 = 0
     }
 
-    struct Got: Equatable {
+    struct Received: Equatable {
         var life: UInt64
         var round: UInt64
         var number: UInt64
@@ -288,7 +288,7 @@ final class BlockChecker {
     let address: WorkerAddress
     var rounds: [NodeID: UInt64] = [:]
     var sent: [WorkerAddress: UInt64] = [:]
-    var got: [WorkerAddress: Got] = [:]
+    var got: [WorkerAddress: Received] = [:]
     var faults: [String] = []
     var bestEffort: Set<[UInt8]> = []
 
@@ -330,7 +330,7 @@ final class BlockChecker {
             }
             return
         }
-        let now = Got(life: words[0], round: words[1], number: words[2])
+        let now = Received(life: words[0], round: words[1], number: words[2])
         let last = got[sender]
         if let last, last.life == now.life, last.round == now.round {
             let isNext = now.number == last.number + 1 || last.isOver && now.number == 1

@@ -10,7 +10,7 @@ final class LinkHandler: LoopHandler, LinkOwner {
     private let node: LinkRig.Node
     var blocks: [(bytes: [UInt8], from: WorkerAddress)] = []
     var events: [LinkEvent] = []
-    var letters: [[UInt8]] = []
+    var otherMail: [[UInt8]] = []
     var onBlock: (UnsafeRawBufferPointer, WorkerAddress) -> Void = { _, _ in }
 
     init(_ node: LinkRig.Node) { self.node = node }
@@ -46,7 +46,7 @@ final class LinkHandler: LoopHandler, LinkOwner {
     }
     func fired(_ token: UInt64) { if token == LinkEndpoint.timerToken { links.fired() } }
     func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
-        links.takeMail(bytes) { letters.append([UInt8]($0)) }
+        links.takeMail(bytes) { otherMail.append([UInt8]($0)) }
     }
     func turnEnding() { links.endTurn() }
     func draining() {}
@@ -124,7 +124,7 @@ final class LinkRig {
             WorkerAddress(node: id, worker: worker == 2 ? .consensus : WorkerIndex(UInt16(worker)))
         }
 
-        func know(_ other: Node) {
+        func addPeer(_ other: Node) {
             for handler in handlers {
                 handler.links.setPeer(other.id, at: .ip(PeerAddress(.v4Loopback, port: other.port)))
             }
@@ -151,7 +151,7 @@ final class LinkRig {
     }
 
     func meet() {
-        for node in nodes { for other in nodes where other !== node { node.know(other) } }
+        for node in nodes { for other in nodes where other !== node { node.addPeer(other) } }
     }
 
     /// Runs turns until the condition holds. Returns false if it does not hold within `turns` turns

@@ -9,7 +9,7 @@ struct LinkTLSTests {
     private func key(_ byte: UInt8) -> [UInt8] { Array(repeating: byte, count: 32) }
 
     /// Whether blocks of every size are delivered from each node to the other.
-    private func talk(_ rig: LinkRig) -> Bool {
+    private func exchangesBlocks(_ rig: LinkRig) -> Bool {
         rig.meet()
         let sizes = [1, 2000, 200_000]
         for (index, node) in rig.nodes.enumerated() {
@@ -30,7 +30,7 @@ struct LinkTLSTests {
     func sharedKey(poller: PollerKind) throws {
         let keys = try (0..<2).map { _ in try LinkTLS(clusterKeys: [key(1)]) }
         let rig = try LinkRig(poller, tls: keys)
-        #expect(talk(rig))
+        #expect(exchangesBlocks(rig))
         #expect(rig.nodes[0].loops.allSatisfy { $0.tlsCounters.failed == 0 })
         #expect(rig.nodes[0].loops.contains { $0.tlsCounters.handshakes > 0 })
     }
@@ -40,7 +40,7 @@ struct LinkTLSTests {
         let rig = try LinkRig(
             .epoll,
             tls: [LinkTLS(clusterKeys: [key(1), key(2)]), LinkTLS(clusterKeys: [key(2), key(1)])])
-        #expect(talk(rig))
+        #expect(exchangesBlocks(rig))
     }
 
     @Test(
@@ -114,7 +114,7 @@ struct LinkTLSTests {
                     try .server(accepting, ticketKeys: TLSTicketKeys())),
                 opening: TLSContextStore(try .client(opening)), serverName: "nodes.example")
         }
-        #expect(talk(try LinkRig(poller, tls: [tls(opening), tls(opening)])))
+        #expect(exchangesBlocks(try LinkRig(poller, tls: [tls(opening), tls(opening)])))
         opening.certificate = nil
         let rig = try LinkRig(poller, tls: [tls(opening), tls(opening)])
         rig.meet()

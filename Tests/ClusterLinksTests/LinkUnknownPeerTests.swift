@@ -5,7 +5,7 @@ import TestKit
 import Testing
 
 @Suite("Unexpected connections to the link port")
-struct LinkStrangerTests {
+struct LinkUnknownPeerTests {
     private func rig(_ poller: PollerKind, isBootstrapping: Bool = false) throws -> LinkRig {
         let rig = try LinkRig(poller, nodes: 1) {
             $0.isBootstrapping = isBootstrapping
@@ -40,7 +40,7 @@ struct LinkStrangerTests {
 
     /// Sends a hello, either byte by byte or at once. Returns the client and the verdict in the
     /// response.
-    private func greet(
+    private func sendHello(
         _ rig: LinkRig, _ hello: LinkHello, inPieces: Bool = false
     ) -> (client: LoopbackClient, verdict: LinkVerdict?) {
         let client = LoopbackClient(port: rig.nodes[0].port)
@@ -81,7 +81,7 @@ struct LinkStrangerTests {
         ]
         for (hello, verdict) in cases {
             for inPieces in [false, true] {
-                let response = greet(rig, hello, inPieces: inPieces)
+                let response = sendHello(rig, hello, inPieces: inPieces)
                 #expect(response.verdict == verdict)
                 response.client.close()
             }
@@ -103,7 +103,7 @@ struct LinkStrangerTests {
                 }
             })
         let hello = LinkHello(identity(life: 99), to: NodeID(1), from: .ip(.v4Loopback, port: 9))
-        #expect(greet(rig, hello).verdict == .duplicateID)
+        #expect(sendHello(rig, hello).verdict == .duplicateID)
     }
 
     @Test(
@@ -113,8 +113,8 @@ struct LinkStrangerTests {
         let rig = try rig(.epoll, isBootstrapping: isBootstrapping)
         rig.nodes[0].stalled = nil
         // Any loop may accept a connection, so make sure that each has seen the new epoch first.
-        for _ in 0..<40 { _ = greet(rig, LinkHello(identity(life: 6), to: NodeID(1))) }
-        #expect(greet(rig, LinkHello(identity(life: 5), to: NodeID(1))).verdict == verdict)
+        for _ in 0..<40 { _ = sendHello(rig, LinkHello(identity(life: 6), to: NodeID(1))) }
+        #expect(sendHello(rig, LinkHello(identity(life: 5), to: NodeID(1))).verdict == verdict)
     }
 
     @Test(
@@ -148,7 +148,7 @@ struct LinkStrangerTests {
         let wrongCheck: [UInt8] = [0, 0, 0, 5, 1, 2, 3, 4, 6]
         let tooShort: [UInt8] = [0, 0, 0, 1, 0]
         for bytes in [huge, wrongCheck, tooShort] {
-            let (client, verdict) = greet(rig, LinkHello(identity(), to: NodeID(1)))
+            let (client, verdict) = sendHello(rig, LinkHello(identity(), to: NodeID(1)))
             #expect(verdict == .welcome)
             client.send(bytes)
             rig.run {

@@ -64,7 +64,7 @@ struct GossipTests {
                         && node.gossip.member(NodeID(4))?.address.port == returned.port
                 }
             })
-        #expect(rig.nodes.allSatisfy { $0.notes.warnings.isEmpty })
+        #expect(rig.nodes.allSatisfy { $0.eventLog.warnings.isEmpty })
     }
 
     @Test("a node that leaves is marked as left", arguments: PollerKind.backends)
@@ -76,7 +76,7 @@ struct GossipTests {
         let other = try rig.start(options)
         #expect(rig.run { rig.nodes.allSatisfy { $0.present == 2 } })
         other.gossip.leave()
-        #expect(rig.run { other.notes.events.last == .hasLeft })
+        #expect(rig.run { other.eventLog.events.last == .hasLeft })
         #expect(seed.gossip.member(NodeID(2))?.state == .left)
     }
 
@@ -94,7 +94,7 @@ struct GossipTests {
         }
         func faults() -> Set<CipherFault> {
             Set(
-                seed.notes.warnings.compactMap { warning in
+                seed.eventLog.warnings.compactMap { warning in
                     if case .unsealed(let fault, _) = warning { return fault }
                     return nil
                 })

@@ -21,7 +21,7 @@ struct LifeguardTests {
     @Test("nacks from indirect probers keep local health good")
     func nacks() {
         var peers = ScriptedPeers(peers: 8)
-        _ = peers.runAnswering(.seconds(30), except: [NodeID(4)])
+        _ = peers.runWithAcks(.seconds(30), except: [NodeID(4)])
         #expect(peers.told(NodeID(4)) == [.suspect, .dead])
         #expect(peers.machine.health.points == 0)
     }
@@ -29,13 +29,14 @@ struct LifeguardTests {
     @Test("an indirect prober sends a nack before the requester times out, and forwards a late ack")
     func sendsNack() {
         var peers = ScriptedPeers(peers: 3) { $0.probeInterval = .seconds(5) }
-        let ping = peers.say(
+        let ping = peers.sendMessage(
             peers.head(.pingRequest, from: NodeID(1), number: 77), about: NodeID(2),
             at: ScriptedPeers.address(of: NodeID(2)))
         let nacks = peers.run(.milliseconds(200)).filter { $0.head.kind == .nack }
         #expect(nacks.map(\.head.number) == [77] && nacks.first?.about == NodeID(2))
         guard let number = ping.first?.head.number else { return }
-        let late = peers.say(peers.head(.ack, from: NodeID(2), number: number), about: NodeID(2))
+        let late = peers.sendMessage(
+            peers.head(.ack, from: NodeID(2), number: number), about: NodeID(2))
         #expect(late.map(\.head.kind) == [.ack])
     }
 
@@ -71,12 +72,12 @@ struct LifeguardTests {
     @Test("a message to a suspect carries the suspicion as its first update")
     func buddies() {
         var peers = ScriptedPeers(peers: 4)
-        _ = peers.runAnswering(.seconds(10))
+        _ = peers.runWithAcks(.seconds(10))
         // More updates than fit in one datagram.
         peers.hear((100...180).map { ScriptedPeers.alive(NodeID($0)) })
         let suspect = NodeID(2)
         peers.hear([ScriptedPeers.memberUpdate(suspect, .suspect, by: NodeID(3))])
-        let response = peers.say(
+        let response = peers.sendMessage(
             peers.head(.ping, from: suspect, number: 3), about: ScriptedPeers.own)
         guard case .member(let first) = response.first?.update.first else {
             Issue.record("no update for the suspect")
@@ -88,7 +89,7 @@ struct LifeguardTests {
     @Test("a node that was paused extends its timeouts by the length of the pause")
     func lateness() {
         var peers = ScriptedPeers(peers: 3)
-        _ = peers.runAnswering(.seconds(3))
+        _ = peers.runWithAcks(.seconds(3))
         peers.hear([ScriptedPeers.memberUpdate(NodeID(2), .suspect, by: NodeID(3))])
         peers.now = peers.now + .seconds(3_600)
         _ = peers.tick()
@@ -96,7 +97,7 @@ struct LifeguardTests {
         #expect(peers.machine.counters.lateTicks == 1)
         #expect(peers.machine.health.points == 1)
         peers.hear([ScriptedPeers.alive(NodeID(2), incarnation: 1)])
-        _ = peers.runAnswering(.seconds(5))
+        _ = peers.runWithAcks(.seconds(5))
         #expect(peers.told(NodeID(2)) == [.suspect, .alive])
     }
 
@@ -104,13 +105,13 @@ struct LifeguardTests {
     func lastCall() {
         var peers = ScriptedPeers(peers: 40)
         // Choose the member that was just probed, so that its next regular probe is far off.
-        let pings = peers.runAnswering(.seconds(30)).filter { $0.head.kind == .ping }
+        let pings = peers.runWithAcks(.seconds(30)).filter { $0.head.kind == .ping }
         guard let suspect = pings.last?.to else {
             Issue.record("no ping was sent")
             return
         }
         peers.hear([ScriptedPeers.memberUpdate(suspect, .suspect, by: NodeID(3))])
-        let asked = peers.runAnswering(.seconds(2)).filter {
+        let asked = peers.runWithAcks(.seconds(2)).filter {
             $0.head.kind == .ping && $0.to == suspect
         }
         #expect(asked.count == 1)

@@ -40,12 +40,13 @@ struct MembershipTests {
         copy.address = ScriptedPeers.address(of: NodeID(77))
         peers.hear([copy])
         #expect(peers.warnings == [.ownNodeTaken(by: copy.address, isSuperseded: false)])
-        #expect(!peers.runAnswering(.seconds(2)).isEmpty)
+        #expect(!peers.runWithAcks(.seconds(2)).isEmpty)
         copy.epoch = LivenessEpoch(2)
         peers.hear([copy])
         #expect(peers.warnings.last == .ownNodeTaken(by: copy.address, isSuperseded: true))
         #expect(peers.run(.seconds(20)).isEmpty)
-        #expect(peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own).isEmpty)
+        #expect(
+            peers.sendMessage(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own).isEmpty)
     }
 
     @Test("a node of another cluster is rejected with a reason, and reported once a minute")
@@ -53,7 +54,7 @@ struct MembershipTests {
         var peers = ScriptedPeers(peers: 1)
         let other = ClusterID(high: 5, low: 5)
         for number in 0..<10 {
-            let response = peers.say(
+            let response = peers.sendMessage(
                 peers.head(.ping, from: NodeID(50), number: UInt32(number), cluster: other),
                 about: ScriptedPeers.own, [ScriptedPeers.alive(NodeID(50))])
             #expect(response.map(\.head.kind) == [.refusal])
@@ -62,24 +63,25 @@ struct MembershipTests {
         #expect(peers.warnings == [.otherCluster(other, at: address)])
         #expect(peers.machine.member(NodeID(50)) == nil)
         peers.now = peers.now + .seconds(61)
-        peers.say(peers.head(.ping, from: NodeID(50), cluster: other), about: ScriptedPeers.own)
+        peers.sendMessage(
+            peers.head(.ping, from: NodeID(50), cluster: other), about: ScriptedPeers.own)
         #expect(peers.warnings.count == 2)
         // A rejection never gets a response, so two nodes cannot reject each other forever.
         var refusal = ByteWriter()
         peers.head(.refusal, from: NodeID(50), cluster: other).encode(into: &refusal)
         refusal.append(RefusalReason.otherCluster.rawValue)
-        #expect(peers.say(refusal.array, from: address).isEmpty)
+        #expect(peers.sendMessage(refusal.array, from: address).isEmpty)
         #expect(peers.warnings.last == .refused(.otherCluster, by: address))
     }
 
     @Test("a node without a cluster ID adopts it from a known member, not from an unknown node")
     func adopts() {
         var peers = ScriptedPeers(peers: 0) { $0.cluster = .none }
-        peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
+        peers.sendMessage(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
         #expect(peers.machine.cluster == .none)
-        peers.say(
+        peers.sendMessage(
             peers.head(.update, from: NodeID(1), cluster: .none), [ScriptedPeers.alive(NodeID(1))])
-        peers.say(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
+        peers.sendMessage(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own)
         #expect(peers.machine.cluster == Self.cluster)
         #expect(peers.events.contains(.joined(Self.cluster)))
     }
@@ -111,7 +113,7 @@ struct MembershipTests {
         for (index, row) in rows.enumerated() {
             let node = NodeID(UInt64(index + 1))
             let address = ScriptedPeers.address(of: node)
-            let response = peers.say(
+            let response = peers.sendMessage(
                 speak(row.0, format: row.1, node: node.rawValue), from: address)
             #expect(response.first?.head.format == row.2)
             #expect(peers.warnings.contains(.incompatible(row.0, at: address)) == (row.2 == nil))
@@ -121,7 +123,7 @@ struct MembershipTests {
     @Test("a leaving node notifies its peers and reports when it has left")
     func leaving() {
         var peers = ScriptedPeers(peers: 6)
-        _ = peers.runAnswering(.seconds(3))
+        _ = peers.runWithAcks(.seconds(3))
         peers.machine.leave(at: peers.now)
         let sent = peers.run(.seconds(3))
         let told = sent.filter { $0.memberUpdate(about: ScriptedPeers.own)?.state == .left }
@@ -138,14 +140,14 @@ struct MembershipTests {
             ScriptedPeers.memberUpdate(NodeID(2), .dead),
             ScriptedPeers.memberUpdate(NodeID(3), .left),
         ])
-        _ = peers.runAnswering(.seconds(60), except: [NodeID(2), NodeID(3)])
-        let tried = peers.runAnswering(.seconds(20), except: [NodeID(2), NodeID(3)])
+        _ = peers.runWithAcks(.seconds(60), except: [NodeID(2), NodeID(3)])
+        let tried = peers.runWithAcks(.seconds(20), except: [NodeID(2), NodeID(3)])
         let attempt = tried.last { $0.head.kind == .ping && $0.to == NodeID(2) }
         #expect(attempt?.memberUpdate(about: NodeID(2))?.state == .dead)
         #expect(!tried.contains { $0.to == NodeID(3) })
         guard let attempt else { return }
         peers.exchanges = []
-        peers.say(
+        peers.sendMessage(
             peers.head(.ack, from: NodeID(2), number: attempt.head.number), about: NodeID(2),
             [ScriptedPeers.alive(NodeID(2), incarnation: 1)])
         #expect(peers.state(of: NodeID(2)) == .alive)
@@ -163,9 +165,9 @@ struct MembershipTests {
             ScriptedPeers.memberUpdate(NodeID(3), .left),
         ]
         peers.hear(end)
-        _ = peers.runAnswering(.seconds(60), except: [NodeID(2)])
+        _ = peers.runWithAcks(.seconds(60), except: [NodeID(2)])
         #expect(peers.machine.members.count == 3)
-        _ = peers.runAnswering(.seconds(60), except: [NodeID(2)])
+        _ = peers.runWithAcks(.seconds(60), except: [NodeID(2)])
         #expect(peers.machine.members.count == 2)
         #expect(peers.events.contains(.forgotten(NodeID(2))))
         #expect(peers.events.contains(.forgotten(NodeID(3))))

@@ -10,7 +10,7 @@ struct SwimTests {
     @Test("each member is pinged once in a round, in a new order every round")
     func rounds() {
         var peers = ScriptedPeers(peers: 8)
-        let pings = peers.runAnswering(.seconds(8 * 4)).filter { $0.head.kind == .ping }
+        let pings = peers.runWithAcks(.seconds(8 * 4)).filter { $0.head.kind == .ping }
         let rounds = stride(from: 0, to: pings.count - 7, by: 8).map { start in
             pings[start..<start + 8].map(\.to)
         }
@@ -23,7 +23,7 @@ struct SwimTests {
     func detection() {
         var peers = ScriptedPeers(peers: 6)
         let silent = NodeID(3)
-        let sent = peers.runAnswering(.seconds(20), except: [silent])
+        let sent = peers.runWithAcks(.seconds(20), except: [silent])
         let helpers = sent.filter { $0.head.kind == .pingRequest }
         #expect(helpers.allSatisfy { $0.about == silent && $0.to != silent })
         #expect(Set(helpers.prefix(3).map(\.to)).count == 3)
@@ -49,10 +49,10 @@ struct SwimTests {
         var peers = ScriptedPeers(peers: 1)
         _ = peers.run(.seconds(2)) { peers, message in
             guard message.head.kind == .ping else { return }
-            peers.say(
+            peers.sendMessage(
                 peers.head(.ack, from: message.to, number: message.head.number &+ 1),
                 about: message.to)
-            peers.say(
+            peers.sendMessage(
                 peers.head(.ack, from: NodeID(9), number: message.head.number), about: NodeID(9))
         }
         #expect(peers.told(NodeID(1)).first == .suspect)
@@ -62,12 +62,12 @@ struct SwimTests {
     func helping() {
         var peers = ScriptedPeers(peers: 3)
         let (origin, target) = (NodeID(1), NodeID(2))
-        let ping = peers.say(
+        let ping = peers.sendMessage(
             peers.head(.pingRequest, from: origin, number: 77), about: target,
             at: ScriptedPeers.address(of: target))
         #expect(ping.map(\.head.kind) == [.ping] && ping.first?.to == target)
         guard let ping = ping.first else { return }
-        let forwarded = peers.say(
+        let forwarded = peers.sendMessage(
             peers.head(.ack, from: target, number: ping.head.number), about: target)
         #expect(forwarded.map(\.head.kind) == [.ack])
         #expect(forwarded.first?.to == origin && forwarded.first?.head.number == 77)
@@ -77,9 +77,10 @@ struct SwimTests {
     @Test("a ping for a node that previously had this address gets no response")
     func oldAddress() {
         var peers = ScriptedPeers(peers: 1)
-        let other = peers.say(peers.head(.ping, from: NodeID(1), number: 5), about: NodeID(55))
+        let other = peers.sendMessage(
+            peers.head(.ping, from: NodeID(1), number: 5), about: NodeID(55))
         #expect(other.isEmpty)
-        let own = peers.say(
+        let own = peers.sendMessage(
             peers.head(.ping, from: NodeID(1), number: 5), about: ScriptedPeers.own)
         #expect(own.map(\.head.kind) == [.ack] && own.first?.head.number == 5)
     }
@@ -111,7 +112,7 @@ struct SwimTests {
     func refutation() {
         for state in [MemberState.suspect, .dead] {
             var peers = ScriptedPeers(peers: 3)
-            let response = peers.say(
+            let response = peers.sendMessage(
                 peers.head(.ping, from: NodeID(1), number: 1), about: ScriptedPeers.own,
                 [
                     ScriptedPeers.memberUpdate(
@@ -121,7 +122,7 @@ struct SwimTests {
             #expect(objection?.state == .alive && objection?.incarnation == 5)
             #expect(peers.state(of: ScriptedPeers.own) == .alive)
             // The refutation also goes to other members, not only to the sender of the ping.
-            let told = peers.runAnswering(.seconds(2)).filter {
+            let told = peers.runWithAcks(.seconds(2)).filter {
                 $0.memberUpdate(about: ScriptedPeers.own)?.incarnation == 5
             }
             #expect(Set(told.map(\.to)).count >= 2)
@@ -131,10 +132,10 @@ struct SwimTests {
     @Test("each update is retransmitted a bounded number of times", arguments: [3, 20, 150])
     func repetitions(count: Int) {
         var peers = ScriptedPeers(peers: count)
-        _ = peers.runAnswering(.seconds(60))
+        _ = peers.runWithAcks(.seconds(60))
         let node = NodeID(900)
         peers.hear([ScriptedPeers.alive(node)])
-        let sent = peers.runAnswering(.seconds(60)).filter { $0.memberUpdate(about: node) != nil }
+        let sent = peers.runWithAcks(.seconds(60)).filter { $0.memberUpdate(about: node) != nil }
         #expect(sent.count == MemberScale.repetitions(members: count + 2, factor: 4))
     }
 

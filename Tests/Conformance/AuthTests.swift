@@ -29,7 +29,7 @@ struct AuthTests {
     private func auth(_ client: ScriptedClient, line: Int = #line) throws -> AuthPacket {
         let incoming = try client.next(line)
         guard case .auth(let packet) = incoming else {
-            throw Surprise("expected AUTH, got \(incoming)", line)
+            throw ScriptFailure("expected AUTH, got \(incoming)", line)
         }
         return packet
     }
@@ -107,7 +107,7 @@ struct AuthTests {
         } else if case .end = incoming {
             return
         } else {
-            throw Surprise("got \(incoming)", #line)
+            throw ScriptFailure("got \(incoming)", #line)
         }
     }
 

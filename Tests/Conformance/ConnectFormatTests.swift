@@ -48,7 +48,7 @@ struct ConnectFormatTests {
         } else if case .end = incoming {
             return
         } else {
-            throw Surprise("got \(incoming)", #line)
+            throw ScriptFailure("got \(incoming)", #line)
         }
     }
 
@@ -104,7 +104,7 @@ struct ConnectFormatTests {
                 ('user') ('word')
                 """))
         #expect(try client.connack().reasonCode == .success)
-        client.cut()
+        client.dropConnection()
         #expect(try watcher.receive().text == "last words")
     }
 }

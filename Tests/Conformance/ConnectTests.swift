@@ -70,9 +70,11 @@ struct ConnectTests {
         let connack = try client.connack()
         #expect(connack.reasonCode == .success)
         #expect(!connack.sessionPresent)
-        guard case .suback(let suback) = try client.next() else { throw Surprise("SUBACK", #line) }
+        guard case .suback(let suback) = try client.next() else {
+            throw ScriptFailure("SUBACK", #line)
+        }
         #expect(suback.packetID == 7)
-        guard case .pingresp = try client.next() else { throw Surprise("PINGRESP", #line) }
+        guard case .pingresp = try client.next() else { throw ScriptFailure("PINGRESP", #line) }
     }
 
     @Test(
@@ -207,14 +209,14 @@ struct ConnectTests {
         arguments: Host.all, [ProtocolVersion.v5, .v311])
     func stateBelongsToIdentifier(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic())
         try first.disconnect()
         try scene.connected("p").publish(scene.topic(), "for a")
-        let (other, otherPresent) = try scene.kept("b", version)
+        let (other, otherPresent) = try scene.connectPersistent("b", version)
         #expect(!otherPresent)
         try other.expectNothing()
-        let (again, present) = try scene.kept("a", version)
+        let (again, present) = try scene.connectPersistent("a", version)
         #expect(present)
         #expect(try again.receive().text == "for a")
     }
@@ -322,7 +324,7 @@ struct ConnectTests {
         """
         [MQTT-3.1.2-22, MQTT-3.2.2-22] [v3 MQTT-3.1.2-24] a client that is idle for 1.5 times its \
         keep alive is disconnected as if the network had failed
-        """, arguments: Host.punctual, [ProtocolVersion.v5, .v311])
+        """, arguments: Host.realTime, [ProtocolVersion.v5, .v311])
     func silenceEndsConnection(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher")
@@ -342,7 +344,7 @@ struct ConnectTests {
 
     @Test(
         "[MQTT-3.1.2-22] a server keep alive overrides the client's",
-        arguments: Host.punctual)
+        arguments: Host.realTime)
     func serverKeepAliveHolds(host: Host) throws {
         let client = Scene(host).client()
         let connack = try client.connect(keepAlive: 1) { $0.username = Array("slow/u".utf8) }

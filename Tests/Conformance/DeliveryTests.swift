@@ -12,7 +12,7 @@ struct DeliveryTests {
         """, arguments: Host.all, QoS.allCases)
     func propertiesArePassedOn(host: Host, qos: QoS) throws {
         let scene = Scene(host)
-        let (stored, _) = try scene.kept("stored")
+        let (stored, _) = try scene.connectPersistent("stored")
         let clients = [try scene.connected("a"), stored]
         for client in clients { try client.subscribe(scene.topic(), id: 5) }
         let publisher = try scene.connected("p")
@@ -53,27 +53,27 @@ struct DeliveryTests {
     @Test(
         """
         [MQTT-3.3.2-5] a message that expired before delivery began is not delivered
-        """, arguments: Host.punctual)
+        """, arguments: Host.realTime)
     func expiredIsDropped(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept()
+        let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         try first.disconnect()
         let publisher = try scene.connected("p")
         try publisher.publish(scene.topic(), "short", expiry: 1)
         try publisher.publish(scene.topic(), "long", expiry: 100)
         #expect(publisher.isSilent(for: .milliseconds(1_700)))
-        let (second, _) = try scene.kept()
+        let (second, _) = try scene.connectPersistent()
         #expect(try second.receive().text == "long")
         try second.expectNothing()
     }
 
     @Test(
         "[MQTT-3.3.2-6] the forwarded expiry interval is the remaining lifetime of the message",
-        arguments: Host.punctual)
+        arguments: Host.realTime)
     func expiryIsReduced(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept()
+        let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         try first.disconnect()
         let publisher = try scene.connected("p")
@@ -82,7 +82,7 @@ struct DeliveryTests {
         try publisher.publish(scene.topic(), "message", expiry: 100)
         #expect((99...100).contains(try live.receive().expiry ?? 0))
         #expect(publisher.isSilent(for: .milliseconds(2_100)))
-        let (second, _) = try scene.kept()
+        let (second, _) = try scene.connectPersistent()
         #expect((97...98).contains(try second.receive().expiry ?? 0))
     }
 
@@ -210,7 +210,9 @@ struct DeliveryTests {
         """, arguments: Host.all, QoS.allCases)
     func oversizeIsDropped(host: Host, qos: QoS) throws {
         let scene = Scene(host)
-        let (stored, _) = try scene.kept("stored") { $0.properties.maximumPacketSize = 100 }
+        let (stored, _) = try scene.connectPersistent("stored") {
+            $0.properties.maximumPacketSize = 100
+        }
         // Clients on the same worker share one encoded frame, so use several.
         let clients =
             try (0..<4).map { number in
@@ -231,7 +233,7 @@ struct DeliveryTests {
         }
         // The dropped message counts as sent, so it is not delivered after a reconnect either.
         try stored.disconnect()
-        let (again, _) = try scene.kept("stored")
+        let (again, _) = try scene.connectPersistent("stored")
         try again.expectNothing()
     }
 
@@ -256,7 +258,7 @@ struct DeliveryTests {
         #expect(found.allSatisfy { $0.code.isFailure && $0.size <= 20 })
         client.sendPublish("forbidden/t")
         guard case .disconnect(let packet, let size) = try client.next() else {
-            throw Surprise("expected DISCONNECT", #line)
+            throw ScriptFailure("expected DISCONNECT", #line)
         }
         #expect(packet.reasonCode == .notAuthorized)
         #expect(size <= 20)

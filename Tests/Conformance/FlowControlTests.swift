@@ -43,7 +43,9 @@ struct FlowControlTests {
     func serverWindowBeginsAnew(host: Host) throws {
         let scene = Scene(host)
         for first in [1, 3] as [UInt16] {
-            let (client, present) = try scene.kept { $0.username = Array("narrow/u".utf8) }
+            let (client, present) = try scene.connectPersistent {
+                $0.username = Array("narrow/u".utf8)
+            }
             #expect(present == (first > 1))
             for packetID in first...first + 1 {
                 client.sendPublish(scene.topic(), qos: .exactlyOnce, packetID: packetID)
@@ -53,7 +55,7 @@ struct FlowControlTests {
                 client.sendPublish(scene.topic(), qos: .exactlyOnce, packetID: 5)
                 try client.expectRefusal(.receiveMaximumExceeded)
             }
-            client.cut()
+            client.dropConnection()
         }
     }
 
@@ -65,7 +67,7 @@ struct FlowControlTests {
     func clientWindowIsKept(host: Host, qos: QoS) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
-        let stored = try scene.kept("b") { $0.properties.receiveMaximum = 2 }.client
+        let stored = try scene.connectPersistent("b") { $0.properties.receiveMaximum = 2 }.client
         let clients = [
             try scene.connected("a") { $0.properties.receiveMaximum = 2 }, stored,
         ]
@@ -105,7 +107,7 @@ struct FlowControlTests {
         let publisher = try scene.connected("p")
         for client in [
             try scene.connected("a") { $0.properties.receiveMaximum = 1 },
-            try scene.kept("b") { $0.properties.receiveMaximum = 1 }.client,
+            try scene.connectPersistent("b") { $0.properties.receiveMaximum = 1 }.client,
         ] {
             try client.subscribe(scene.topic())
             for number in 0..<3 {

@@ -91,7 +91,7 @@ struct ProtocolErrorTests {
         client.send(row.packet + [0xC0, 0])
         let incoming = try client.next()
         guard case .disconnect(let packet, _) = incoming else {
-            throw Surprise("expected DISCONNECT, got \(incoming)", #line)
+            throw ScriptFailure("expected DISCONNECT, got \(incoming)", #line)
         }
         #expect(row.codes.contains(packet.reasonCode), "\(packet.reasonCode)")
         // The client's decoder rejects a session expiry interval sent by a server, so decoding the
@@ -149,7 +149,7 @@ struct ProtocolErrorTests {
             } else if case .end = incoming {
                 continue
             } else {
-                throw Surprise("got \(incoming)", #line)
+                throw ScriptFailure("got \(incoming)", #line)
             }
         }
     }

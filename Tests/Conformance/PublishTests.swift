@@ -81,7 +81,8 @@ struct PublishTests {
         for isStored in [false, true] {
             let client =
                 isStored
-                ? try scene.kept("b", version).client : try scene.connected("a", version)
+                ? try scene.connectPersistent("b", version).client
+                : try scene.connected("a", version)
             for dup in [false, true, true] {
                 client.sendPublish(
                     scene.topic(), "once", qos: .exactlyOnce, packetID: 9, dup: dup)
@@ -105,11 +106,11 @@ struct PublishTests {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         first.sendPublish(scene.topic(), "once", qos: .exactlyOnce, packetID: 3)
         try first.acknowledged(.pubrec, 3)
-        first.cut()
-        let (second, _) = try scene.kept("a", version)
+        first.dropConnection()
+        let (second, _) = try scene.connectPersistent("a", version)
         second.sendPublish(scene.topic(), "once", qos: .exactlyOnce, packetID: 3, dup: true)
         try second.acknowledged(.pubrec, 3)
         try second.release(3)
@@ -126,11 +127,11 @@ struct PublishTests {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         first.sendPublish(scene.topic(), "once", qos: .exactlyOnce, packetID: 3)
         try first.acknowledged(.pubrec, 3)
-        first.cut()
-        let (second, _) = try scene.kept("a", version)
+        first.dropConnection()
+        let (second, _) = try scene.connectPersistent("a", version)
         try second.release(3)
         second.sendPublish(scene.topic(), "again", qos: .exactlyOnce, packetID: 3)
         try second.acknowledged(.pubrec, 3)
@@ -144,12 +145,12 @@ struct PublishTests {
         let scene = Scene(host)
         let watcher = try scene.connected("watcher", version)
         try watcher.subscribe(scene.topic())
-        let (first, _) = try scene.kept("device", version)
+        let (first, _) = try scene.connectPersistent("device", version)
         first.sendPublish(scene.topic(), "old", qos: .exactlyOnce, packetID: 7)
         try first.acknowledged(.pubrec, 7)
         #expect(try watcher.receive().text == "old")
-        first.cut()
-        let (second, present) = try scene.kept("device", version)
+        first.dropConnection()
+        let (second, present) = try scene.connectPersistent("device", version)
         #expect(present)
         let filter = Array(scene.topic("own").utf8)
         let options = SubscriptionOptions(rawValue: 0)
@@ -186,10 +187,10 @@ struct PublishTests {
 
     @Test(
         "[MQTT-4.3.3-13] QoS 2: message expiry does not interrupt the acknowledgement flow",
-        arguments: Host.punctual)
+        arguments: Host.realTime)
     func expiryKeepsExchange(host: Host) throws {
         let scene = Scene(host)
-        let (watcher, _) = try scene.kept("watcher")
+        let (watcher, _) = try scene.connectPersistent("watcher")
         try watcher.subscribe(scene.topic())
         let client = try scene.connected()
         client.sendPublish(
@@ -206,17 +207,17 @@ struct PublishTests {
 
     @Test(
         "[MQTT-4.3.3-7] QoS 2: a message that was sent does not expire",
-        arguments: Host.punctual)
+        arguments: Host.realTime)
     func sentMessageDoesNotExpire(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept("watcher")
+        let (first, _) = try scene.connectPersistent("watcher")
         try first.subscribe(scene.topic())
         let client = try scene.connected()
         try client.publish(scene.topic(), "begun", qos: .exactlyOnce, expiry: 1)
         #expect(try first.message().text == "begun")
-        first.cut()
+        first.dropConnection()
         #expect(client.isSilent(for: .milliseconds(1_600)))
-        let (second, _) = try scene.kept("watcher")
+        let (second, _) = try scene.connectPersistent("watcher")
         let arrival = try second.receive()
         #expect(arrival.text == "begun")
         #expect(arrival.dup)
@@ -260,7 +261,7 @@ struct PublishTests {
         guard client.version == .v5 else { return try client.expectClosed() }
         let incoming = try client.next()
         guard case .disconnect(let packet, _) = incoming else {
-            throw Surprise("got \(incoming)", #line)
+            throw ScriptFailure("got \(incoming)", #line)
         }
         #expect([.malformedPacket, .protocolError].contains(packet.reasonCode))
         try client.expectClosed()
@@ -296,7 +297,7 @@ struct PublishTests {
     func identifiersAreUnused(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             try client.subscribe(scene.topic())
             let publisher = try scene.connected("p", version)
@@ -318,7 +319,7 @@ struct PublishTests {
     func pubrecIsAnswered(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             try client.subscribe(scene.topic())
             try scene.connected("p", version).publish(scene.topic(), qos: .exactlyOnce)
@@ -360,14 +361,14 @@ struct PublishTests {
             return client
         }
         for (index, filter) in filters.enumerated() {
-            let (client, _) = try scene.kept("off\(index)", version)
+            let (client, _) = try scene.connectPersistent("off\(index)", version)
             try client.subscribe(scene.topic(filter))
             try client.disconnect()
         }
         try scene.connected("p", version).publish(scene.topic("a/b"), "to all")
         for client in online { #expect(try client.receive().text == "to all") }
         for index in filters.indices {
-            let (client, _) = try scene.kept("off\(index)", version)
+            let (client, _) = try scene.connectPersistent("off\(index)", version)
             #expect(try client.receive().text == "to all")
         }
     }
@@ -388,7 +389,7 @@ struct PublishTests {
     ) throws {
         let transient = try scene.connected("watcher", version)
         try transient.subscribe(scene.topic())
-        let (stored, _) = try scene.kept("stored", version)
+        let (stored, _) = try scene.connectPersistent("stored", version)
         try stored.subscribe(scene.topic("+"))
         let publishers = try ["p", "q"].map { try scene.connected($0, version) }
         let count = 40

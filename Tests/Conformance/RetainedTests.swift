@@ -11,7 +11,7 @@ struct RetainedTests {
     private func replay(
         _ scene: borrowing Scene, _ filter: String, count: Int,
         _ version: ProtocolVersion = .v5
-    ) throws -> [Arrival] {
+    ) throws -> [ReceivedPublish] {
         let client = try scene.connected("late", version)
         try client.subscribe(filter)
         let arrivals = try (0..<count).map { _ in try client.receive() }
@@ -178,7 +178,8 @@ struct RetainedTests {
         let publisher = try scene.connected("p")
         try publisher.publish(scene.topic(), "kept", retain: true)
         for (name, isStored) in [("a", false), ("b", true)] {
-            let client = isStored ? try scene.kept(name).client : try scene.connected(name)
+            let client =
+                isStored ? try scene.connectPersistent(name).client : try scene.connected(name)
             try client.subscribe(scene.topic(), retained: .doNotSend)
             try client.expectNothing()
             try client.subscribe(scene.topic(), retained: .sendIfNew)
@@ -209,7 +210,7 @@ struct RetainedTests {
         """
         [MQTT-3.3.2-17, MQTT-3.3.2-18, MQTT-3.3.2-6] a retained message keeps its properties, and \
         its expiry interval counts down
-        """, arguments: Host.punctual)
+        """, arguments: Host.realTime)
     func retainedKeepsProperties(host: Host) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
@@ -274,7 +275,7 @@ struct RetainedTests {
                 topic: Array(scene.topic().utf8), payload: Array("stays".utf8),
                 qos: .atLeastOnce, retain: true)
         }
-        client.cut()
+        client.dropConnection()
         let live = try watcher.receive()
         #expect(live.text == "stays")
         #expect(live.retain)

@@ -14,17 +14,17 @@ struct SessionTests {
         """, arguments: Host.all, versions)
     func sessionIsResumed(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (first, wasThere) = try scene.kept("a", version)
+        let (first, wasThere) = try scene.connectPersistent("a", version)
         #expect(!wasThere)
         try first.subscribe(scene.topic("one"), scene.topic("two/+"))
-        first.cut()
-        let (second, isThere) = try scene.kept("a", version)
+        first.dropConnection()
+        let (second, isThere) = try scene.connectPersistent("a", version)
         #expect(isThere)
         let publisher = try scene.connected("p")
         try publisher.publish(scene.topic("two/x"), "live")
         #expect(try second.receive().text == "live")
         try second.disconnect()
-        #expect(try scene.kept("a", version).present)
+        #expect(try scene.connectPersistent("a", version).present)
     }
 
     @Test(
@@ -34,7 +34,7 @@ struct SessionTests {
         """, arguments: Host.all, versions)
     func cleanStartDiscards(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic())
         try first.disconnect()
         let publisher = try scene.connected("p")
@@ -54,7 +54,7 @@ struct SessionTests {
         let first = try scene.connected("a", .v311)
         try first.subscribe(scene.topic())
         try first.disconnect()
-        let (second, present) = try scene.kept("a", .v311)
+        let (second, present) = try scene.connectPersistent("a", .v311)
         #expect(!present)
         try scene.connected("p").publish(scene.topic(), "for nobody")
         try second.expectNothing()
@@ -62,7 +62,7 @@ struct SessionTests {
 
     @Test(
         "[MQTT-4.1.0-1] [v3 MQTT-4.1.0-2] a session lasts at least as long as its connection",
-        arguments: Host.punctual, versions)
+        arguments: Host.realTime, versions)
     func sessionLastsWithConnection(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let client = try scene.connected("a", version, expiry: 1)
@@ -74,7 +74,7 @@ struct SessionTests {
 
     @Test(
         "[MQTT-4.1.0-2] a session is discarded when its expiry interval has passed",
-        arguments: Host.punctual)
+        arguments: Host.realTime)
     func sessionExpires(host: Host) throws {
         let scene = Scene(host)
         let first = try scene.connected("a", expiry: 1)
@@ -83,7 +83,7 @@ struct SessionTests {
         let clock = try scene.connected("clock")
         #expect(clock.isSilent(for: .milliseconds(1_600)))
         try clock.publish(scene.topic(), "too late")
-        let (second, present) = try scene.kept("a")
+        let (second, present) = try scene.connectPersistent("a")
         #expect(!present)
         try second.expectNothing()
     }
@@ -96,7 +96,7 @@ struct SessionTests {
         let first = try scene.connected("a", cleanStart: false)
         try first.subscribe(scene.topic())
         try first.disconnect()
-        let (second, present) = try scene.kept("a")
+        let (second, present) = try scene.connectPersistent("a")
         #expect(!present)
         try scene.connected("p").publish(scene.topic(), "for nobody")
         try second.expectNothing()
@@ -107,10 +107,10 @@ struct SessionTests {
         arguments: Host.all)
     func disconnectEndsSession(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept()
+        let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         try first.disconnect(expiry: 0)
-        #expect(try !scene.kept().present)
+        #expect(try !scene.connectPersistent().present)
     }
 
     @Test(
@@ -141,16 +141,16 @@ struct SessionTests {
         """, arguments: Host.all, versions)
     func messagesAreStored(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic("#"))
-        first.cut()
+        first.dropConnection()
         let publisher = try scene.connected("p")
         for number in 0..<20 {
             try publisher.publish(
                 scene.topic("\(number % 3)"), "\(number)",
                 qos: number % 2 == 0 ? .atLeastOnce : .exactlyOnce)
         }
-        let (second, present) = try scene.kept("a", version)
+        let (second, present) = try scene.connectPersistent("a", version)
         #expect(present)
         let texts = try second.receive(count: 20)
         #expect(
@@ -167,13 +167,15 @@ struct SessionTests {
         """, arguments: Host.all)
     func resumedWithoutExpiry(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept()
+        let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic("#"))
-        first.cut()
+        first.dropConnection()
         let publisher = try scene.connected("p")
         try publisher.publish(scene.topic("1"), "one", qos: .atLeastOnce)
         try publisher.publish(scene.topic("2"), "two", qos: .exactlyOnce)
-        let (second, present) = try scene.kept { $0.properties.sessionExpiryInterval = 0 }
+        let (second, present) = try scene.connectPersistent {
+            $0.properties.sessionExpiryInterval = 0
+        }
         #expect(present)
         let queued = try (0..<2).map { _ in try second.message() }
         #expect(queued.map(\.text) == ["one", "two"])
@@ -181,9 +183,9 @@ struct SessionTests {
         try publisher.publish(scene.topic("3"), "three", qos: .exactlyOnce)
         #expect(try second.receive().text == "three")
         try second.subscribe("$share/g/" + scene.topic("shared"))
-        second.cut()
+        second.dropConnection()
         try publisher.publish(scene.topic("4"), "for nobody", qos: .atLeastOnce)
-        let (third, isThere) = try scene.kept()
+        let (third, isThere) = try scene.connectPersistent()
         #expect(!isThere)
         try third.expectNothing()
     }
@@ -198,7 +200,7 @@ struct SessionTests {
         """, arguments: Host.all, versions)
     func unacknowledgedComeAgain(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic("#"))
         let publisher = try scene.connected("p")
         for (index, qos) in [QoS.atLeastOnce, .exactlyOnce, .atLeastOnce].enumerated() {
@@ -208,8 +210,8 @@ struct SessionTests {
         #expect(before.allSatisfy { !$0.dup })
         // Messages are resent only on reconnect, never within a connection.
         try first.expectNothing()
-        first.cut()
-        let (second, _) = try scene.kept("a", version)
+        first.dropConnection()
+        let (second, _) = try scene.connectPersistent("a", version)
         let after = try (0..<3).map { _ in try second.message() }
         #expect(after.allSatisfy { $0.dup })
         #expect(after.map(\.packetID) == before.map(\.packetID))
@@ -226,14 +228,14 @@ struct SessionTests {
         """, arguments: Host.all, versions)
     func pubrelComesAgain(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept("a", version)
+        let (first, _) = try scene.connectPersistent("a", version)
         try first.subscribe(scene.topic())
         try scene.connected("p").publish(scene.topic(), "once", qos: .exactlyOnce)
         let arrival = try first.message()
         first.send(.pubrec, arrival.packetID)
         try first.acknowledged(.pubrel, arrival.packetID)
-        first.cut()
-        let (second, _) = try scene.kept("a", version)
+        first.dropConnection()
+        let (second, _) = try scene.connectPersistent("a", version)
         let pubrel = try second.acknowledgement()
         #expect(pubrel.type == .pubrel)
         #expect(pubrel.packetID == arrival.packetID)
@@ -248,7 +250,7 @@ struct SessionTests {
         """, arguments: Host.all)
     func acknowledgedDoNotComeAgain(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept()
+        let (first, _) = try scene.connectPersistent()
         try first.subscribe(scene.topic())
         let publisher = try scene.connected("p")
         for (text, qos) in [("1", QoS.atLeastOnce), ("2", .atLeastOnce), ("3", .exactlyOnce)] {
@@ -259,7 +261,7 @@ struct SessionTests {
         first.send(.pubrec, try first.message().packetID, .quotaExceeded)
         try first.expectNothing()
         try first.disconnect()
-        let (second, present) = try scene.kept()
+        let (second, present) = try scene.connectPersistent()
         #expect(present)
         try publisher.publish(scene.topic(), "4")
         #expect(try second.receive().text == "4")
@@ -272,7 +274,7 @@ struct SessionTests {
         """, arguments: Host.all, versions)
     func pubrelsKeepOrder(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (client, _) = try scene.kept("a", version)
+        let (client, _) = try scene.connectPersistent("a", version)
         try client.subscribe(scene.topic())
         let publisher = try scene.connected("p")
         for number in 0..<6 {
@@ -291,16 +293,16 @@ struct SessionTests {
     )
     func aliasesEnd(host: Host) throws {
         let scene = Scene(host)
-        let (first, _) = try scene.kept()
+        let (first, _) = try scene.connectPersistent()
         try first.publish(scene.topic(), alias: 1)
         try first.publish("", alias: 1)
         try first.disconnect()
-        let (second, present) = try scene.kept()
+        let (second, present) = try scene.connectPersistent()
         #expect(present)
         second.sendPublish("", alias: 1)
         let incoming = try second.next()
         guard case .disconnect(let packet, _) = incoming else {
-            throw Surprise("got \(incoming)", #line)
+            throw ScriptFailure("got \(incoming)", #line)
         }
         #expect([.topicAliasInvalid, .protocolError].contains(packet.reasonCode))
         try second.expectClosed()

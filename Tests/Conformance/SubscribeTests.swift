@@ -25,7 +25,7 @@ struct SubscribeTests {
     func subackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             // Well-formed, and longer than any setting allows.
             let refused = String(repeating: "x", count: TopicLimits.patternLengthMax) + "/#"
@@ -54,7 +54,7 @@ struct SubscribeTests {
         let scene = Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             for granted in QoS.allCases {
                 try client.subscribe(scene.topic("\(granted)"), qos: granted)
@@ -77,7 +77,7 @@ struct SubscribeTests {
         let scene = Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             try client.subscribe(scene.topic(), qos: .atMostOnce, id: version == .v5 ? 1 : 0)
             try client.subscribe(scene.topic(), qos: .atLeastOnce, id: version == .v5 ? 2 : 0)
@@ -100,7 +100,7 @@ struct SubscribeTests {
     func noLocal(host: Host) throws {
         let scene = Scene(host)
         let other = try scene.connected("other")
-        for client in [try scene.connected("a"), try scene.kept("b").client] {
+        for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("one"), noLocal: true)
             try client.subscribe(scene.topic("two"))
             for qos in QoS.allCases {
@@ -121,7 +121,7 @@ struct SubscribeTests {
     func retainAsPublished(host: Host) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
-        let clients = [try scene.connected("a"), try scene.kept("b").client]
+        let clients = [try scene.connected("a"), try scene.connectPersistent("b").client]
         for client in clients {
             try client.subscribe(scene.topic("zero/+"))
             try client.subscribe(scene.topic("as/+"), asPublished: true)
@@ -148,7 +148,7 @@ struct SubscribeTests {
         let scene = Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             try client.subscribe(scene.topic("#"), qos: .atMostOnce)
             try client.subscribe(scene.topic("x"), qos: .exactlyOnce)
@@ -170,7 +170,7 @@ struct SubscribeTests {
     func identifiersOfOverlap(host: Host) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
-        for client in [try scene.connected("a"), try scene.kept("b").client] {
+        for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("#"), id: 1)
             try client.subscribe(scene.topic("+"), id: 268_435_455)
             try client.subscribe(scene.topic("x"))
@@ -189,7 +189,7 @@ struct SubscribeTests {
     func noLocalOfOverlap(host: Host) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
-        for client in [try scene.connected("a"), try scene.kept("b").client] {
+        for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("x"), id: 1, noLocal: true)
             try client.subscribe(scene.topic("+"), id: 2, noLocal: true)
             try client.publish(scene.topic("x"), "own")
@@ -212,7 +212,7 @@ struct SubscribeTests {
     func retainAsPublishedOfOverlap(host: Host) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
-        for client in [try scene.connected("a"), try scene.kept("b").client] {
+        for client in [try scene.connected("a"), try scene.connectPersistent("b").client] {
             try client.subscribe(scene.topic("x"))
             try client.subscribe(scene.topic("+"), asPublished: true)
             try client.expectNothing()
@@ -255,7 +255,7 @@ struct SubscribeTests {
         let scene = Scene(host)
         let publisher = try scene.connected("p", version)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             try client.subscribe(scene.topic("a/+"), scene.topic("a/b"), scene.topic("A/b"))
             try client.unsubscribe(scene.topic("a/+"))
@@ -280,7 +280,7 @@ struct SubscribeTests {
     func unsubackResponsesEachFilter(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         for client in [
-            try scene.connected("a", version), try scene.kept("b", version).client,
+            try scene.connected("a", version), try scene.connectPersistent("b", version).client,
         ] {
             try client.subscribe(scene.topic("1"), scene.topic("2"))
             let first = try client.unsubscribe(
@@ -306,7 +306,7 @@ struct SubscribeTests {
     func begunDeliveriesAreCompleted(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let publisher = try scene.connected("p", version)
-        let (client, _) = try scene.kept("a", version)
+        let (client, _) = try scene.connectPersistent("a", version)
         try client.subscribe(scene.topic())
         try publisher.publish(scene.topic(), "1", qos: .exactlyOnce)
         try publisher.publish(scene.topic(), "2", qos: .atLeastOnce)
@@ -316,8 +316,8 @@ struct SubscribeTests {
         client.send(.pubrec, first.packetID)
         #expect(try client.acknowledged(.pubrel, first.packetID) == .success)
         // Exchanges that are still in flight are completed on the next connection.
-        client.cut()
-        let (again, present) = try scene.kept("a", version)
+        client.dropConnection()
+        let (again, present) = try scene.connectPersistent("a", version)
         #expect(present)
         #expect(try again.acknowledged(.pubrel, first.packetID) == .success)
         let repeated = try again.message()

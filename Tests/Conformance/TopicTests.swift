@@ -85,7 +85,7 @@ struct TopicTests {
         arguments: Host.all, versions)
     func longestSharedFilter(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
-        let (client, _) = try scene.kept("a", version)
+        let (client, _) = try scene.connectPersistent("a", version)
         let share = "$share/g/"
         let room = TopicLimits.patternLengthMax - (share + scene.topic("")).utf8.count
         let longest = scene.topic(String(repeating: "x", count: room))
@@ -238,14 +238,14 @@ struct TopicTests {
         let scene = Scene(host)
         let publisher = try scene.connected("p")
         let filter = "$share/g/" + scene.topic()
-        let (first, _) = try scene.kept("a")
+        let (first, _) = try scene.connectPersistent("a")
         try first.subscribe(filter)
         try publisher.publish(scene.topic(), "begun", qos: .exactlyOnce)
         #expect(try first.message().text == "begun")
         let second = try scene.connected("b")
         try second.subscribe(filter)
-        first.cut()
-        let (again, present) = try scene.kept("a")
+        first.dropConnection()
+        let (again, present) = try scene.connectPersistent("a")
         #expect(present)
         let arrival = try again.receive()
         #expect(arrival.text == "begun" && arrival.dup)

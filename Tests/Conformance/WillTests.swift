@@ -36,7 +36,7 @@ struct WillTests {
             let client = try scene.connected("a", version) {
                 $0.will = will(scene.topic(), "gone \(qos)", qos: qos)
             }
-            client.cut()
+            client.dropConnection()
             let arrival = try watcher.receive()
             #expect(arrival.text == "gone \(qos)")
             #expect(arrival.qos == qos)
@@ -60,7 +60,7 @@ struct WillTests {
         }
         try first.disconnect()
         let second = try scene.connected("a", version) { $0.will = will(scene.topic(), "next") }
-        second.cut()
+        second.dropConnection()
         #expect(try watcher.receive().text == "next")
     }
 
@@ -68,7 +68,7 @@ struct WillTests {
         """
         [MQTT-3.1.2-10] [v3 MQTT-3.1.2-10] DISCONNECT discards the will, even if the client closes \
         with unread messages or reconnects immediately
-        """, arguments: Host.punctual, versions)
+        """, arguments: Host.realTime, versions)
     func lastWordIsHeard(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let watcher = try watcher(scene)
@@ -81,10 +81,10 @@ struct WillTests {
             try client.subscribe(scene.topic("flood"))
             for _ in 1...50 { try publisher.publish(scene.topic("flood"), text, qos: .atMostOnce) }
             client.send(bytes("E0 00"))
-            client.cut()
+            client.dropConnection()
         }
         let last = try scene.connected("a", version) { $0.will = will(scene.topic(), "next") }
-        last.cut()
+        last.dropConnection()
         #expect(try watcher.receive().text == "next")
     }
 
@@ -96,13 +96,17 @@ struct WillTests {
     func willIsPublishedOnce(host: Host, version: ProtocolVersion) throws {
         let scene = Scene(host)
         let watcher = try watcher(scene)
-        let (first, _) = try scene.kept("a", version) { $0.will = will(scene.topic(), "once") }
-        first.cut()
+        let (first, _) = try scene.connectPersistent("a", version) {
+            $0.will = will(scene.topic(), "once")
+        }
+        first.dropConnection()
         #expect(try watcher.receive().text == "once")
         // The resumed session has no will of its own, and the old will was already published.
-        try scene.kept("a", version).client.cut()
-        let (third, _) = try scene.kept("a", version) { $0.will = will(scene.topic(), "third") }
-        third.cut()
+        try scene.connectPersistent("a", version).client.dropConnection()
+        let (third, _) = try scene.connectPersistent("a", version) {
+            $0.will = will(scene.topic(), "third")
+        }
+        third.dropConnection()
         #expect(try watcher.receive().text == "third")
     }
 
@@ -125,7 +129,7 @@ struct WillTests {
             $0.username = user
             $0.will = will(scene.topic(), "next")
         }
-        second.cut()
+        second.dropConnection()
         #expect(try watcher.receive().text == "next")
     }
 
@@ -171,12 +175,14 @@ struct WillTests {
 
     // MARK: Delay
 
-    @Test("[MQTT-3.1.2-8] a will is published after its delay interval", arguments: Host.punctual)
+    @Test("[MQTT-3.1.2-8] a will is published after its delay interval", arguments: Host.realTime)
     func willWaits(host: Host) throws {
         let scene = Scene(host)
         let watcher = try watcher(scene)
-        let (client, _) = try scene.kept { $0.will = will(scene.topic(), "later", delay: 1) }
-        client.cut()
+        let (client, _) = try scene.connectPersistent {
+            $0.will = will(scene.topic(), "later", delay: 1)
+        }
+        client.dropConnection()
         #expect(watcher.isSilent(for: .milliseconds(700)))
         #expect(try watcher.receive().text == "later")
     }
@@ -190,24 +196,26 @@ struct WillTests {
         let client = try scene.connected {
             $0.will = will(scene.topic(), "session ended", delay: 3_600)
         }
-        client.cut()
+        client.dropConnection()
         #expect(try watcher.receive().text == "session ended")
         let expiring = try scene.connected("b", expiry: 1) {
             $0.will = will(scene.topic(), "session expired", delay: 3_600)
         }
-        expiring.cut()
+        expiring.dropConnection()
         #expect(try watcher.receive().text == "session expired")
     }
 
     @Test(
         "[MQTT-3.1.3-9] resuming the session within the will delay cancels the will",
-        arguments: Host.punctual)
+        arguments: Host.realTime)
     func resumeCancelsWill(host: Host) throws {
         let scene = Scene(host)
         let watcher = try watcher(scene)
-        let (first, _) = try scene.kept { $0.will = will(scene.topic(), "cancelled", delay: 1) }
-        first.cut()
-        let (second, present) = try scene.kept()
+        let (first, _) = try scene.connectPersistent {
+            $0.will = will(scene.topic(), "cancelled", delay: 1)
+        }
+        first.dropConnection()
+        let (second, present) = try scene.connectPersistent()
         #expect(present)
         #expect(watcher.isSilent(for: .milliseconds(1_700)))
         try second.disconnect()
@@ -232,7 +240,7 @@ struct WillTests {
                 """)
             packet.will = message
         }
-        client.cut()
+        client.dropConnection()
         let arrival = try watcher.receive()
         #expect(arrival.userProperties == ["b=1", "a=2", "b=3"])
         #expect(arrival.payloadFormat == 1)

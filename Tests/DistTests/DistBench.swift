@@ -157,7 +157,7 @@ struct PlanContent: Equatable {
 }
 
 /// Generates random routes and topics. The alphabet is small, so that they often match.
-struct RouteDice {
+struct RouteGenerator {
     var random: SeededRandom
     var tenants = ["t1", "t2"]
     var depth = 4

@@ -80,9 +80,9 @@ struct LocalRouteRangesTests {
         "a match reflects the current routes, and so does a cached plan once all patches arrive",
         arguments: [1, 2, 3, 4] as [UInt64])
     func likeNaive(seed: UInt64) {
-        var dice = RouteDice(seed: seed)
-        dice.depth = 3
-        dice.names = ["a", "b", "", "$s"]
+        var generator = RouteGenerator(seed: seed)
+        generator.depth = 3
+        generator.names = ["a", "b", "", "$s"]
         var limits = RouteCacheLimits()
         if seed % 2 == 0 { limits.entriesMax = 24 }
         if seed % 3 == 0 { limits.sharedPlanBytesMax = 1_000 }
@@ -91,19 +91,19 @@ struct LocalRouteRangesTests {
         var responses = 0
         var hits = 0
         for step in 0..<4_000 {
-            switch dice.random.below(10) {
+            switch generator.random.below(10) {
             case 0:
-                routes.append(dice.route())
+                routes.append(generator.route())
                 bench.change(routes[routes.count - 1], isAddition: true)
             case 1:
-                if let route = routes.randomElement(using: &dice.random) {
+                if let route = routes.randomElement(using: &generator.random) {
                     bench.change(route, isAddition: false)
                 }
             case 2, 3: bench.deliver()
             default:
                 if step % 40 > 30 { while !bench.mail.isEmpty { bench.deliver() } }
-                let tenant = dice.tenant()
-                let topic = dice.topic()
+                let tenant = generator.tenant()
+                let topic = generator.topic()
                 guard let (plan, isHit) = bench.plan(tenant, topic) else {
                     Issue.record("no plan, seed \(seed) step \(step)")
                     return

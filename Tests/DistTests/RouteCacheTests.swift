@@ -164,11 +164,11 @@ struct RouteCacheTests {
         "a cached plan equals a fresh match however queries, responses and patches interleave",
         arguments: [1, 2, 3, 4, 5, 6] as [UInt64])
     func likeNaive(seed: UInt64) {
-        var dice = RouteDice(seed: seed)
-        dice.depth = 3
-        dice.tenants = ["t1"]
-        dice.names = ["a", "b", ""]
-        dice.clients = 8
+        var generator = RouteGenerator(seed: seed)
+        generator.depth = 3
+        generator.tenants = ["t1"]
+        generator.names = ["a", "b", ""]
+        generator.clients = 8
         var limits = RouteCacheLimits()
         if seed % 2 == 0 { limits.entriesMax = 24 }
         if seed % 3 == 0 { limits.patchedPlanBytesMax = 0 }
@@ -176,22 +176,22 @@ struct RouteCacheTests {
         var routes: [Route] = []
         var hits = 0
         for step in 0..<6_000 {
-            switch dice.random.below(20) {
+            switch generator.random.below(20) {
             case 0, 1:
-                let route = dice.route()
+                let route = generator.route()
                 routes.append(route)
                 bench.change(route, isAddition: true)
             case 2, 3:
-                if let route = routes.randomElement(using: &dice.random) {
+                if let route = routes.randomElement(using: &generator.random) {
                     bench.change(route, isAddition: false)
                 }
             case 4, 5, 6:
                 bench.respond(0)
                 bench.respond(1)
-            case 7, 8, 9, 10, 11, 12, 13: bench.deliver(dice.random.below(2))
+            case 7, 8, 9, 10, 11, 12, 13: bench.deliver(generator.random.below(2))
             default:
-                let tenant = dice.tenant()
-                let topic = dice.topic()
+                let tenant = generator.tenant()
+                let topic = generator.topic()
                 guard let plan = bench.lookup(tenant, topic) else { continue }
                 hits += 1
                 let expected = bench.told.plan(tenant, topic)
@@ -395,22 +395,22 @@ struct RouteCacheTests {
         "patches that arrive during a query have the same effect together as one by one",
         arguments: 1...20 as ClosedRange<UInt64>)
     func patchesTogether(seed: UInt64) {
-        var dice = RouteDice(seed: seed)
-        dice.tenants = ["t1"]
-        dice.depth = 2
-        dice.names = ["a"]
-        dice.clients = 4
+        var generator = RouteGenerator(seed: seed)
+        generator.tenants = ["t1"]
+        generator.depth = 2
+        generator.names = ["a"]
+        generator.clients = 4
         let bench = CacheBench(seed: seed)
         let tenant = Array("t1".utf8)
         let topic = Array("a/a".utf8)
         var routes: [Route] = []
         func change(times: Int) {
             for _ in 0..<times {
-                let known = routes.randomElement(using: &dice.random)
-                if let known, dice.random.chance(percent: 40) {
+                let known = routes.randomElement(using: &generator.random)
+                if let known, generator.random.chance(percent: 40) {
                     bench.change(known, isAddition: false)
                 } else {
-                    routes.append(dice.route())
+                    routes.append(generator.route())
                     bench.change(routes[routes.count - 1], isAddition: true)
                 }
             }

@@ -10,31 +10,31 @@ struct RouteTableTests {
         "a range matches like a plain list of routes after any additions, removals and fences",
         arguments: [1, 2, 3] as [UInt64])
     func likeNaive(seed: UInt64) {
-        var dice = RouteDice(seed: seed)
+        var generator = RouteGenerator(seed: seed)
         let bench = MachineBench(seed: seed)
         var naive = NaiveRoutes()
         var known: [Route] = []
         for step in 0..<1_200 {
-            let route = dice.route()
-            let membersMax = dice.random.chance(percent: 10) ? 2 : 1_000
+            let route = generator.route()
+            let membersMax = generator.random.chance(percent: 10) ? 2 : 1_000
             if step % 500 == 499 {
-                let node = NodeID(UInt64(1 + dice.random.below(2)))
+                let node = NodeID(UInt64(1 + generator.random.below(2)))
                 bench.apply { $0.fence(node, through: LivenessEpoch(1)) }
                 naive.fence(node, LivenessEpoch(1))
-            } else if dice.random.chance(percent: 60) {
+            } else if generator.random.chance(percent: 60) {
                 let codes = bench.apply { $0.add(route, membersMax: UInt32(membersMax)) }.codes
                 #expect(codes == [naive.add(route, membersMax: membersMax)], "seed \(seed)")
                 known.append(route)
             } else {
-                let member = known.randomElement(using: &dice.random)
-                let victim = dice.random.chance(percent: 80) ? member ?? route : route
+                let member = known.randomElement(using: &generator.random)
+                let victim = generator.random.chance(percent: 80) ? member ?? route : route
                 let codes = bench.apply { $0.remove(victim) }.codes
                 #expect(codes == [naive.remove(victim)], "seed \(seed) step \(step)")
             }
-            if dice.random.chance(percent: 20) { bench.applyDue() }
+            if generator.random.chance(percent: 20) { bench.applyDue() }
             if step % 3 != 0 { continue }
-            let tenant = dice.tenant()
-            let topic = dice.topic()
+            let tenant = generator.tenant()
+            let topic = generator.topic()
             #expect(
                 bench.match(tenant, topic).content == naive.plan(tenant, topic),
                 "seed \(seed) step \(step) topic \(String(decoding: topic, as: UTF8.self))")
@@ -44,8 +44,8 @@ struct RouteTableTests {
         let again = bench.reloaded(seed: seed + 100)
         #expect(again.machine.routeCount == naive.count)
         for _ in 0..<50 {
-            let tenant = dice.tenant()
-            let topic = dice.topic()
+            let tenant = generator.tenant()
+            let topic = generator.topic()
             #expect(again.match(tenant, topic).content == naive.plan(tenant, topic))
         }
         for route in naive.table.values { bench.apply { $0.remove(route) } }
@@ -59,27 +59,28 @@ struct RouteTableTests {
         "pages of any size add up to the complete result, even if routes change between them",
         arguments: [1, 2, 3] as [UInt64])
     func pages(seed: UInt64) {
-        var dice = RouteDice(seed: seed)
-        dice.tenants = ["t"]
-        dice.names = ["a", "b"]
-        dice.clients = 200
+        var generator = RouteGenerator(seed: seed)
+        generator.tenants = ["t"]
+        generator.names = ["a", "b"]
+        generator.clients = 200
         let bench = MachineBench(seed: seed)
         var steady = NaiveRoutes()
         for _ in 0..<300 {
-            let route = dice.route()
+            let route = generator.route()
             bench.apply { $0.add(route) }
             _ = steady.add(route)
         }
         for step in 0..<25 {
-            let topic = dice.topic()
+            let topic = generator.topic()
             var touched = NaiveRoutes()
             var draft = PlanDraft()
             var cursor: [UInt8] = []
-            bench.setPage(bytes: 1 + dice.random.below(200), visits: 1 + dice.random.below(8))
+            bench.setPage(
+                bytes: 1 + generator.random.below(200), visits: 1 + generator.random.below(8))
             while bench.page(Array("t".utf8), topic, cursor: &cursor, draft: &draft) {
                 // Adding and removing routes between pages must not affect the other routes.
-                let route = dice.route()
-                if dice.random.chance(percent: 50) {
+                let route = generator.route()
+                if generator.random.chance(percent: 50) {
                     if steady.table[NaiveRoutes.Key(route)] == nil {
                         bench.apply { $0.add(route) }
                         _ = touched.add(route)
@@ -236,10 +237,10 @@ struct RouteTableTests {
             #expect(codes == [.malformed])
         }
         var random = SeededRandom(seed: 5)
-        var dice = RouteDice(seed: 6)
+        var generator = RouteGenerator(seed: 6)
         for _ in 0..<500 {
             var command = RouteCommandEncoder()
-            for _ in 0..<3 { command.add(dice.route()) }
+            for _ in 0..<3 { command.add(generator.route()) }
             var bytes = [UInt8](command.writer.bytes)
             bytes[random.below(bytes.count)] = UInt8(random.below(256))
             if random.chance(percent: 30) { bytes.removeLast(random.below(bytes.count)) }
@@ -259,11 +260,11 @@ struct RouteTableTests {
         "the two halves of a range split at any key return the same matches as before",
         arguments: [1, 2, 3] as [UInt64])
     func split(seed: UInt64) {
-        var dice = RouteDice(seed: seed)
+        var generator = RouteGenerator(seed: seed)
         let left = MachineBench(seed: seed)
         var naive = NaiveRoutes()
         for _ in 0..<300 {
-            let route = dice.route()
+            let route = generator.route()
             left.apply { $0.add(route) }
             _ = naive.add(route)
         }
@@ -271,7 +272,7 @@ struct RouteTableTests {
         naive.fence(NodeID(2), LivenessEpoch(1))
         let keys = left.pairs.keys.sorted { KeyOrder.compare($0, $1) < 0 }
         let requested =
-            seed == 1 ? left.machine.middleKey : keys[dice.random.below(keys.count)]
+            seed == 1 ? left.machine.middleKey : keys[generator.random.below(keys.count)]
         guard let requested, let key = left.machine.splitKey(near: requested) else {
             Issue.record("no split key")
             return
@@ -288,8 +289,8 @@ struct RouteTableTests {
         }
         #expect(right.pairs.values.contains { $0.first == DistKeys.fenceValue })
         for _ in 0..<80 {
-            let tenant = dice.tenant()
-            let topic = dice.topic()
+            let tenant = generator.tenant()
+            let topic = generator.topic()
             let lines = left.match(tenant, topic).content.lines
                 .merging(right.match(tenant, topic).content.lines, uniquingKeysWith: +)
             #expect(lines == naive.plan(tenant, topic).lines, "seed \(seed)")

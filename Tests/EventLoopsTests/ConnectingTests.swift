@@ -50,7 +50,7 @@ extension LoopRig {
 @Suite("Outgoing connections")
 struct ConnectingTests {
     /// Returns a listening socket that never accepts, and its port.
-    private func deafListener(backlog: Int32) -> (descriptor: Int32, port: UInt16) {
+    private func nonAcceptingListener(backlog: Int32) -> (descriptor: Int32, port: UInt16) {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
@@ -95,7 +95,7 @@ struct ConnectingTests {
     @Test("a refused connection is reported with its reason", arguments: PollerKind.backends)
     func refused(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
-        let listener = deafListener(backlog: 1)
+        let listener = nonAcceptingListener(backlog: 1)
         Glibc.close(listener.descriptor)
         #expect(rig.failure(LoopRig.loopback(listener.port)) == .refused)
         let path = try TemporaryDirectory("connect").file("nobody.sock")
@@ -110,7 +110,7 @@ struct ConnectingTests {
         arguments: PollerKind.backends)
     func timeout(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
-        let listener = deafListener(backlog: 0)
+        let listener = nonAcceptingListener(backlog: 0)
         defer { Glibc.close(listener.descriptor) }
         let queued = (0..<2).map { _ in LoopbackClient(port: listener.port) }
         let failure = rig.failure(LoopRig.loopback(listener.port)) {
@@ -125,7 +125,7 @@ struct ConnectingTests {
     @Test("a cancelled connection attempt is reported once", arguments: PollerKind.backends)
     func givenUp(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
-        let listener = deafListener(backlog: 0)
+        let listener = nonAcceptingListener(backlog: 0)
         defer { Glibc.close(listener.descriptor) }
         let queued = (0..<2).map { _ in LoopbackClient(port: listener.port) }
         for afterFlush in [true, false] {
@@ -229,7 +229,7 @@ struct ConnectingTests {
 }
 
 @Suite("Outgoing TLS connections")
-struct SealedConnectingTests {
+struct TLSConnectingTests {
     let authority: TLSAuthority
     let store: TLSContextStore
 

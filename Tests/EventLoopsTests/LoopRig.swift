@@ -11,7 +11,7 @@ final class ScriptedHandler: LoopHandler {
     var ended: [(id: ConnectionID, reason: CloseReason)] = []
     var drainedIDs: [ConnectionID] = []
     var firedTokens: [UInt64] = []
-    var letters: [(bytes: [UInt8], from: WorkerIndex)] = []
+    var receivedMail: [(bytes: [UInt8], from: WorkerIndex)] = []
     var wasAskedToDrain = false
     var turnedAwayReasons: [CloseReason] = []
 
@@ -79,7 +79,7 @@ final class ScriptedHandler: LoopHandler {
     }
     func fired(_ token: UInt64) { firedTokens.append(token) }
     func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
-        letters.append(([UInt8](bytes), worker))
+        receivedMail.append(([UInt8](bytes), worker))
     }
     func turnEnding() { onTurnEnding() }
     func draining() { wasAskedToDrain = true }

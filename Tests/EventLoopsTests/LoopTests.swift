@@ -52,11 +52,11 @@ struct LoopTests {
         ([1, 2, 3] as [UInt8]).withUnsafeBytes { rig.loop.appendMail($0, to: WorkerIndex(0)) }
         ([4] as [UInt8]).withUnsafeBytes { rig.loop.appendMail($0, to: WorkerIndex(0)) }
         rig.turn(2)
-        #expect(rig.handler.letters.map(\.bytes) == [[1, 2, 3, 4]])
+        #expect(rig.handler.receivedMail.map(\.bytes) == [[1, 2, 3, 4]])
         #expect(rig.loop.handle.post([9, 9]))
         rig.turn()
-        #expect(rig.handler.letters.last?.bytes == [9, 9])
-        #expect(rig.handler.letters.last?.from == .outside)
+        #expect(rig.handler.receivedMail.last?.bytes == [9, 9])
+        #expect(rig.handler.receivedMail.last?.from == .outside)
     }
 
     @Test(
@@ -86,16 +86,16 @@ struct LoopTests {
         loops[1].turn(waitingAtMost: .zero)
         loops[0].turn(waitingAtMost: .zero)
         loops[1].turn(waitingAtMost: .zero)
-        #expect(handlers[1].letters.flatMap(\.bytes) == [UInt8](0..<10))
+        #expect(handlers[1].receivedMail.flatMap(\.bytes) == [UInt8](0..<10))
         #expect(loops[0].mailBacklog(to: WorkerIndex(1)) == 0)
-        #expect(handlers[1].letters.count == 3)
+        #expect(handlers[1].receivedMail.count == 3)
         // Worker 7 does not exist.
         #expect(loops[0].mailBacklog(to: WorkerIndex(7)) == 0)
     }
 
     /// Sends consecutive 64-bit numbers to the other loop, counts the numbers it receives, and
     /// stops when all have arrived.
-    final class Correspondent: LoopHandler {
+    final class MailExchangeHandler: LoopHandler {
         static let total: UInt64 = 100_000
         unowned let loop: EventLoop
         let other: WorkerIndex
@@ -172,15 +172,15 @@ struct LoopTests {
         options.mailRingCapacity = 4
         let result = Tally()
         let group = try LoopGroup(options: options, listeners: []) {
-            Correspondent($0, result: result)
+            MailExchangeHandler($0, result: result)
         }
         group.join()
-        let total = Correspondent.total
+        let total = MailExchangeHandler.total
         #expect(result.value.withLock { $0 } == [0: total, 1: total])
     }
 
     /// On drain, sends a final byte on every connection, closes them all and stops the loop.
-    final class PoliteHandler: LoopHandler {
+    final class DrainingHandler: LoopHandler {
         unowned let loop: EventLoop
         var open: Set<ConnectionID> = []
         var isDraining = false
@@ -229,7 +229,7 @@ struct LoopTests {
     func drain(poller: PollerKind) throws {
         let options = LoopOptions(poller: poller, workers: 2)
         let group = try LoopGroup(options: options, listeners: [.loopback]) {
-            PoliteHandler($0)
+            DrainingHandler($0)
         }
         guard case .ip(let address) = group.addresses[0] else { return }
         let clients = (0..<20).map { _ in LoopbackClient(port: address.port) }
@@ -256,7 +256,7 @@ struct LoopTests {
         for hasSuccessor in [false, true] {
             let group = try LoopGroup(
                 options: LoopOptions(poller: .epoll, workers: 1), listeners: [listener]
-            ) { PoliteHandler($0) }
+            ) { DrainingHandler($0) }
             var successor: BoundListener?
             if hasSuccessor {
                 unlink(path)
@@ -276,7 +276,7 @@ struct LoopTests {
             let status = try String(contentsOfFile: "/proc/self/status", encoding: .utf8)
             let line = status.split(separator: "\n").first { $0.hasPrefix("FDSize:") }
             let size = line?.split(whereSeparator: \.isWhitespace).last.flatMap { UInt64($0) }
-            demand(11, size ?? 0 >= min(limit, 1 << 18))
+            exitUnless(11, size ?? 0 >= min(limit, 1 << 18))
         }
     }
 
@@ -289,7 +289,7 @@ struct LoopTests {
     func descriptorExhaustion() async {
         await #expect(processExitsWith: .success) {
             // io_uring reads the limit when accepting is armed, so it is lowered first.
-            demand(11, apus_set_descriptor_limit(200) == 0)
+            exitUnless(11, apus_set_descriptor_limit(200) == 0)
             for poller in PollerKind.backends {
                 let rig = try LoopRig(poller) { $0.acceptPause = .milliseconds(5) }
                 rig.handler.echoBytes()
@@ -298,16 +298,16 @@ struct LoopTests {
                 let clients = (0..<4).map { _ in LoopbackClient(port: rig.port) }
                 var taken: [Int32] = []
                 while case let copy = apus_duplicate(2), copy >= 0 { taken.append(copy) }
-                demand(12, rig.run { rig.loop.counters.acceptPauses >= 2 })
+                exitUnless(12, rig.run { rig.loop.counters.acceptPauses >= 2 })
                 // io_uring may have accepted some of them before the descriptors ran out.
-                demand(13, (1..<5).contains(rig.handler.open.count))
+                exitUnless(13, (1..<5).contains(rig.handler.open.count))
                 first.send([5])
-                demand(14, rig.collect(first, count: 1) == [5])
+                exitUnless(14, rig.collect(first, count: 1) == [5])
                 for copy in taken { apus_close(copy) }
-                demand(16, rig.run { rig.handler.open.count == 5 })
+                exitUnless(16, rig.run { rig.handler.open.count == 5 })
                 for client in clients {
                     client.send([6])
-                    demand(17, rig.collect(client, count: 1) == [6])
+                    exitUnless(17, rig.collect(client, count: 1) == [6])
                 }
             }
         }
@@ -324,7 +324,7 @@ struct LoopTests {
                 // Signal this thread only: other threads of the test process started before the
                 // signals were blocked.
                 raise(number)
-                demand(21, ProcessSignal.next() == expected)
+                exitUnless(21, ProcessSignal.next() == expected)
             }
         }
     }
@@ -431,6 +431,6 @@ final class Tally: Sendable {
 }
 
 /// For tests that run in a child process: exits with `code` unless the condition holds.
-private func demand(_ code: Int32, _ holds: Bool) {
+private func exitUnless(_ code: Int32, _ holds: Bool) {
     if !holds { exit(code) }
 }

@@ -17,7 +17,7 @@ struct OutputTests {
     }
 
     /// More bytes than the kernel buffers for a client that does not read.
-    static let plenty = bytes(9_000_000)
+    static let largeOutput = bytes(9_000_000)
 
     @Test(
         """
@@ -27,7 +27,7 @@ struct OutputTests {
     func slowReader(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let (client, id) = rig.connect(receiveBuffer: 4096)
-        let wanted = Self.plenty
+        let wanted = Self.largeOutput
         wanted.withUnsafeBytes { all in
             for start in stride(from: 0, to: all.count, by: 9_000) {
                 rig.loop.append(id, UnsafeRawBufferPointer(rebasing: all[start..<start + 9_000]))
@@ -53,7 +53,7 @@ struct OutputTests {
             $0.outputLow = 8_000_000
         }
         let (client, id) = rig.connect(receiveBuffer: 4096)
-        Self.plenty.withUnsafeBytes { rig.loop.append(id, $0) }
+        Self.largeOutput.withUnsafeBytes { rig.loop.append(id, $0) }
         let isTold = rig.run {
             client.read(atMost: 50_000)
             return !rig.handler.drainedIDs.isEmpty
@@ -135,7 +135,7 @@ struct OutputTests {
         }
         let (lingering, first) = rig.connect()
         let (stuck, second) = rig.connect(receiveBuffer: 4096)
-        Self.plenty.withUnsafeBytes { rig.loop.append(second, $0) }
+        Self.largeOutput.withUnsafeBytes { rig.loop.append(second, $0) }
         rig.loop.close(first, afterFlush: true)
         rig.loop.close(second, afterFlush: true)
         #expect(rig.run { rig.loop.connectionCount == 0 })
@@ -148,7 +148,7 @@ struct OutputTests {
     func closeNow(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
         let (client, id) = rig.connect(receiveBuffer: 4096)
-        Self.plenty.withUnsafeBytes { rig.loop.append(id, $0) }
+        Self.largeOutput.withUnsafeBytes { rig.loop.append(id, $0) }
         rig.turn(3)
         rig.loop.close(id, afterFlush: false)
         #expect(rig.run { rig.loop.connectionCount == 0 })

@@ -401,7 +401,7 @@ struct TLSEngineTests {
         let bytes = pair.client.takeOutgoing()
         for byte in bytes.dropLast() { pair.server.receive([byte]) }
         #expect(pair.server.plain.isEmpty)
-        #expect(pair.server.keptMax <= TLSEngine.recordBytesMax)
+        #expect(pair.server.bufferedBytesMax <= TLSEngine.recordBytesMax)
         pair.server.receive(Array(bytes.suffix(1)))
         #expect(pair.server.plain.count == 16384)
         #expect(pair.server.buffer.isEmpty)

@@ -175,7 +175,7 @@ struct TLSLoopTests {
         let client = RenegotiatingClient(port: rig.port)
         #expect(
             rig.run {
-                client.shakeHands(); return client.isEstablished && !rig.handler.open.isEmpty
+                client.continueHandshake(); return client.isEstablished && !rig.handler.open.isEmpty
             })
         let id = rig.handler.open[0]
         rig.handler.onTurnEnding = { rig.loop.commitOutput(id, Self.line.count) }
@@ -199,10 +199,10 @@ struct TLSLoopTests {
         let client = RenegotiatingClient(port: rig.port, receiveBuffer: 4096)
         #expect(
             rig.run {
-                client.shakeHands(); return client.isEstablished && !rig.handler.open.isEmpty
+                client.continueHandshake(); return client.isEstablished && !rig.handler.open.isEmpty
             })
         let id = rig.handler.open[0]
-        OutputTests.plenty.withUnsafeBytes { rig.loop.append(id, $0) }
+        OutputTests.largeOutput.withUnsafeBytes { rig.loop.append(id, $0) }
         rig.run(turns: 50) { false }
         Self.line.withUnsafeBytes { rig.loop.append(id, $0) }
         client.renegotiate()
@@ -212,7 +212,7 @@ struct TLSLoopTests {
             rig.run {
                 client.socket.read(); return client.socket.isEnded
             })
-        #expect(client.socket.received.count > OutputTests.plenty.count)
+        #expect(client.socket.received.count > OutputTests.largeOutput.count)
         #expect(client.recordTypes.allSatisfy { $0 == 21 || $0 == 23 })
     }
 

@@ -15,7 +15,7 @@ final class TLSSide {
     private(set) var events: [TLSEvent] = []
     /// Bytes to send to the other end.
     private(set) var outgoing: [UInt8] = []
-    private(set) var keptMax = 0
+    private(set) var bufferedBytesMax = 0
     /// Given the number of available plaintext bytes, returns how many the reader consumes.
     var consumption: (Int) -> Int = { $0 }
 
@@ -41,7 +41,7 @@ final class TLSSide {
             engine.settle(slot, $0, consumed: taken)
         }
         buffer.removeFirst(dropped)
-        keptMax = max(keptMax, buffer.count)
+        bufferedBytesMax = max(bufferedBytesMax, buffer.count)
     }
 
     func send(_ bytes: [UInt8]) {
@@ -136,7 +136,7 @@ final class RenegotiatingClient {
     var isEstablished: Bool { SSL_is_init_finished(ssl) == 1 }
 
     /// Continues the initial handshake.
-    func shakeHands() {
+    func continueHandshake() {
         socket.read()
         let bytes = socket.take()
         if !bytes.isEmpty { BIO_write(input, bytes, Int32(bytes.count)) }

@@ -18,7 +18,7 @@ package struct FuzzTarget: Sendable {
         for number in first..<(first + count) {
             var random = SeededRandom(seed: seed &+ UInt64(number) &* 0x9E37_79B9_7F4A_7C15)
             var mutator = InputMutator(random: random, corpus: corpus)
-            let input = mutator.breed()
+            let input = mutator.generate()
             random = mutator.random
             if let failure = run(input, &random) {
                 let hex = input.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }

@@ -7,7 +7,7 @@ package struct InputMutator {
     /// Inputs do not grow beyond this many bytes.
     private static let sizeMax = 4_096
     /// Byte values that are significant to decoders.
-    private static let telling: [UInt8] = [
+    private static let significantBytes: [UInt8] = [
         0x00, 0x01, 0x02, 0x7F, 0x80, 0xFF, 0x23, 0x2B, 0x2F, 0x24, 0x26, 0x0B, 0xC0, 0xED, 0xF4,
     ]
 
@@ -16,7 +16,7 @@ package struct InputMutator {
         self.corpus = corpus
     }
 
-    package mutating func breed() -> [UInt8] {
+    package mutating func generate() -> [UInt8] {
         var input = pick()
         for _ in 0..<random.below(6) { change(&input) }
         if random.chance(percent: 15) { input += pick() }
@@ -29,7 +29,7 @@ package struct InputMutator {
 
     private mutating func byte() -> UInt8 {
         random.chance(percent: 50)
-            ? Self.telling[random.below(Self.telling.count)]
+            ? Self.significantBytes[random.below(Self.significantBytes.count)]
             : UInt8(truncatingIfNeeded: random.next())
     }
 

@@ -70,7 +70,7 @@ enum SessionFuzzing {
         let hostile = (0..<2).map { number in
             let version = ProtocolVersion.allCases[random.below(3)]
             let client = RigClient(rig, "hostile-\(number * random.below(2))", version: version)
-            greet(client, input, &random)
+            connectAndSend(client, input, &random)
             return client
         }
         for _ in 0..<40 {
@@ -80,7 +80,7 @@ enum SessionFuzzing {
         return check(rig, bystander, asked, hostile)
     }
 
-    private static func greet(
+    private static func connectAndSend(
         _ client: RigClient, _ input: [UInt8], _ random: inout SeededRandom
     ) {
         let stays = random.chance(percent: 40)

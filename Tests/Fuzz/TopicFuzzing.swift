@@ -39,7 +39,6 @@ enum TopicFuzzing {
                 return nil
             }
             let filter = span.array(parsed.filter)
-            // A filter without wildcards matches only the name that equals it.
             return filter
         }
     }

@@ -4,7 +4,7 @@ import KV
 import Testing
 
 /// A naive reference model of a persistent session.
-private struct PlainSession {
+private struct ModelSession {
     struct Entry {
         var sequence: UInt64
         var text: String
@@ -44,7 +44,7 @@ struct ModelTests {
         var random = SeededRandom(seed: seed)
         let host = InboxHarness()
         var clients = (0..<5).map { TestClient("client-\($0)") }
-        var model: [PlainSession?] = Array(repeating: nil, count: 5)
+        var model: [ModelSession?] = Array(repeating: nil, count: 5)
         for step in 0..<400 {
             let at = random.below(5)
             switch random.below(9) {
@@ -62,7 +62,7 @@ struct ModelTests {
     }
 
     private func check(
-        _ host: InboxHarness, _ client: TestClient, _ model: PlainSession?, _ where_: String
+        _ host: InboxHarness, _ client: TestClient, _ model: ModelSession?, _ where_: String
     ) {
         let summary = host.show(client) ?? SessionSummary()
         #expect(summary.isStored == (model != nil), "\(where_) \(client.name)")
@@ -75,7 +75,7 @@ struct ModelTests {
     }
 
     private func connect(
-        _ host: InboxHarness, _ client: inout TestClient, _ model: inout PlainSession?,
+        _ host: InboxHarness, _ client: inout TestClient, _ model: inout ModelSession?,
         _ random: inout SeededRandom
     ) throws {
         if let known = model, known.isAttached {
@@ -99,7 +99,7 @@ struct ModelTests {
             limits: .init(messagesMax: 5, bytesMax: 0, policy: policy))
         let isPresent = model != nil && !cleanStart
         #expect(client.attached.isSessionPresent == isPresent)
-        if !isPresent { model = expiry > 0 ? PlainSession() : nil }
+        if !isPresent { model = expiry > 0 ? ModelSession() : nil }
         if !isPresent { model?.next = client.attached.nextSequence }
         model?.isAttached = true
         model?.expiry = expiry
@@ -113,7 +113,7 @@ struct ModelTests {
     }
 
     private func disconnect(
-        _ host: InboxHarness, _ client: TestClient, _ model: inout PlainSession?,
+        _ host: InboxHarness, _ client: TestClient, _ model: inout ModelSession?,
         _ random: inout SeededRandom
     ) {
         guard model?.isAttached == true else { return }
@@ -126,7 +126,7 @@ struct ModelTests {
     }
 
     private func acknowledge(
-        _ host: InboxHarness, _ client: TestClient, _ model: inout PlainSession?,
+        _ host: InboxHarness, _ client: TestClient, _ model: inout ModelSession?,
         _ random: inout SeededRandom
     ) {
         guard model?.isAttached == true, let entries = model?.entries, !entries.isEmpty else {
@@ -147,7 +147,7 @@ struct ModelTests {
     }
 
     private func subscribe(
-        _ host: InboxHarness, _ client: TestClient, _ model: inout PlainSession?,
+        _ host: InboxHarness, _ client: TestClient, _ model: inout ModelSession?,
         _ random: inout SeededRandom
     ) throws {
         guard let known = model, known.isAttached else { return }
@@ -189,7 +189,7 @@ struct ModelTests {
                     })))
     }
 
-    private func pass(_ host: InboxHarness, _ model: inout [PlainSession?], seconds: UInt64) {
+    private func pass(_ host: InboxHarness, _ model: inout [ModelSession?], seconds: UInt64) {
         host.pass(seconds: seconds)
         for at in model.indices {
             if let ends = model[at]?.endsAt, ends <= host.now { model[at] = nil }
@@ -203,7 +203,7 @@ struct ModelTests {
     }
 
     private func insert(
-        _ host: InboxHarness, _ clients: [TestClient], _ model: inout [PlainSession?],
+        _ host: InboxHarness, _ clients: [TestClient], _ model: inout [ModelSession?],
         _ words: String, _ random: inout SeededRandom
     ) {
         let chosen = clients.indices.filter { _ in random.chance(percent: 50) }

@@ -7,7 +7,7 @@ import Testing
 /// checker verifies the outcome.
 struct LanesUnderFaultsTests {
     /// One run: records each proposal and its outcome.
-    final class Story {
+    final class TrafficRun {
         let net: RangeNet
         var random: SeededRandom
         var nextToken: UInt64 = 1
@@ -132,36 +132,37 @@ struct LanesUnderFaultsTests {
     func exactlyOnce(percent: Int, seed: UInt64) {
         let net = RangeNet(
             workers: 3, ranges: 4, seed: seed, faultPercent: percent, splitsMax: 4)
-        let story = Story(net, seed: seed)
+        let traffic = TrafficRun(net, seed: seed)
         for _ in 0..<200 {
             for worker in 0..<3 {
-                for _ in 0..<story.random.below(12) { story.propose(worker, keys: 60) }
+                for _ in 0..<traffic.random.below(12) { traffic.propose(worker, keys: 60) }
             }
-            if story.random.chance(percent: 5) { story.ask(story.random.below(3)) }
-            if story.random.chance(percent: 4) {
-                let worker = net.workers[story.random.below(3)]
+            if traffic.random.chance(percent: 5) { traffic.ask(traffic.random.below(3)) }
+            if traffic.random.chance(percent: 4) {
+                let worker = net.workers[traffic.random.below(3)]
                 if let range = worker.host.ranges.first { _ = worker.host.splitInMiddle(range.id) }
             }
             net.turn()
-            story.drain()
+            traffic.drain()
         }
         let isQuiet = net.run(400_000) {
-            story.drain()
-            let ended = story.done.count + story.unavailable.count + story.unknown.count
-            return ended == story.proposed.count && story.asked.isEmpty
+            traffic.drain()
+            let ended = traffic.done.count + traffic.unavailable.count + traffic.unknown.count
+            return ended == traffic.proposed.count && traffic.asked.isEmpty
         }
-        story.check()
+        traffic.check()
         let splits = net.workers.reduce(0) { $0 + $1.host.metrics.splits }
         let repeats = net.workers.reduce(0) { $0 + $1.host.metrics.repeats }
         #expect(isQuiet, "seed \(seed), \(percent) per cent: some requests did not complete")
         #expect(
-            story.faults.isEmpty, "seed \(seed), \(percent) per cent: \(story.faults.prefix(5))")
+            traffic.faults.isEmpty, "seed \(seed), \(percent) per cent: \(traffic.faults.prefix(5))"
+        )
         let damaged = net.workers.reduce(0) { $0 + $1.client.damagedFrames }
         #expect(damaged == 0, "seed \(seed): responses did not match requests")
-        #expect(percent > 10 || story.unknown.isEmpty, "seed \(seed): unknown outcomes")
+        #expect(percent > 10 || traffic.unknown.isEmpty, "seed \(seed): unknown outcomes")
         #expect(splits > 0, "seed \(seed): no range was split")
-        #expect(story.answered > 0 || percent > 10, "seed \(seed): no query completed")
+        #expect(traffic.answered > 0 || percent > 10, "seed \(seed): no query completed")
         #expect(percent == 0 || repeats > 0, "seed \(seed): no proposal was retried")
-        #expect(story.done.count > story.proposed.count / 2, "seed \(seed): too few succeeded")
+        #expect(traffic.done.count > traffic.proposed.count / 2, "seed \(seed): too few succeeded")
     }
 }

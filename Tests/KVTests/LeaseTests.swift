@@ -9,11 +9,11 @@ import Testing
 struct LeaseTests {
     private static let longest = RangeLimits.leaseTime + RangeLimits.leaseMargin
 
-    private func propose(_ number: UInt64, to stage: LeaderStage) {
+    private func propose(_ number: UInt64, to stage: LeaderFixture) {
         let key = Array("a".utf8)
         var command = ByteWriter()
         JournalMachine.append(key, number, into: &command)
-        stage.hear(.proposal, from: LeaderStage.address(3)) { writer in
+        stage.hear(.proposal, from: LeaderFixture.address(3)) { writer in
             CommandEnvelope(
                 range: stage.range.id, boundaryVersion: stage.range.boundaryVersion,
                 lane: LaneID(
@@ -28,9 +28,9 @@ struct LeaseTests {
     /// Request number 0 requests no lease. It only reports the holder's applied index.
     private func requestLease(
         _ number: UInt64, of node: UInt64 = 2, epoch: UInt64 = 1, applied: UInt64? = nil,
-        from stage: LeaderStage
+        from stage: LeaderFixture
     ) {
-        let holder = LeaderStage.address(node)
+        let holder = LeaderFixture.address(node)
         stage.hear(.leaseRequest, from: holder) {
             LeaseRequest(
                 range: stage.range.id, boundaryVersion: stage.range.boundaryVersion,
@@ -42,7 +42,7 @@ struct LeaseTests {
 
     @Test("a new leader responds to no command until all of the old leader's leases have expired")
     func oldLeases() {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         propose(1, to: stage)
         stage.pass(RangeLimits.leaseTime)
         #expect(stage.take(.proposalResponse, to: 3).isEmpty)
@@ -52,7 +52,7 @@ struct LeaseTests {
 
     @Test("a command's response waits until each lease holder has applied it or lost its lease")
     func otherLease() {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
         requestLease(1, from: stage)
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
@@ -68,13 +68,13 @@ struct LeaseTests {
 
     @Test("a lease grant's commit index covers all commands acknowledged without the holder")
     func answeredBefore() throws {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
-        stage.areOthersSlow = true
+        stage.delaysReadPermits = true
         requestLease(1, from: stage)
         propose(1, to: stage)
         #expect(stage.take(.proposalResponse, to: 3).count == 1)
-        stage.areOthersSlow = false
+        stage.delaysReadPermits = false
         let frame = try #require(stage.take(.leaseGrant, to: 2).first)
         var reader = ByteReader(frame.span.bytes)
         let grant = try LeaseGrant(frame.span.bytes, reader: &reader)
@@ -83,7 +83,7 @@ struct LeaseTests {
 
     @Test("a response waits for lease holders to apply its own entry, not later entries")
     func entriesBehind() {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
         requestLease(1, from: stage)
         propose(1, to: stage)
@@ -95,7 +95,7 @@ struct LeaseTests {
 
     @Test("retrying a command does not extend the wait for a lagging lease holder")
     func repeatedCommand() {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
         let applied = stage.index
         requestLease(1, applied: applied, from: stage)
@@ -110,7 +110,7 @@ struct LeaseTests {
 
     @Test("a lagging node delays only one command, and gets a lease after it has caught up")
     func delaysOnce() {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
         let applied = stage.index
         requestLease(1, applied: applied, from: stage)
@@ -130,7 +130,7 @@ struct LeaseTests {
 
     @Test("a leader that waits for one node sets no deadline for another node's expired lease")
     func leaseOfTheDead() {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
         let applied = stage.index
         requestLease(1, of: 2, from: stage)
@@ -144,7 +144,7 @@ struct LeaseTests {
     }
 
     /// The numbers of the lease requests that the host has sent to the leader, node 2.
-    private func requests(of stage: LeaderStage) throws -> [UInt64] {
+    private func requests(of stage: LeaderFixture) throws -> [UInt64] {
         var numbers: [UInt64] = []
         for frame in stage.take(.leaseRequest, to: 2) {
             var reader = ByteReader(frame.span.bytes)
@@ -153,9 +153,9 @@ struct LeaseTests {
         return numbers
     }
 
-    private func grant(_ request: UInt64?, behind index: UInt64, to stage: LeaderStage) throws {
+    private func grant(_ request: UInt64?, behind index: UInt64, to stage: LeaderFixture) throws {
         let number = try #require(request)
-        stage.hear(.leaseGrant, from: LeaderStage.address(2)) {
+        stage.hear(.leaseGrant, from: LeaderFixture.address(2)) {
             LeaseGrant(
                 range: stage.range.id, number: number, term: 3, milliseconds: 1_000,
                 commitIndex: index, time: .zero
@@ -165,7 +165,7 @@ struct LeaseTests {
 
     @Test("a lease is acquired even if its grant arrives after the next request was sent")
     func slowGrant() throws {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.follow(2)
         for _ in 0..<4 { stage.pass(RangeLimits.leaseRenewAfter) }
         #expect(try ask(stage) == .busy)
@@ -176,7 +176,7 @@ struct LeaseTests {
     @Test("a node registry that was only loaded is sent to the workers by its first lease")
     func loadedNodeRegistry() throws {
         let loop = WorkerAddress(node: NodeID(1), worker: WorkerIndex(1))
-        let stage = LeaderStage(.system, machine: NodeRegistryMachine(loops: [loop]), leader: 2)
+        let stage = LeaderFixture(.system, machine: NodeRegistryMachine(loops: [loop]), leader: 2)
         stage.pass(RangeLimits.leaseRenewAfter)
         try grant(requests(of: stage).last, behind: stage.index, to: stage)
         #expect(stage.take(.nodeRegistry, to: 1).count == 1)
@@ -184,7 +184,7 @@ struct LeaseTests {
 
     @Test("a lease renewal takes effect once the replica has applied the grant's commit index")
     func renewal() throws {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.follow(2)
         stage.pass(Self.longest)
         try grant(requests(of: stage).last, behind: stage.index, to: stage)
@@ -205,10 +205,10 @@ struct LeaseTests {
     /// That state may refer to workers that no longer exist.
     @Test("queries are rejected until this node's earlier epochs are fenced in the range")
     func earlierLife() throws {
-        let stage = LeaderStage(.dist)
+        let stage = LeaderFixture(.dist)
         stage.pass(Self.longest)
         #expect(try ask(stage) == .answered)
-        stage.endLife(1)
+        stage.setEndedEpoch(1)
         #expect(try ask(stage) == .busy)
         // The node writes the fence as soon as it becomes leader.
         stage.lead()
@@ -226,8 +226,8 @@ struct LeaseTests {
 
     @Test("a fenced epoch gets no lease, but the node's next epoch does")
     func endedLife() {
-        let address = LeaderStage.address(1)
-        let stage = LeaderStage(.system, machine: NodeRegistryMachine(loops: [address]))
+        let address = LeaderFixture.address(1)
+        let stage = LeaderFixture(.system, machine: NodeRegistryMachine(loops: [address]))
         let silence = { stage.hear(.nodeSilent, from: address) { $0.append(bigEndian: UInt64(2)) } }
         requestLease(1, epoch: 5, from: stage)
         #expect(stage.take(.leaseGrant, to: 2).count == 1)
@@ -247,8 +247,8 @@ struct LeaseTests {
     }
 
     /// Returns the new leader of an inbox range, in a cluster where nodes 1 and 2 are alive.
-    private func newOwnerLeader() -> LeaderStage {
-        let stage = LeaderStage(.inbox)
+    private func newOwnerLeader() -> LeaderFixture {
+        let stage = LeaderFixture(.inbox)
         let output = MachineOutput(sendBuffer: SendBuffer())
         let log = NodeRegistryMachine(loops: [])
         for node in 1...2 as ClosedRange<UInt64> {
@@ -260,9 +260,9 @@ struct LeaseTests {
         return stage
     }
 
-    private func ask(_ stage: LeaderStage) throws -> QueryStatus {
+    private func ask(_ stage: LeaderFixture) throws -> QueryStatus {
         stage.pass(RangeLimits.ownerResyncRepeat)
-        stage.hear(.query, from: LeaderStage.address(2)) {
+        stage.hear(.query, from: LeaderFixture.address(2)) {
             Query(
                 range: stage.range.id, boundaryVersion: stage.range.boundaryVersion,
                 epoch: LivenessEpoch(1), request: 1
@@ -275,14 +275,14 @@ struct LeaseTests {
         return try QueryResponse(response, reader: &reader).status
     }
 
-    private func resyncOwners(of node: UInt64, to stage: LeaderStage) {
-        stage.hear(.ownerResyncDone, from: LeaderStage.address(node)) {
+    private func resyncOwners(of node: UInt64, to stage: LeaderFixture) {
+        stage.hear(.ownerResyncDone, from: LeaderFixture.address(node)) {
             OwnerResyncDone(range: stage.range.id, term: 2, workers: 1).encode(into: &$0)
         }
     }
 
     /// Confirms that the host's node registry is at least as recent as its leadership.
-    private func confirmNodeRegistry(to stage: LeaderStage) {
+    private func confirmNodeRegistry(to stage: LeaderFixture) {
         stage.hear(.routeLease, from: stage.address) {
             LeaseUpdate(
                 range: .system, until: stage.now + RangeLimits.leaseTime, time: .zero

@@ -9,7 +9,7 @@ struct RangeClientTests {
     static let here = WorkerAddress(node: NodeID(7), worker: WorkerIndex(0))
 
     /// A client without hosts. Its requests get a response only when a test supplies one.
-    final class Lonely {
+    final class IsolatedClient {
         let client: RangeClient
         let sendBuffer = SendBuffer()
         let completions = CompletionList()
@@ -114,7 +114,7 @@ struct RangeClientTests {
 
         /// Sends a proposal, lets it time out without a response, and expects it to be resent to
         /// another node.
-        func proposeInVain() {
+        func proposeUntilRetry() {
             #expect(propose(1) == nil)
             #expect(sent() == [1])
             now = client.nextDeadline
@@ -134,81 +134,81 @@ struct RangeClientTests {
 
     @Test("commands of one turn are sent in one batch, and each completes with its own token")
     func oneBatch() {
-        let lonely = Lonely()
-        for token in 1...3 as ClosedRange<UInt64> { #expect(lonely.propose(token) == nil) }
-        #expect(lonely.sent() == [1])
-        lonely.respond(1, .applied, results: 3)
-        #expect(lonely.taken() == ["1 done", "2 done", "3 done"])
-        lonely.now = lonely.client.nextDeadline
-        lonely.tick()
-        #expect(lonely.client.nextDeadline == .distantFuture)
+        let isolated = IsolatedClient()
+        for token in 1...3 as ClosedRange<UInt64> { #expect(isolated.propose(token) == nil) }
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .applied, results: 3)
+        #expect(isolated.taken() == ["1 done", "2 done", "3 done"])
+        isolated.now = isolated.client.nextDeadline
+        isolated.tick()
+        #expect(isolated.client.nextDeadline == .distantFuture)
     }
 
     @Test("at most sixteen batches are in flight, and the next waits for the oldest to complete")
     func window() {
-        let lonely = Lonely()
+        let isolated = IsolatedClient()
         var sent: [UInt64] = []
         for token in 1...20 as ClosedRange<UInt64> {
-            #expect(lonely.propose(token) == nil)
-            sent += lonely.sent()
+            #expect(isolated.propose(token) == nil)
+            sent += isolated.sent()
         }
         #expect(sent == Array(1...16))
-        lonely.respond(2, .applied)
-        #expect(lonely.sent() == [])
-        lonely.respond(1, .applied)
+        isolated.respond(2, .applied)
+        #expect(isolated.sent() == [])
+        isolated.respond(1, .applied)
         // The commands that were waiting have been merged into one batch.
-        #expect(lonely.sent() == [17])
-        #expect(lonely.taken() == ["2 done", "1 done"])
+        #expect(isolated.sent() == [17])
+        #expect(isolated.taken() == ["2 done", "1 done"])
     }
 
     @Test(
         "a lane pauses after a rejection and resumes from its oldest batch",
         arguments: [ProposalStatus.busy, .gap, .notLeader])
     func stops(status: ProposalStatus) {
-        let lonely = Lonely()
-        #expect(lonely.propose(1) == nil)
-        #expect(lonely.sent() == [1])
-        #expect(lonely.propose(2) == nil)
-        #expect(lonely.sent() == [2])
-        lonely.respond(1, status)
-        #expect(lonely.propose(3) == nil)
-        #expect(lonely.sent() == [], "3 must not overtake 1")
-        #expect(lonely.client.nextDeadline < lonely.now + .milliseconds(10))
-        lonely.now = lonely.now + .milliseconds(10)
-        lonely.tick()
-        #expect(lonely.sent() == [1, 2])
-        lonely.respond(1, .applied)
-        #expect(lonely.sent() == [3])
-        #expect(lonely.taken() == ["1 done"])
+        let isolated = IsolatedClient()
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
+        #expect(isolated.propose(2) == nil)
+        #expect(isolated.sent() == [2])
+        isolated.respond(1, status)
+        #expect(isolated.propose(3) == nil)
+        #expect(isolated.sent() == [], "3 must not overtake 1")
+        #expect(isolated.client.nextDeadline < isolated.now + .milliseconds(10))
+        isolated.now = isolated.now + .milliseconds(10)
+        isolated.tick()
+        #expect(isolated.sent() == [1, 2])
+        isolated.respond(1, .applied)
+        #expect(isolated.sent() == [3])
+        #expect(isolated.taken() == ["1 done"])
     }
 
     @Test("a proposal without a response is retried with increasing backoff")
     func repeats() {
-        let lonely = Lonely()
-        #expect(lonely.propose(1) == nil)
-        #expect(lonely.sent() == [1])
+        let isolated = IsolatedClient()
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
         var gaps: [Duration] = []
         for _ in 0..<14 {
-            let deadline = lonely.client.nextDeadline
-            gaps.append(deadline - lonely.now)
-            lonely.now = deadline
-            lonely.tick()
-            #expect(lonely.sent() == [1])
+            let deadline = isolated.client.nextDeadline
+            gaps.append(deadline - isolated.now)
+            isolated.now = deadline
+            isolated.tick()
+            #expect(isolated.sent() == [1])
         }
         for gap in gaps[...3] { #expect(gap >= .milliseconds(375) && gap <= .milliseconds(625)) }
         for gap in gaps { #expect(gap <= .milliseconds(6250)) }
         #expect(gaps[13] >= .milliseconds(3750))
-        lonely.respond(1, .applied)
-        lonely.respond(1, .applied)
-        #expect(lonely.taken() == ["1 done"])
+        isolated.respond(1, .applied)
+        isolated.respond(1, .applied)
+        #expect(isolated.taken() == ["1 done"])
     }
 
     @Test("the retry timeout grows with the number of bytes in flight")
     func largeCommand() {
-        let lonely = Lonely()
-        #expect(lonely.propose(1, size: 64 << 20) == nil)
-        #expect(lonely.sent() == [1])
-        let pause = lonely.client.nextDeadline - lonely.now
+        let isolated = IsolatedClient()
+        #expect(isolated.propose(1, size: 64 << 20) == nil)
+        #expect(isolated.sent() == [1])
+        let pause = isolated.client.nextDeadline - isolated.now
         #expect(pause >= .seconds(4) && pause <= .seconds(5))
     }
 
@@ -224,35 +224,35 @@ struct RangeClientTests {
     func guessedLeader() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
-        let lonely = Lonely(map: RangeMap([range]))
+        let isolated = IsolatedClient(map: RangeMap([range]))
         // Node 8 does not respond, so the client tries node 9. Node 9 is not yet leader and does
         // not respond either.
-        lonely.proposeInVain()
+        isolated.proposeUntilRetry()
         range.leader = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         range.leaderTerm += 1
-        for _ in 0..<2 { lonely.learn([range]) }
-        #expect(lonely.sent() == [1])
-        #expect(lonely.sent() == [], "once for each leader")
+        for _ in 0..<2 { isolated.learn([range]) }
+        #expect(isolated.sent() == [1])
+        #expect(isolated.sent() == [], "once for each leader")
     }
 
     @Test("a wrong leader hint does not stop the client from trying the other replicas")
     func wrongHints() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
-        let lonely = Lonely(map: RangeMap([range]))
+        let isolated = IsolatedClient(map: RangeMap([range]))
         let dead = WorkerAddress(node: NodeID(8), worker: WorkerIndex(0))
-        #expect(lonely.propose(1) == nil)
+        #expect(isolated.propose(1) == nil)
         var asked: [UInt64] = []
-        for _ in 0..<12 where lonely.receiver != Self.here || asked.isEmpty {
-            if !lonely.sent().isEmpty {
-                asked.append(lonely.receiver.node.rawValue)
+        for _ in 0..<12 where isolated.receiver != Self.here || asked.isEmpty {
+            if !isolated.sent().isEmpty {
+                asked.append(isolated.receiver.node.rawValue)
                 // Node 9 believes that the dead node is the leader. The real leader is node 7.
-                if lonely.receiver.node == NodeID(9) {
-                    lonely.respond(1, .notLeader, hint: dead, from: lonely.receiver)
+                if isolated.receiver.node == NodeID(9) {
+                    isolated.respond(1, .notLeader, hint: dead, from: isolated.receiver)
                 }
             }
-            lonely.now = lonely.client.nextDeadline
-            lonely.tick()
+            isolated.now = isolated.client.nextDeadline
+            isolated.tick()
         }
         #expect(asked.contains(7), "asked \(asked)")
     }
@@ -261,18 +261,18 @@ struct RangeClientTests {
     func guessEnds() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8)]
-        let lonely = Lonely(map: RangeMap([range]))
+        let isolated = IsolatedClient(map: RangeMap([range]))
         // Node 7 is slow, so the client tries node 8.
-        lonely.proposeInVain()
-        lonely.respond(1, .applied)
+        isolated.proposeUntilRetry()
+        isolated.respond(1, .applied)
         let key: [UInt8] = [1, 2]
         #expect(
-            lonely.client.send(
-                .groupCredit, .inbox, key: key.span.bytes, sendBuffer: lonely.sendBuffer
+            isolated.client.send(
+                .groupCredit, .inbox, key: key.span.bytes, sendBuffer: isolated.sendBuffer
             ) {
                 $0.append(UInt8(0))
             })
-        let receivers = lonely.sendBuffer.blocks.filter { $0.bytes.count > 0 }.map(\.address)
+        let receivers = isolated.sendBuffer.blocks.filter { $0.bytes.count > 0 }.map(\.address)
         #expect(receivers == [Self.here])
     }
 
@@ -280,111 +280,113 @@ struct RangeClientTests {
     func leaderFoundByQuery() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8), NodeID(9)]
-        let lonely = Lonely(map: RangeMap([range]))
-        lonely.proposeInVain()
+        let isolated = IsolatedClient(map: RangeMap([range]))
+        isolated.proposeUntilRetry()
         #expect(
-            lonely.client.query(.inbox, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil
+            isolated.client.query(.inbox, key: [1], token: 4, now: isolated.now) { $0.append(1) }
+                == nil
         )
-        #expect(lonely.sent() == [])
-        lonely.serveQuery(0, to: range.id)
-        #expect(lonely.taken() == ["4 done"])
-        #expect(lonely.sent() == [1])
-        #expect(lonely.receiver == Self.here)
+        #expect(isolated.sent() == [])
+        isolated.serveQuery(0, to: range.id)
+        #expect(isolated.taken() == ["4 done"])
+        #expect(isolated.sent() == [1])
+        #expect(isolated.receiver == Self.here)
     }
 
     @Test("the client abandons a silent leader even if the local replica responds to queries")
     func ownReplicaResponses() {
         var range = RangeMap.initialRanges(store: .dist, count: 1, node: NodeID(8), workers: 1)[0]
         range.voters = [NodeID(8), NodeID(9), NodeID(7)]
-        let lonely = Lonely(map: RangeMap([range]))
-        lonely.learn([range])
-        let client = lonely.client
-        #expect(client.propose(.dist, key: [1], token: 1, now: lonely.now) { $0.append(1) } == nil)
-        #expect(lonely.sent() == [1])
-        lonely.now = client.nextDeadline + RangeLimits.retryAfter
-        #expect(client.query(.dist, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil)
-        lonely.serveQuery(0, to: range.id)
-        #expect(lonely.taken() == ["4 done"])
-        lonely.tick()
-        #expect(lonely.sent() == [1])
-        #expect(lonely.receiver.node == NodeID(9))
+        let isolated = IsolatedClient(map: RangeMap([range]))
+        isolated.learn([range])
+        let client = isolated.client
+        #expect(
+            client.propose(.dist, key: [1], token: 1, now: isolated.now) { $0.append(1) } == nil)
+        #expect(isolated.sent() == [1])
+        isolated.now = client.nextDeadline + RangeLimits.retryAfter
+        #expect(client.query(.dist, key: [1], token: 4, now: isolated.now) { $0.append(1) } == nil)
+        isolated.serveQuery(0, to: range.id)
+        #expect(isolated.taken() == ["4 done"])
+        isolated.tick()
+        #expect(isolated.sent() == [1])
+        #expect(isolated.receiver.node == NodeID(9))
     }
 
     @Test("proposals in flight follow a range that was split and moved to other nodes")
     func cutAndMoved() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]
-        let lonely = Lonely(map: RangeMap([range]))
-        #expect(lonely.propose(1) == nil)
-        #expect(lonely.sent() == [1])
+        let isolated = IsolatedClient(map: RangeMap([range]))
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
         range.bounds = KeyBounds(start: [], end: [9])
         range.boundaryVersion += 1
         range.voters = [NodeID(9)]
         range.configurationVersion += 2
         range.leader = WorkerAddress(node: NodeID(9), worker: WorkerIndex(0))
         range.leaderTerm += 1
-        lonely.learn([range])
-        #expect(lonely.sent() == [1])
-        #expect(lonely.receiver == range.leader)
+        isolated.learn([range])
+        #expect(isolated.sent() == [1])
+        #expect(isolated.receiver == range.leader)
         // The batch still carries the boundary version under which it was numbered.
-        lonely.respond(1, .applied, from: lonely.receiver)
-        #expect(lonely.taken() == ["1 done"])
+        isolated.respond(1, .applied, from: isolated.receiver)
+        #expect(isolated.taken() == ["1 done"])
     }
 
     @Test(
         "on timeout an unsent command is unavailable; a sent one is unknown and stays in its lane")
     func timeLimits() {
-        let lonely = Lonely()
-        #expect(lonely.propose(1) == nil)
-        #expect(lonely.sent() == [1])
-        lonely.respond(1, .busy)
-        #expect(lonely.propose(2) == nil)
-        #expect(lonely.sent() == [])
-        lonely.now = lonely.now + RangeLimits.unproposedTimeMax
-        lonely.tick()
-        #expect(lonely.taken() == ["2 unavailable"])
-        lonely.now = lonely.now + RangeLimits.outcomeTimeMax
-        lonely.tick()
-        #expect(lonely.taken() == ["1 unknown"])
+        let isolated = IsolatedClient()
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .busy)
+        #expect(isolated.propose(2) == nil)
+        #expect(isolated.sent() == [])
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax
+        isolated.tick()
+        #expect(isolated.taken() == ["2 unavailable"])
+        isolated.now = isolated.now + RangeLimits.outcomeTimeMax
+        isolated.tick()
+        #expect(isolated.taken() == ["1 unknown"])
         // The lane still needs the response, because no batch may overtake number 1.
-        #expect(lonely.propose(3) == nil)
-        #expect(lonely.sent() == [1])
-        lonely.respond(1, .applied)
-        #expect(lonely.taken() == [])
-        #expect(lonely.sent() == [2])
-        lonely.respond(2, .applied)
-        #expect(lonely.taken() == ["3 done"])
+        #expect(isolated.propose(3) == nil)
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .applied)
+        #expect(isolated.taken() == [])
+        #expect(isolated.sent() == [2])
+        isolated.respond(2, .applied)
+        #expect(isolated.taken() == ["3 done"])
     }
 
     @Test("each waiting command has its own timeout")
     func ownTime() {
-        let lonely = Lonely()
-        #expect(lonely.propose(1) == nil)
-        #expect(lonely.sent() == [1])
+        let isolated = IsolatedClient()
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
         // The lane sends no new batch after a rejected one.
-        lonely.respond(1, .busy)
-        #expect(lonely.propose(2) == nil)
-        lonely.now = lonely.now + RangeLimits.unproposedTimeMax / 2
-        #expect(lonely.propose(3) == nil)
-        lonely.now = lonely.now + RangeLimits.unproposedTimeMax / 2
-        lonely.tick()
-        #expect(lonely.taken() == ["2 unavailable"])
-        lonely.now = lonely.now + RangeLimits.unproposedTimeMax / 2
-        lonely.tick()
-        #expect(lonely.taken() == ["3 unavailable"])
+        isolated.respond(1, .busy)
+        #expect(isolated.propose(2) == nil)
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax / 2
+        #expect(isolated.propose(3) == nil)
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax / 2
+        isolated.tick()
+        #expect(isolated.taken() == ["2 unavailable"])
+        isolated.now = isolated.now + RangeLimits.unproposedTimeMax / 2
+        isolated.tick()
+        #expect(isolated.taken() == ["3 unavailable"])
     }
 
     @Test("the queue for a range is limited in commands and in bytes")
     func bounds() {
-        let lonely = Lonely()
+        let isolated = IsolatedClient()
         for token in 1...UInt64(RangeLimits.waitingCommandsMax) {
-            if lonely.propose(token) != nil { Issue.record("refused at \(token)") }
+            if isolated.propose(token) != nil { Issue.record("refused at \(token)") }
         }
-        #expect(lonely.propose(0) == .tooManyWaiting)
-        _ = lonely.sent()
+        #expect(isolated.propose(0) == .tooManyWaiting)
+        _ = isolated.sent()
         // Sixteen full batches have moved into the in-flight window.
-        #expect(lonely.propose(0) == nil)
+        #expect(isolated.propose(0) == nil)
 
-        let large = Lonely()
+        let large = IsolatedClient()
         #expect(large.propose(1, size: RangeLimits.waitingBytesMax) == nil)
         #expect(large.propose(2) == .tooManyWaiting)
         #expect(large.sent() == [1])
@@ -394,46 +396,47 @@ struct RangeClientTests {
 
     @Test("a key that has no range or is too long is rejected immediately")
     func refusals() {
-        let lost = Lonely(map: RangeMap())
+        let lost = IsolatedClient(map: RangeMap())
         #expect(lost.propose(1) == .noRange)
         #expect(lost.client.query(.inbox, key: [1], token: 1, now: lost.now) { _ in } == .noRange)
         let key = [UInt8](repeating: 1, count: RangeLimits.keyBytesMax + 1)
-        let lonely = Lonely()
+        let isolated = IsolatedClient()
         #expect(
-            lonely.client.propose(.inbox, key: key, token: 1, now: lonely.now) { _ in }
+            isolated.client.propose(.inbox, key: key, token: 1, now: isolated.now) { _ in }
                 == .tooLarge)
     }
 
     @Test("fencing the epoch completes all pending commands and rejects new ones")
     func fenced() {
-        let lonely = Lonely()
-        #expect(lonely.propose(1) == nil)
-        #expect(lonely.sent() == [1])
-        #expect(lonely.propose(2) == nil)
-        lonely.respond(1, .fenced)
-        #expect(lonely.taken() == ["1 unknown", "2 unavailable"])
-        #expect(lonely.client.isFenced && lonely.propose(3) == .fenced)
-        #expect(lonely.sent() == [])
-        lonely.now = lonely.client.nextDeadline
-        lonely.tick()
-        #expect(lonely.client.nextDeadline == .distantFuture)
+        let isolated = IsolatedClient()
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
+        #expect(isolated.propose(2) == nil)
+        isolated.respond(1, .fenced)
+        #expect(isolated.taken() == ["1 unknown", "2 unavailable"])
+        #expect(isolated.client.isFenced && isolated.propose(3) == .fenced)
+        #expect(isolated.sent() == [])
+        isolated.now = isolated.client.nextDeadline
+        isolated.tick()
+        #expect(isolated.client.nextDeadline == .distantFuture)
     }
 
     @Test("a query without a response times out, and a late response is ignored")
     func unanswered() {
-        let lonely = Lonely()
+        let isolated = IsolatedClient()
         #expect(
-            lonely.client.query(.inbox, key: [1], token: 4, now: lonely.now) { $0.append(1) } == nil
+            isolated.client.query(.inbox, key: [1], token: 4, now: isolated.now) { $0.append(1) }
+                == nil
         )
-        _ = lonely.sent()
-        let start = lonely.now
-        for _ in 0..<20 where lonely.completions.isEmpty {
-            lonely.now = lonely.client.nextDeadline
-            lonely.tick()
-            _ = lonely.sent()
+        _ = isolated.sent()
+        let start = isolated.now
+        for _ in 0..<20 where isolated.completions.isEmpty {
+            isolated.now = isolated.client.nextDeadline
+            isolated.tick()
+            _ = isolated.sent()
         }
-        #expect(lonely.taken() == ["4 unavailable"])
-        #expect(lonely.now - start >= RangeLimits.queryTimeMax)
+        #expect(isolated.taken() == ["4 unavailable"])
+        #expect(isolated.now - start >= RangeLimits.queryTimeMax)
         var writer = ByteWriter()
         QueryResponse(
             .answered,
@@ -442,44 +445,44 @@ struct RangeClientTests {
                 epoch: LivenessEpoch(1), request: 0)
         ).encode(into: &writer)
         writer.withSpan {
-            lonely.client.receive(
-                .queryResponse, $0, from: Self.here, now: lonely.now,
-                completions: lonely.completions)
+            isolated.client.receive(
+                .queryResponse, $0, from: Self.here, now: isolated.now,
+                completions: isolated.completions)
         }
-        #expect(lonely.taken() == [])
+        #expect(isolated.taken() == [])
     }
 
     @Test("a query in flight during a split is resent to both halves")
     func cutInFlight() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
         range.voters = [NodeID(7), NodeID(8)]
-        let lonely = Lonely(map: RangeMap([range]))
-        let refusal = lonely.client.queryOverlapping(
-            .inbox, .all, token: 4, now: lonely.now, { $0.append(1) })
+        let isolated = IsolatedClient(map: RangeMap([range]))
+        let refusal = isolated.client.queryOverlapping(
+            .inbox, .all, token: 4, now: isolated.now, { $0.append(1) })
         #expect(refusal == nil)
-        #expect(lonely.asked() == [range.id])
+        #expect(isolated.asked() == [range.id])
         var upper = range
         upper.id = RangeID(store: .inbox, number: 2)
         (range.bounds, upper.bounds) = (
             KeyBounds(start: [], end: [9]), KeyBounds(start: [9], end: nil)
         )
         (range.boundaryVersion, upper.boundaryVersion) = (2, 2)
-        lonely.learn([range, upper])
+        isolated.learn([range, upper])
         // The leader dies before it responds.
         range.leader = WorkerAddress(node: NodeID(8), worker: WorkerIndex(0))
         range.leaderTerm += 1
-        lonely.learn([range])
-        #expect(lonely.asked() == [range.id, upper.id])
+        isolated.learn([range])
+        #expect(isolated.asked() == [range.id, upper.id])
     }
 
     @Test("random responses never crash a client", arguments: 1...4 as ClosedRange<UInt64>)
     func randomResponses(seed: UInt64) {
         var random = SeededRandom(seed: seed)
-        let lonely = Lonely()
+        let isolated = IsolatedClient()
         for token in 0..<3000 as Range<UInt64> {
-            _ = lonely.propose(token)
-            _ = lonely.client.query(.inbox, key: [1], token: token, now: lonely.now) { _ in }
-            _ = lonely.sent()
+            _ = isolated.propose(token)
+            _ = isolated.client.query(.inbox, key: [1], token: token, now: isolated.now) { _ in }
+            _ = isolated.sent()
             var frame = ByteWriter()
             let kind: MessageKind = [.proposalResponse, .queryResponse, .rangeMap][random.below(3)]
             frame.append([1, UInt8(random.below(6)), 2])
@@ -488,12 +491,12 @@ struct RangeClientTests {
             }
             for _ in 0..<random.below(12) { frame.append(UInt8(random.below(3))) }
             frame.withSpan {
-                lonely.client.receive(
-                    kind, $0, from: Self.here, now: lonely.now, completions: lonely.completions)
+                isolated.client.receive(
+                    kind, $0, from: Self.here, now: isolated.now, completions: isolated.completions)
             }
-            lonely.completions.removeAll()
-            lonely.now = lonely.now + .milliseconds(Int64(random.below(100)))
-            lonely.tick()
+            isolated.completions.removeAll()
+            isolated.now = isolated.now + .milliseconds(Int64(random.below(100)))
+            isolated.tick()
         }
     }
 

@@ -11,13 +11,13 @@ struct RecoveryTests {
         "recovered ranges keep all that a survivor had applied, even if recovery is interrupted",
         arguments: [[2, 1], [3, 2], [5, 2], [5, 3]], Seed.series(3))
     func recovers(counts: [Int], seed: Seed) {
-        let failures = RecoveryStory(nodes: counts[0], lost: counts[1], seed: seed.value).run()
+        let failures = RecoverySimulation(nodes: counts[0], lost: counts[1], seed: seed.value).run()
         #expect(failures.isEmpty, "\(seed)")
     }
 
     @Test("keys without a surviving replica get one empty range", arguments: Seed.series(6))
     func lostEntirely(seed: Seed) {
-        let failures = RecoveryStory(nodes: 5, lost: 3, strands: true, seed: seed.value).run()
+        let failures = RecoverySimulation(nodes: 5, lost: 3, strands: true, seed: seed.value).run()
         #expect(failures.isEmpty, "\(seed)")
     }
 

@@ -6,19 +6,19 @@ import Testing
 
 /// One node's consensus machine, with a log whose writes complete immediately. The test acts as the
 /// other nodes.
-private final class LoneMachine {
+private final class IsolatedConsensus {
     static let home = WorkerAddress(node: NodeID(2), worker: WorkerIndex(0))
     static let range = RangeID(store: .inbox, number: 1)
     static let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: NodeID(2))
 
     let disk: SimulatedDisk
-    private let log: PromptLog
+    private let log: SynchronousLog
     private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
 
     init(_ disk: SimulatedDisk, awaited: Set<RangeID> = []) throws {
         self.disk = disk
-        log = try PromptLog(disk, as: Self.identity)
+        log = try SynchronousLog(disk, as: Self.identity)
         machine = ConsensusMachine(
             address: WorkerAddress(node: NodeID(2), worker: .consensus), sendBuffer: sendBuffer,
             logPort: log,
@@ -29,7 +29,7 @@ private final class LoneMachine {
     /// from a snapshot.
     func open(
         _ index: UInt64, term: UInt64, on nodes: [UInt64] = [1, 2, 3], learners: [UInt64] = [],
-        of range: RangeID = LoneMachine.range
+        of range: RangeID = IsolatedConsensus.range
     ) {
         var writer = ByteWriter()
         OpenedReplica(
@@ -131,11 +131,11 @@ struct RejoinTests {
         let disk = SimulatedDisk(seed: 1)
         let batch = LogBatch()
         batch.setVote(
-            StoredVote(replica: 2, term: 3, vote: 1, commit: 1), of: LoneMachine.range)
-        batch.reset(LoneMachine.range, to: LogPosition(index: 1, term: 1))
-        batch.beginEntries(of: LoneMachine.range, at: 2)
+            StoredVote(replica: 2, term: 3, vote: 1, commit: 1), of: IsolatedConsensus.range)
+        batch.reset(IsolatedConsensus.range, to: LogPosition(index: 1, term: 1))
+        batch.beginEntries(of: IsolatedConsensus.range, at: 2)
         for _ in 2...6 { batch.appendEntry(term: 2, kind: 0, [7].span.bytes) }
-        let (log, _) = try EntryLog.open(disk, as: LoneMachine.identity)
+        let (log, _) = try EntryLog.open(disk, as: IsolatedConsensus.identity)
         try log.append([batch])
         try log.sync()
         return disk
@@ -146,7 +146,7 @@ struct RejoinTests {
         let disk = try Self.diskWithEntries()
         // Power failed after the snapshot was installed and before the log recorded the
         // installation.
-        let machine = try LoneMachine(disk)
+        let machine = try IsolatedConsensus(disk)
         machine.open(4, term: 3)
         let stored = try #require(machine.stored)
         #expect(stored.compacted == LogPosition(index: 4, term: 3) && stored.entries.isEmpty)
@@ -155,7 +155,7 @@ struct RejoinTests {
 
     @Test("a replica that installed a snapshot does not vote twice in a term")
     func keepsItsVote() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
         #expect(machine.votes(for: 1, term: 5, index: 60) == true)
         machine.open(50, term: 4)
@@ -167,13 +167,13 @@ struct RejoinTests {
     @Test("an uninitialized replica votes once per term, even across a restart")
     func newcomerVotes() throws {
         let disk = SimulatedDisk(seed: 1)
-        let machine = try LoneMachine(disk)
+        let machine = try IsolatedConsensus(disk)
         // The range may be about to be split off from a local range.
         #expect(machine.votes(for: 1, term: 5, index: 60) == nil)
         machine.wait()
         #expect(machine.votes(for: 1, term: 5, index: 60) == true)
         #expect(machine.votes(for: 3, term: 5, index: 60) == false)
-        let next = try LoneMachine(disk)
+        let next = try IsolatedConsensus(disk)
         #expect(next.votes(for: 3, term: 5, index: 60) == nil)
         next.wait()
         #expect(next.votes(for: 3, term: 5, index: 60) == false)
@@ -190,7 +190,7 @@ struct RejoinTests {
         "a replica keeps its log however long its home takes to load",
         arguments: [1, 2] as [UInt64])
     func slowHome(awaited: UInt64) throws {
-        let machine = try LoneMachine(
+        let machine = try IsolatedConsensus(
             try Self.diskWithEntries(), awaited: [RangeID(store: .inbox, number: awaited)])
         for _ in 0..<3 {
             _ = machine.respond(toHeartbeatOf: 1, term: 3)
@@ -206,7 +206,7 @@ struct RejoinTests {
     @Test("a replica with a log is abandoned only long after its home should have reopened it")
     func slowReplay() throws {
         for returns in [true, false] {
-            let machine = try LoneMachine(try Self.diskWithEntries())
+            let machine = try IsolatedConsensus(try Self.diskWithEntries())
             for _ in 0..<4 {
                 #expect(machine.respond(toHeartbeatOf: 1, term: 3) == nil)
                 machine.wait()
@@ -224,12 +224,12 @@ struct RejoinTests {
     func movesItsTail() throws {
         let disk = try Self.diskWithEntries()
         let oldest = try #require(disk.segments().first)
-        let machine = try LoneMachine(disk)
+        let machine = try IsolatedConsensus(disk)
         machine.open(1, term: 1)
         #expect(disk.segments().contains(oldest))
         machine.moveTail()
         disk.restart()
-        let (_, recovery) = try EntryLog.open(disk, as: LoneMachine.identity)
+        let (_, recovery) = try EntryLog.open(disk, as: IsolatedConsensus.identity)
         #expect(!disk.segments().contains(oldest))
         let range = try #require(recovery.ranges.first)
         #expect(recovery.damage.isEmpty && range.vote.term == 3)
@@ -240,24 +240,24 @@ struct RejoinTests {
     /// entries.
     @Test("a replica whose disk lost acknowledged entries is removed so that it can be replaced")
     func lostEntries() throws {
-        let machine = try LoneMachine(try Self.diskWithEntries())
+        let machine = try IsolatedConsensus(try Self.diskWithEntries())
         machine.open(1, term: 1)
         var heartbeat = RaftMessage(.heartbeat, to: ReplicaID(2), from: ReplicaID(1), term: 3)
         heartbeat.commit = 6
         machine.take(heartbeat)
-        #expect(!machine.mail(to: LoneMachine.home).contains(.replicaRemoved))
+        #expect(!machine.mail(to: IsolatedConsensus.home).contains(.replicaRemoved))
         heartbeat.commit = 7
         machine.take(heartbeat)
-        #expect(!machine.mail(to: LoneMachine.home).contains(.replicaRemoved))
+        #expect(!machine.mail(to: IsolatedConsensus.home).contains(.replicaRemoved))
         machine.wait()
         machine.take(heartbeat)
-        #expect(machine.mail(to: LoneMachine.home).last == .replicaRemoved)
+        #expect(machine.mail(to: IsolatedConsensus.home).last == .replicaRemoved)
     }
 
     /// If a majority of the replicas were abandoned at once, the range would be lost permanently.
     @Test("a leader that relies on lost entries is ignored, and a node that has them is elected")
     func lostByMost() throws {
-        let machine = try LoneMachine(try Self.diskWithEntries())
+        let machine = try IsolatedConsensus(try Self.diskWithEntries())
         machine.open(1, term: 1)
         var heartbeat = RaftMessage(.heartbeat, to: ReplicaID(2), from: ReplicaID(1), term: 3)
         heartbeat.commit = 7
@@ -274,7 +274,7 @@ struct RejoinTests {
 
     @Test("a replica is removed if a leader whose voters lost entries overwrites an applied entry")
     func overruled() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
         func append(_ index: UInt64, term: UInt64, behind before: UInt64) {
             var message = RaftMessage(
@@ -287,25 +287,25 @@ struct RejoinTests {
         append(2, term: 2, behind: 1)
         append(3, term: 2, behind: 2)
         append(3, term: 2, behind: 2)
-        #expect(!machine.mail(to: LoneMachine.home).contains(.replicaRemoved))
+        #expect(!machine.mail(to: IsolatedConsensus.home).contains(.replicaRemoved))
         append(3, term: 4, behind: 2)
-        #expect(machine.mail(to: LoneMachine.home).last == .replicaRemoved)
+        #expect(machine.mail(to: IsolatedConsensus.home).last == .replicaRemoved)
     }
 
     @Test("a home worker that reopens its replica is sent the leadership state again")
     func toldAgain() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
         _ = machine.respond(toHeartbeatOf: 1, term: 2)
-        let before = machine.mail(to: LoneMachine.home).count { $0 == .leadership }
+        let before = machine.mail(to: IsolatedConsensus.home).count { $0 == .leadership }
         machine.open(1, term: 1)
-        #expect(machine.mail(to: LoneMachine.home).count { $0 == .leadership } == before + 1)
+        #expect(machine.mail(to: IsolatedConsensus.home).count { $0 == .leadership } == before + 1)
     }
 
     @Test("an uninitialized replica votes only after all replicas on disk have been opened")
     func newcomerBesideSlowHome() throws {
         let slow = RangeID(store: .inbox, number: 2)
-        let machine = try LoneMachine(SimulatedDisk(seed: 1), awaited: [slow])
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1), awaited: [slow])
         for _ in 0..<2 {
             #expect(machine.votes(for: 1, term: 5, index: 60) == nil)
             machine.wait()
@@ -318,7 +318,7 @@ struct RejoinTests {
 
     @Test("the commit index is persisted with the next entries")
     func committedIsKept() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
         func append(_ index: UInt64, commit: UInt64) {
             var message = RaftMessage(
@@ -338,7 +338,7 @@ struct RejoinTests {
 
     @Test("a replica responds to a leader that joined after the replica's last applied entry")
     func unknownLeader() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
         #expect(!machine.writes(to: NodeID(5)))
         var heartbeat = RaftMessage(.heartbeat, to: ReplicaID(2), from: ReplicaID(5), term: 9)
@@ -349,7 +349,7 @@ struct RejoinTests {
 
     @Test("a restarted learner contacts its peers until it hears from a leader")
     func learnerSeeksLeader() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         let other = WorkerAddress(node: NodeID(3), worker: .consensus)
         machine.open(1, term: 1, on: [1, 3, 4], learners: [2])
         machine.wait()
@@ -362,7 +362,7 @@ struct RejoinTests {
 
     @Test("an uninitialized replica that has voted does not confirm the deposed leader")
     func deposedLeader() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         _ = machine.votes(for: 1, term: 5, index: 60)
         machine.wait()
         #expect(machine.votes(for: 1, term: 5, index: 60) == true)
@@ -376,7 +376,7 @@ struct RejoinTests {
     @Test("committed entries are applied before a replica is abandoned")
     func appliesWhatItKnows() throws {
         let disk = try Self.diskWithEntries()
-        let machine = try LoneMachine(disk)
+        let machine = try IsolatedConsensus(disk)
         machine.open(1, term: 1)
         // The other replicas have entries of this term up to index 5.
         var history = TermHistory(from: LogPosition(index: 1, term: 1))
@@ -384,11 +384,11 @@ struct RejoinTests {
         history.note(LogPosition(index: 6, term: 3))
         var writer = ByteWriter()
         ReplicaName(
-            range: LoneMachine.range, replica: ReplicaID(2), lastIndex: 6, history: history
+            range: IsolatedConsensus.range, replica: ReplicaID(2), lastIndex: 6, history: history
         ).encode(into: &writer)
         let other = WorkerAddress(node: NodeID(1), worker: .consensus)
         machine.receive(.replicaGone, writer.array, from: other)
-        let mail = machine.mail(to: LoneMachine.home)
+        let mail = machine.mail(to: IsolatedConsensus.home)
         let known = [KV.MessageKind](repeating: .entryCommitted, count: 4) + [.replicaRemoved]
         #expect(mail.filter(known.contains) == known)
     }
@@ -400,14 +400,14 @@ struct RejoinTests {
         let disk = try Self.diskWithEntries()
         let end = LogPosition(index: 4, term: 2)
         let removal = LogBatch()
-        removal.remove(LoneMachine.range, replica: 2, applied: end)
-        let (log, _) = try EntryLog.open(disk, as: LoneMachine.identity)
+        removal.remove(IsolatedConsensus.range, replica: 2, applied: end)
+        let (log, _) = try EntryLog.open(disk, as: IsolatedConsensus.identity)
         try log.append([removal])
         try log.sync()
-        let machine = try LoneMachine(disk)
+        let machine = try IsolatedConsensus(disk)
         _ = machine.votes(for: 3, term: 4, index: 6)
         let gone = ReplicaName(
-            range: LoneMachine.range, replica: ReplicaID(2), lastIndex: end.index,
+            range: IsolatedConsensus.range, replica: ReplicaID(2), lastIndex: end.index,
             history: TermHistory(from: end))
         let other = WorkerAddress(node: NodeID(3), worker: .consensus)
         #expect(machine.departures(toldTo: other) == [gone])
@@ -416,7 +416,7 @@ struct RejoinTests {
     /// The replica's configuration has a single member, which is another replica.
     @Test("a replica that has seen its own removal asks whether it is still a member")
     func asksAfterItsRemoval() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1, on: [1, 2])
         let change = ConfigurationChange([ReplicaChange(.remove, ReplicaID(2))])
         var message = RaftMessage(
@@ -439,7 +439,7 @@ struct RejoinTests {
     /// A remaining replica may not have seen the change yet, and may need their votes.
     @Test("replicas that were removed together do not confirm each other's removal")
     func removedTogether() throws {
-        let machine = try LoneMachine(SimulatedDisk(seed: 1))
+        let machine = try IsolatedConsensus(SimulatedDisk(seed: 1))
         machine.open(1, term: 1)
         let change = ConfigurationChange([
             ReplicaChange(.remove, ReplicaID(2)), ReplicaChange(.remove, ReplicaID(3)),
@@ -453,7 +453,7 @@ struct RejoinTests {
         message.commit = 3
         machine.take(message)
         var writer = ByteWriter()
-        ReplicaName(range: LoneMachine.range, replica: ReplicaID(3)).encode(into: &writer)
+        ReplicaName(range: IsolatedConsensus.range, replica: ReplicaID(3)).encode(into: &writer)
         let other = WorkerAddress(node: NodeID(3), worker: .consensus)
         machine.receive(.replicaQuery, writer.array, from: other)
         #expect(!machine.mail(to: other).contains(.replicaGone))
@@ -466,17 +466,17 @@ struct RejoinTests {
     @Test("a replica learns from a removed peer that the configuration change is committed")
     func learnsFromWhoeverLeft() throws {
         let disk = try Self.diskWithEntries()
-        let machine = try LoneMachine(disk)
+        let machine = try IsolatedConsensus(disk)
         machine.open(1, term: 1)
         var history = TermHistory(from: LogPosition(index: 1, term: 1))
         history.note(LogPosition(index: 2, term: 2))
         var writer = ByteWriter()
         ReplicaName(
-            range: LoneMachine.range, replica: ReplicaID(3), lastIndex: 4, history: history
+            range: IsolatedConsensus.range, replica: ReplicaID(3), lastIndex: 4, history: history
         ).encode(into: &writer)
         machine.receive(
             .replicaGone, writer.array, from: WorkerAddress(node: NodeID(3), worker: .consensus))
-        let mail = machine.mail(to: LoneMachine.home)
+        let mail = machine.mail(to: IsolatedConsensus.home)
         // Entries 5 and 6 are not applied, because the other replica has not seen them committed.
         #expect(mail.filter { $0 == .entryCommitted }.count == 3)
         #expect(!mail.contains(.replicaRemoved))
@@ -485,7 +485,7 @@ struct RejoinTests {
     @Test("log corruption is unrecoverable only if no other node has the range")
     func finalDamage() throws {
         let disk = try Self.diskWithEntries()
-        var recovery = try EntryLog.inspect(disk, as: LoneMachine.identity)
+        var recovery = try EntryLog.inspect(disk, as: IsolatedConsensus.identity)
         func isFinal(_ nodes: [[UInt64]]) -> Bool {
             let states = nodes.map { nodes in
                 var descriptor = RangeMap.initialRanges(
@@ -498,7 +498,7 @@ struct RejoinTests {
         #expect(!isFinal([[2]]))
         let segment = try #require(disk.segments().first)
         disk.flipBit(8 * (try disk.read(segment).count - 1), of: segment)
-        recovery = try EntryLog.inspect(disk, as: LoneMachine.identity)
+        recovery = try EntryLog.inspect(disk, as: IsolatedConsensus.identity)
         #expect(!recovery.damage.isEmpty)
         #expect(isFinal([[2]]) && isFinal([[1, 2, 3], [2]]))
         #expect(!isFinal([[1, 2, 3]]))

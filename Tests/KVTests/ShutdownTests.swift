@@ -5,12 +5,12 @@ import Testing
 
 /// The consensus machines of three nodes that replicate one range. Log writes complete immediately.
 /// Messages arrive on the next tick.
-private final class Trio {
+private final class ThreeNodeConsensus {
     final class Member {
         let node: NodeID
         let sendBuffer = SendBuffer()
         let machine: ConsensusMachine
-        let log: PromptLog
+        let log: SynchronousLog
         var isLeading = false
         var isDown = false
         /// The number of rejected proposals.
@@ -19,7 +19,7 @@ private final class Trio {
         init(_ node: NodeID) throws {
             self.node = node
             let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: node)
-            log = try PromptLog(SimulatedDisk(seed: node.rawValue), as: identity)
+            log = try SynchronousLog(SimulatedDisk(seed: node.rawValue), as: identity)
             machine = ConsensusMachine(
                 address: WorkerAddress(node: node, worker: .consensus), sendBuffer: sendBuffer,
                 logPort: log,
@@ -38,7 +38,7 @@ private final class Trio {
 
         func propose() {
             receive(.entryProposal) { writer in
-                writer.append(rangeID: Trio.range)
+                writer.append(rangeID: ThreeNodeConsensus.range)
                 writer.append(UInt8(7))
             }
         }
@@ -103,41 +103,41 @@ private final class Trio {
 
 /// Graceful shutdown: a node transfers its leadership, so its peers need not detect that it has
 /// stopped.
-struct EndingTests {
+struct ShutdownTests {
     @Test("a node that shuts down transfers leadership at once and does not take it back")
     func handsOver() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let first = try #require(trio.leader)
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let first = try #require(consensusGroup.leader)
         first.machine.beginShutdown()
         // A fraction of an election timeout.
-        trio.tick(6)
-        let heir = try #require(trio.leader)
+        consensusGroup.tick(6)
+        let heir = try #require(consensusGroup.leader)
         #expect(heir !== first)
-        trio.preferLeader(first)
-        trio.tick(100)
-        #expect(trio.leader === heir)
+        consensusGroup.preferLeader(first)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === heir)
     }
 
     @Test(
         "a node that shuts down transfers leadership to a node with all committed entries",
         arguments: 0...1)
     func passesOverTheLate(late: Int) throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let leader = try #require(trio.leader)
-        let others = trio.members.filter { $0 !== leader }
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let leader = try #require(consensusGroup.leader)
+        let others = consensusGroup.members.filter { $0 !== leader }
         others[late].log.isHanging = true
         leader.propose()
-        trio.tick(4)
+        consensusGroup.tick(4)
         leader.machine.beginShutdown()
-        trio.tick(10)
-        #expect(trio.leader === others[1 - late])
+        consensusGroup.tick(10)
+        #expect(consensusGroup.leader === others[1 - late])
     }
 
     @Test("a node that shuts down detects that another node has taken over leadership")
     func knowsItsHeirs() {
-        let stage = LeaderStage(.inbox)
+        let stage = LeaderFixture(.inbox)
         #expect(stage.leadsForOthers)
         stage.follow(2)
         #expect(!stage.leadsForOthers)
@@ -145,38 +145,40 @@ struct EndingTests {
 
     @Test("a leader that is being demoted keeps serving until it can transfer to a live node")
     func passesOverTheDead() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let leader = try #require(trio.leader)
-        let others = trio.members.filter { $0 !== leader }
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let leader = try #require(consensusGroup.leader)
+        let others = consensusGroup.members.filter { $0 !== leader }
         others[0].isDown = true
-        trio.tick(30)
-        func leave(to heir: Trio.Member) {
-            let learners = trio.members.map(\.node).filter { $0 != heir.node }
+        consensusGroup.tick(30)
+        func leave(to heir: ThreeNodeConsensus.Member) {
+            let learners = consensusGroup.members.map(\.node).filter { $0 != heir.node }
             leader.receive(.reconfigureRequest) {
-                ReconfigureRequest(range: Trio.range, voters: [heir.node], learners: learners)
-                    .encode(into: &$0)
+                ReconfigureRequest(
+                    range: ThreeNodeConsensus.range, voters: [heir.node], learners: learners
+                )
+                .encode(into: &$0)
             }
         }
         leave(to: others[0])
-        trio.tick(2)
+        consensusGroup.tick(2)
         leader.propose()
-        trio.tick(2)
+        consensusGroup.tick(2)
         #expect(leader.refusals == 0)
         leave(to: others[1])
-        trio.tick(20)
-        #expect(trio.leader === others[1])
+        consensusGroup.tick(20)
+        #expect(consensusGroup.leader === others[1])
     }
 
     @Test("a range keeps a leader when all nodes shut down")
     func allEnd() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        for member in trio.members { member.machine.beginShutdown() }
-        trio.tick(6)
-        let leader = try #require(trio.leader)
-        trio.tick(100)
-        #expect(trio.leader === leader)
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        for member in consensusGroup.members { member.machine.beginShutdown() }
+        consensusGroup.tick(6)
+        let leader = try #require(consensusGroup.leader)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === leader)
     }
 }
 
@@ -185,84 +187,84 @@ struct EndingTests {
 struct HangingDiskTests {
     @Test("a leader whose disk hangs transfers leadership and may lead again after it recovers")
     func handsOver() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let first = try #require(trio.leader)
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let first = try #require(consensusGroup.leader)
         first.log.isHanging = true
         first.propose()
-        trio.tick(100)
-        let heir = try #require(trio.leader)
+        consensusGroup.tick(100)
+        let heir = try #require(consensusGroup.leader)
         #expect(heir !== first)
-        trio.preferLeader(first)
-        trio.tick(100)
-        #expect(trio.leader === heir)
+        consensusGroup.preferLeader(first)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === heir)
         first.log.isHanging = false
-        trio.tick(100)
-        trio.preferLeader(first)
-        trio.tick(100)
-        #expect(trio.leader === first)
+        consensusGroup.tick(100)
+        consensusGroup.preferLeader(first)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === first)
     }
 
     @Test("a leader with a slow disk keeps leadership")
     func slow() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let leader = try #require(trio.leader)
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let leader = try #require(consensusGroup.leader)
         for _ in 0..<10 {
             leader.log.isHanging = true
             leader.propose()
-            trio.tick(30)
-            #expect(trio.leader === leader)
+            consensusGroup.tick(30)
+            #expect(consensusGroup.leader === leader)
             leader.log.isHanging = false
-            trio.tick(1)
+            consensusGroup.tick(1)
         }
-        #expect(trio.leader === leader && leader.refusals == 0)
+        #expect(consensusGroup.leader === leader && leader.refusals == 0)
     }
 
     @Test("a range keeps its leader when all disks hang")
     func allHang() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let leader = try #require(trio.leader)
-        for member in trio.members { member.log.isHanging = true }
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let leader = try #require(consensusGroup.leader)
+        for member in consensusGroup.members { member.log.isHanging = true }
         leader.propose()
-        trio.tick(200)
-        #expect(trio.leader === leader && leader.machine.metrics.refusals == 0)
+        consensusGroup.tick(200)
+        #expect(consensusGroup.leader === leader && leader.machine.metrics.refusals == 0)
     }
 }
 
 /// A new leader gets no response from a live node that other nodes may be able to reach.
-struct ApartTests {
-    private func recordSilence(to member: Trio.Member) {
+struct UnreachablePeerTests {
+    private func recordSilence(to member: ThreeNodeConsensus.Member) {
         member.receive(.nodeSilent) { $0.append(bigEndian: UInt64(4)) }
     }
 
     @Test("a leader that cannot reach a node transfers leadership and may lead again later")
     func handsOver() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let first = try #require(trio.leader)
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let first = try #require(consensusGroup.leader)
         recordSilence(to: first)
-        trio.tick(20)
-        let heir = try #require(trio.leader)
+        consensusGroup.tick(20)
+        let heir = try #require(consensusGroup.leader)
         #expect(heir !== first)
-        trio.preferLeader(first)
-        trio.tick(100)
-        #expect(trio.leader === heir)
+        consensusGroup.preferLeader(first)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === heir)
         let tick = ConsensusOptions().tick
-        trio.tick(Int(RangeLimits.absenceMax.nanoseconds / tick.nanoseconds))
-        trio.preferLeader(first)
-        trio.tick(100)
-        #expect(trio.leader === first)
+        consensusGroup.tick(Int(RangeLimits.absenceMax.nanoseconds / tick.nanoseconds))
+        consensusGroup.preferLeader(first)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === first)
     }
 
     @Test("a range keeps its leader when no replica can reach the node")
     func allApart() throws {
-        let trio = try Trio()
-        trio.tick(100)
-        let leader = try #require(trio.leader)
-        for member in trio.members { recordSilence(to: member) }
-        trio.tick(200)
-        #expect(trio.leader === leader)
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100)
+        let leader = try #require(consensusGroup.leader)
+        for member in consensusGroup.members { recordSilence(to: member) }
+        consensusGroup.tick(200)
+        #expect(consensusGroup.leader === leader)
     }
 }

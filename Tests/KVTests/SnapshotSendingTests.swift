@@ -16,7 +16,7 @@ private final class DeferredSnapshotPort: SnapshotPort {
 
 /// One node's consensus machine, which leads ten ranges. Each range has a learner on another node.
 /// The test acts as the learner of the first range.
-private final class LoneLeader {
+private final class IsolatedLeader {
     static let range = RangeID(store: .inbox, number: 1)
     private static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     private static let learner = WorkerAddress(node: NodeID(2), worker: .consensus)
@@ -24,11 +24,11 @@ private final class LoneLeader {
     let machine: ConsensusMachine
     private let logPort = DeferredSnapshotPort()
     private let sendBuffer = SendBuffer()
-    private let log: PromptLog
+    private let log: SynchronousLog
 
     init() throws {
         let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: NodeID(1))
-        log = try PromptLog(SimulatedDisk(seed: 1), as: identity)
+        log = try SynchronousLog(SimulatedDisk(seed: 1), as: identity)
         var options = ConsensusOptions()
         options.logMemoryMax = 100_000
         machine = ConsensusMachine(
@@ -131,7 +131,7 @@ private final class LoneLeader {
     }
 
     /// The number of snapshot status messages sent to the other node.
-    var updateCount: Int {
+    var statusCount: Int {
         var count = 0
         for block in sendBuffer.blocks where block.address == Self.learner {
             _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in
@@ -141,7 +141,7 @@ private final class LoneLeader {
         return count
     }
 
-    func hearInstalled(_ number: UInt64) {
+    func receiveInstalled(_ number: UInt64) {
         receive(.snapshotStatus, from: Self.learner) {
             SnapshotStatus(.installed, range: Self.range, replica: ReplicaID(2), number: number)
                 .encode(into: &$0)
@@ -155,13 +155,13 @@ struct SnapshotSendingTests {
     /// none of theirs.
     @Test("after installing a snapshot, a replica gets the entries written meanwhile from the log")
     func catchesUp() throws {
-        let leader = try LoneLeader()
+        let leader = try IsolatedLeader()
         let last = try leader.beginSnapshot()
         leader.cover(last)
         let number = try #require(leader.read(last))
         leader.write(entries: 40)
         #expect(leader.appends.allSatisfy { $0.index < last.index })
-        leader.hearInstalled(number)
+        leader.receiveInstalled(number)
         let next = try #require(leader.appends.first { $0.index == last.index })
         #expect(next.entries.count == 40)
         #expect(leader.machine.metrics.snapshotsBegun == 1)
@@ -170,20 +170,20 @@ struct SnapshotSendingTests {
     /// If the sender were notified, it would restart the transfer immediately.
     @Test("a snapshot that does not fit on disk is dropped without notifying the sender")
     func noRoom() throws {
-        let node = try LoneLeader()
+        let node = try IsolatedLeader()
         let range = RangeID(store: .inbox, number: 11)
         node.offer(range, number: 7)
         #expect(node.machine.snapshotMoments == [.writing])
         node.machine.completeTake(range, number: 7, end: 1, .postponed)
-        #expect(node.machine.snapshotMoments.isEmpty && node.updateCount == 0)
+        #expect(node.machine.snapshotMoments.isEmpty && node.statusCount == 0)
         node.offer(range, number: 7)
         node.machine.completeTake(range, number: 7, end: 1, .more)
-        #expect(node.updateCount == 1)
+        #expect(node.statusCount == 1)
     }
 
     @Test("sending a snapshot never times out on the local disk, but does on the receiver")
     func waitsForTheDisk() throws {
-        let leader = try LoneLeader()
+        let leader = try IsolatedLeader()
         let last = try leader.beginSnapshot()
         leader.pass(ticks: 400)
         #expect(leader.machine.snapshotMoments == [.waitingForCheckpoint])

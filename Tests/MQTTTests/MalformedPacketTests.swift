@@ -337,7 +337,7 @@ struct MalformedPacketTests {
             .propertyNotAllowed),
     ]
 
-    static let endings: [Vector] = [
+    static let disconnectsAndAuths: [Vector] = [
         Vector(
             "DISCONNECT with a foreign code [MQTT-3.14.2-1]", server5, first: 0xE0, "01",
             .reasonCodeNotAllowed),
@@ -362,7 +362,7 @@ struct MalformedPacketTests {
     @Test(
         "a packet that breaks a rule gives that rule's fault, however the input is split",
         arguments: framing + connects + connectProperties + publishes + acknowledgements
-            + subscriptions + endings)
+            + subscriptions + disconnectsAndAuths)
     func refuses(vector: Vector) {
         let outcome = decodeEveryWay(vector.packet, vector.options)
         #expect(outcome == vector.fault.map(Outcome.fault))

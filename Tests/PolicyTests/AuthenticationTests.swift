@@ -116,12 +116,12 @@ struct AuthenticationTests {
         defer { pool.stop() }
         let anonymous = AnonymousAuthenticator(allowsRemote: false, rule: TenantRule())
         let passwords = try makeAuthenticator(pool: pool)
-        let chain = AuthenticatorChain([Later(), passwords, anonymous])
+        let chain = AuthenticatorChain([DeferringAuthenticator(), passwords, anonymous])
         #expect(chain.methods == ["SCRAM-SHA-256"])
         #expect(ask(chain, "alice", "secret") == .accepted("alice"))
         #expect(ask(chain, "alice", "wrong") == .refused(0x86))
         #expect(ask(chain, nil, nil) == .accepted(""))
-        #expect(ask(AuthenticatorChain([Later()]), nil, nil) == .refused(0x87))
+        #expect(ask(AuthenticatorChain([DeferringAuthenticator()]), nil, nil) == .refused(0x87))
         var request = AuthenticationRequest()
         request.method = "GS2-KRB5"
         #expect(ask(chain, request) == .refused(0x8C))
@@ -221,7 +221,7 @@ struct AuthenticationTests {
 }
 
 /// Returns `notMine` through the completion handler, as a webhook may.
-private struct Later: Authenticator {
+private struct DeferringAuthenticator: Authenticator {
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {

@@ -24,7 +24,7 @@ struct OperatorFileTests {
         }
 
         /// Returns true if `bytes` loads and has the same effect as `sample`.
-        func meansSample(_ bytes: [UInt8]) throws(PolicyFileError) -> Bool {
+        func matchesSample(_ bytes: [UInt8]) throws(PolicyFileError) -> Bool {
             switch self {
             case .rules, .mosquitto:
                 let table =
@@ -68,9 +68,9 @@ struct OperatorFileTests {
         }
         forms += ["\t", "   ", "\u{A0}", "\u{202F}"].map { text.replacing(" ", with: $0) }
         for form in forms {
-            #expect(try kind.meansSample(Array(form.utf8)), "\(form.debugDescription)")
+            #expect(try kind.matchesSample(Array(form.utf8)), "\(form.debugDescription)")
         }
-        #expect(try kind.meansSample([0x23, 0xE9, 0x0A] + text.utf8), "a Latin-1 comment")
+        #expect(try kind.matchesSample([0x23, 0xE9, 0x0A] + text.utf8), "a Latin-1 comment")
     }
 
     @Test("an error names the file's encoding", arguments: Kind.allCases)
@@ -85,7 +85,7 @@ struct OperatorFileTests {
             (wide, "is UTF-32"), (bytes + [0xE9], "f:3: is not UTF-8"),
         ]
         for (form, words) in forms {
-            let error = #expect(throws: PolicyFileError.self) { try kind.meansSample(form) }
+            let error = #expect(throws: PolicyFileError.self) { try kind.matchesSample(form) }
             #expect(error?.description.contains(words) == true, "\(error?.description ?? "")")
         }
     }
@@ -125,7 +125,7 @@ struct OperatorFileTests {
     @Test("a mistake is an error with its line and a remedy", arguments: mistakes)
     func mistake(kind: Kind, line: String, words: String) {
         let error = #expect(throws: PolicyFileError.self) {
-            try kind.meansSample(Array((kind.sample + line).utf8))
+            try kind.matchesSample(Array((kind.sample + line).utf8))
         }
         #expect(error?.line == 3)
         #expect(error?.description.contains(words) == true, "\(error?.description ?? "")")

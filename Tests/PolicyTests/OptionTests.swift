@@ -142,7 +142,7 @@ struct OptionTests {
     }
 
     /// Each row has listener options and the names of the resulting listeners.
-    static let listenersLeft: [(pairs: [(String, String)], names: [String])] = [
+    static let listenerCases: [(pairs: [(String, String)], names: [String])] = [
         ([("listeners.ws", "off")], ["tcp", "http"]),
         ([("listeners.links", "127.0.0.1:7947")], ["tcp", "ws", "http", "links"]),
         (
@@ -156,7 +156,7 @@ struct OptionTests {
 
     @Test(
         "the default listeners remain until a client listener is configured",
-        arguments: Self.listenersLeft)
+        arguments: Self.listenerCases)
     func standardListeners(pairs: [(String, String)], names: [String]) {
         let outcome = decode(pairs)
         #expect(outcome.errors.isEmpty, "\(outcome.errors)")

@@ -10,20 +10,20 @@ struct LogCrashTests {
         var cuts = 0
         var removals = 0
         for moment in 1... {
-            var story = LogStory(seed: seed.value)
-            story.disk.operationsUntilCrash = moment
+            var workload = LogWorkload(seed: seed.value)
+            workload.disk.operationsUntilCrash = moment
             do throws(StoreError) {
-                _ = try story.live(groups: 40)
+                _ = try workload.runProcess(groups: 40)
             } catch {
-                #expect(story.disk.hasCrashed, "\(error)")
+                #expect(workload.disk.hasCrashed, "\(error)")
             }
-            guard story.disk.hasCrashed else { break }
-            story.disk.restart()
-            let recovery = try story.live(groups: 0)
+            guard workload.disk.hasCrashed else { break }
+            workload.disk.restart()
+            let recovery = try workload.runProcess(groups: 0)
             #expect(recovery.damage.isEmpty, "power cut at write \(moment)")
-            #expect(story.possible.contains(LogModel(recovery)), "power cut at write \(moment)")
+            #expect(workload.possible.contains(LogModel(recovery)), "power cut at write \(moment)")
             cuts += recovery.cut == nil ? 0 : 1
-            removals += story.removals
+            removals += workload.removals
         }
         #expect(cuts > 5 && removals > 5, "\(cuts) torn writes, \(removals) segments removed")
     }
@@ -32,20 +32,20 @@ struct LogCrashTests {
         "a log survives repeated power failures, some of them during recovery",
         arguments: Seed.series(20))
     func manyLives(seed: Seed) throws {
-        var story = LogStory(seed: seed.value)
+        var workload = LogWorkload(seed: seed.value)
         for life in 0..<60 {
-            story.disk.operationsUntilCrash = 1 + story.random.below(30)
+            workload.disk.operationsUntilCrash = 1 + workload.random.below(30)
             do throws(StoreError) {
-                let recovery = try story.live(groups: 20)
+                let recovery = try workload.runProcess(groups: 20)
                 #expect(recovery.damage.isEmpty, "run \(life)")
-                #expect(story.possible.count > 0)
+                #expect(workload.possible.count > 0)
             } catch {
-                #expect(story.disk.hasCrashed, "\(error)")
+                #expect(workload.disk.hasCrashed, "\(error)")
             }
-            story.disk.restart()
-            let recovery = try EntryLog.inspect(story.disk, as: EntryLogTests.identity)
+            workload.disk.restart()
+            let recovery = try EntryLog.inspect(workload.disk, as: EntryLogTests.identity)
             #expect(recovery.damage.isEmpty, "run \(life)")
-            let isKnown = story.possible.contains(LogModel(recovery))
+            let isKnown = workload.possible.contains(LogModel(recovery))
             #expect(isKnown, "run \(life)")
             if !isKnown { return }
         }
@@ -55,21 +55,21 @@ struct LogCrashTests {
         "a bit flip is detected, and ranges that it does not affect are recovered intact",
         arguments: Seed.series(10))
     func flippedBits(seed: Seed) throws {
-        var story = LogStory(seed: seed.value)
-        _ = try story.live(groups: 60)
+        var workload = LogWorkload(seed: seed.value)
+        _ = try workload.runProcess(groups: 60)
         // Open and close the log cleanly, so that the last write is known to be synced.
         let (log, whole) = try EntryLog.open(
-            story.disk, as: EntryLogTests.identity, segmentBytesMax: LogStory.segmentBytesMax)
+            workload.disk, as: EntryLogTests.identity, segmentBytesMax: LogWorkload.segmentBytesMax)
         try log.close()
         var unharmed = 0
         for _ in 0..<200 {
-            let segments = story.disk.segments()
-            let segment = segments[story.random.below(segments.count)]
-            let bit = story.random.below(try story.disk.read(segment).count * 8)
-            story.disk.flipBit(bit, of: segment)
-            defer { story.disk.flipBit(bit, of: segment) }
+            let segments = workload.disk.segments()
+            let segment = segments[workload.random.below(segments.count)]
+            let bit = workload.random.below(try workload.disk.read(segment).count * 8)
+            workload.disk.flipBit(bit, of: segment)
+            defer { workload.disk.flipBit(bit, of: segment) }
             do throws(StoreError) {
-                let recovery = try EntryLog.inspect(story.disk, as: EntryLogTests.identity)
+                let recovery = try EntryLog.inspect(workload.disk, as: EntryLogTests.identity)
                 #expect(!recovery.damage.isEmpty, "bit \(bit) of segment \(segment)")
                 for range in recovery.ranges where !range.isDamaged {
                     unharmed += 1

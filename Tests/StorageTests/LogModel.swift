@@ -72,7 +72,7 @@ struct LogModel: Equatable {
 }
 
 /// A log under a random workload, on a disk that may lose power at any moment.
-struct LogStory {
+struct LogWorkload {
     let disk: SimulatedDisk
     var random: SeededRandom
     /// The states that the log may have after a crash: the last synced state and every later one.
@@ -90,7 +90,7 @@ struct LogStory {
 
     /// Simulates one process run: opens the log and writes `groups` groups. Returns what recovery
     /// found.
-    mutating func live(groups: Int) throws(StoreError) -> LogRecovery {
+    mutating func runProcess(groups: Int) throws(StoreError) -> LogRecovery {
         let (log, recovery) = try EntryLog.open(
             disk, as: EntryLogTests.identity, segmentBytesMax: Self.segmentBytesMax)
         let found = LogModel(recovery)

@@ -6,7 +6,7 @@ import TestKit
 import Testing
 
 /// A node with one worker and one range on real files. The test runs its turns.
-private final class HandNode: LogPort {
+private final class ManualNode: LogPort {
     static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let cluster = WorkerIndex(1)
 
@@ -100,7 +100,7 @@ struct NodeStoreTests {
     @Test("an oversized log is truncated even if the ranges have changed little")
     func limitsLog() throws {
         let directory = try TemporaryDirectory()
-        let node = try HandNode(directory.file("data"), logBytesMax: 1 << 20)
+        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
         while !node.host.isReady { node.turn() }
         for number in 0..<120 {
             node.append([UInt8(number)] + Array(repeating: 7, count: 20_000))
@@ -121,7 +121,7 @@ struct NodeStoreTests {
     @Test("a nearly full disk triggers a checkpoint only if it fits and something has changed")
     func makesRoom() throws {
         let directory = try TemporaryDirectory()
-        let node = try HandNode(directory.file("data"), logBytesMax: 1 << 20)
+        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
         while !node.host.isReady { node.turn() }
         node.append([1, 2, 3])
         node.store.makeRoom(free: 1_000)
@@ -144,7 +144,7 @@ struct NodeStoreTests {
     @Test("frequent node address changes and failed writes of the node list do not stall the store")
     func remembersNodes() throws {
         let directory = try TemporaryDirectory()
-        let node = try HandNode(directory.file("data"), logBytesMax: 1 << 20)
+        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
         while !node.host.isReady { node.turn() }
         let file = node.store.directory.path + "/nodes"
         let nodes = { (port: UInt16) in [NodeID(1): ListenAddress.ip(.v4Loopback, port: port)] }

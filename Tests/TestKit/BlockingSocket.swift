@@ -3,7 +3,7 @@ import Glibc
 /// A blocking TCP connection to a loopback port. Its calls time out after `Patience.span`.
 package final class BlockingSocket {
     /// The result of `receive`.
-    package enum Reception {
+    package enum ReceiveResult {
         case bytes([UInt8])
         /// The peer has closed or reset the connection.
         case end
@@ -54,7 +54,7 @@ package final class BlockingSocket {
     /// Waits for bytes or the end of the connection.
     package func receive(
         until deadline: ContinuousClock.Instant = ContinuousClock.now + Patience.span
-    ) -> Reception {
+    ) -> ReceiveResult {
         guard descriptor >= 0 else { return .end }
         var buffer = [UInt8](repeating: 0, count: 65_536)
         while true {

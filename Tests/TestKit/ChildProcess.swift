@@ -41,7 +41,7 @@ package final class ChildProcess {
         self.state = state
         let (pid, output) = (pid, ends[0])
         Thread.detachNewThread { state.read(output) }
-        Thread.detachNewThread { state.awaitEnd(of: pid) }
+        Thread.detachNewThread { state.awaitExit(of: pid) }
     }
 
     deinit { send(signal: SIGKILL) }
@@ -142,7 +142,7 @@ private final class State: @unchecked Sendable {
         close(descriptor)
     }
 
-    func awaitEnd(of pid: Int32) {
+    func awaitExit(of pid: Int32) {
         // Wait without reaping, so that the PID stays reserved until `isReaped` can be set under
         // the lock.
         var ended = siginfo_t()

@@ -6,7 +6,7 @@ enum CallRules {
         /// The path prefixes under which the token is allowed.
         var allowed: [String] = []
         /// The ban applies only to layers below this one.
-        var belowFloor = 10
+        var belowLayer = 10
         /// Whether the token is banned in Tests and Perf too.
         var inTests = false
         let remedy: String
@@ -19,13 +19,13 @@ enum CallRules {
     /// The files that may use a lock. None of them is on the data plane.
     static let lockHolders = [
         "Sources/Base/Diagnostics/Log", "Sources/Base/Threads/", "Sources/Policy/Shell/",
-        "Sources/EventLoops/LoopHandle", "Sources/EventLoops/LateAnswers",
+        "Sources/EventLoops/LoopHandle", "Sources/EventLoops/CompletionQueue",
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketKeys",
         // State that other threads pass to a loop, or read from it at startup and shutdown.
-        "Sources/Broker/Shell/AccessDoor", "Sources/Broker/Shell/NodeHandle",
+        "Sources/Broker/Shell/AuthDispatcher", "Sources/Broker/Shell/NodeHandle",
         "Sources/Broker/Shell/NodeLimitStore", "Sources/Policy/Shell/SharedAddressTable",
-        "Sources/Broker/Shell/QueryDoor", "Sources/Broker/Shell/SysTopicPublisher",
-        "Sources/Broker/Shell/Neighbours",
+        "Sources/Broker/Shell/AdminGateway", "Sources/Broker/Shell/SysTopicPublisher",
+        "Sources/Broker/Shell/PeerDirectory",
         // Work that loops pass to the storage threads once per turn, and stores that several
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
@@ -72,7 +72,7 @@ enum CallRules {
         }
         + ["Task {", "Task.detached", "async", "await", "actor", "withTaskGroup"].map {
             Ban(
-                token: $0, belowFloor: 8,
+                token: $0, belowLayer: 8,
                 remedy: "use actions and completions: tasks are not allowed below Admin")
         }
 
@@ -124,8 +124,8 @@ enum CallRules {
     private static func applies(_ ban: Ban, to file: SourceFile) -> Bool {
         if ban.allowed.contains(where: file.path.hasPrefix) { return false }
         guard file.isInSources else { return ban.inTests }
-        let floor = file.module.flatMap(Layers.row)?.floor ?? 0
-        return floor < ban.belowFloor
+        let layer = file.module.flatMap(Layers.row)?.layer ?? 0
+        return layer < ban.belowLayer
     }
 
     /// Finds the uses of a banned token. For a call, only the free function counts, because a

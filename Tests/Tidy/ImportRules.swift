@@ -37,8 +37,8 @@ enum ImportRules {
         of file: SourceFile, importing module: String
     ) -> (String, String)? {
         if file.isInSources { return faultInSources(file, module) }
-        let isHouse = Layers.row(module) != nil || Layers.shims.contains(module)
-        if isHouse || Layers.librariesOfTests.contains(module) { return nil }
+        let isOwnModule = Layers.row(module) != nil || Layers.shims.contains(module)
+        if isOwnModule || Layers.librariesOfTests.contains(module) { return nil }
         if file.path == "Package.swift" && module == "PackageDescription" { return nil }
         return (
             "imports \(module), which is not an allowed library for tests and tools",
@@ -55,12 +55,12 @@ enum ImportRules {
             )
         }
         if row.imports.contains(module) { return nil }
-        if row.floor >= 8 && Layers.librariesFromFloor8.contains(module) { return nil }
-        if row.floor >= 9 && Layers.librariesOfExecutable.contains(module) { return nil }
+        if row.layer >= 8 && Layers.librariesFromLayer8.contains(module) { return nil }
+        if row.layer >= 9 && Layers.librariesOfExecutable.contains(module) { return nil }
         if let other = Layers.row(module) {
-            let position = other.floor == row.floor ? "the same layer" : "layer \(other.floor)"
+            let position = other.layer == row.layer ? "the same layer" : "layer \(other.layer)"
             return (
-                "\(name) (layer \(row.floor)) imports \(module) (\(position))",
+                "\(name) (layer \(row.layer)) imports \(module) (\(position))",
                 "move the shared part to a lower layer, or pass a value in from a higher one"
             )
         }
@@ -88,7 +88,7 @@ enum ImportRules {
         "modules in layers 4 to 7 have Core and Shell", where: { $0.isSwift && $0.isInSources }
     ) { file in
         guard let name = file.module, let row = Layers.row(name),
-            (Layers.firstFloorWithCore...Layers.lastFloorWithCore).contains(row.floor),
+            (Layers.firstLayerWithCore...Layers.lastLayerWithCore).contains(row.layer),
             file.components.last != "Placeholder.swift",
             !["Core", "Shell"].contains(file.components[2])
         else { return [] }

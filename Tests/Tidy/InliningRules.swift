@@ -3,7 +3,7 @@ enum InliningRules {
     static let all: [Rule] = [members]
 
     /// `@inlinable` has no effect on a member of a package type that is not `@usableFromInline`,
-    /// and the compiler does not warn about it (Docs/DECISIONS.md 31).
+    /// and the compiler does not warn about it.
     static let members = Rule(name: "@inlinable members are in @usableFromInline types") {
         repository in
         let hidden = Set(repository.sources.flatMap(hiddenTypes))

@@ -7,36 +7,36 @@ enum Layers {
     /// One module of `Sources`.
     struct Row: Sendable {
         let module: String
-        let floor: Int
+        let layer: Int
         let imports: Set<String>
     }
 
     static let rows: [Row] = [
-        Row(module: "Base", floor: 1, imports: ["CLinux", "COpenSSL", "CArgon2", "CMallocCount"]),
-        Row(module: "MQTT", floor: 2, imports: ["Base"]),
-        Row(module: "WebSocket", floor: 2, imports: ["Base"]),
-        Row(module: "Raft", floor: 2, imports: ["Base"]),
-        Row(module: "EventLoops", floor: 3, imports: ["Base", "CLinux", "COpenSSL"]),
-        Row(module: "Cluster", floor: 4, imports: ["Base", "EventLoops"]),
+        Row(module: "Base", layer: 1, imports: ["CLinux", "COpenSSL", "CArgon2", "CMallocCount"]),
+        Row(module: "MQTT", layer: 2, imports: ["Base"]),
+        Row(module: "WebSocket", layer: 2, imports: ["Base"]),
+        Row(module: "Raft", layer: 2, imports: ["Base"]),
+        Row(module: "EventLoops", layer: 3, imports: ["Base", "CLinux", "COpenSSL"]),
+        Row(module: "Cluster", layer: 4, imports: ["Base", "EventLoops"]),
         Row(
-            module: "KV", floor: 5,
+            module: "KV", layer: 5,
             imports: ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
-        Row(module: "Dist", floor: 6, imports: ["Base", "MQTT", "KV", "Cluster"]),
-        Row(module: "Retain", floor: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Inbox", floor: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Policy", floor: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Dist", layer: 6, imports: ["Base", "MQTT", "KV", "Cluster"]),
+        Row(module: "Retain", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Inbox", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Policy", layer: 6, imports: ["Base", "MQTT", "KV"]),
         Row(
-            module: "Broker", floor: 7,
+            module: "Broker", layer: 7,
             imports: [
                 "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "KV", "Dist", "Retain",
                 "Inbox", "Policy",
             ]),
         Row(
-            module: "Admin", floor: 8,
+            module: "Admin", layer: 8,
             imports: ["Base", "MQTT", "Cluster", "KV", "Policy", "Broker"]),
-        Row(module: "ConfigurationFiles", floor: 8, imports: ["Base", "Policy"]),
+        Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
         Row(
-            module: "apus", floor: 9,
+            module: "apus", layer: 9,
             imports: [
                 "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",
                 "Retain", "Inbox", "Policy", "Broker", "Admin", "ConfigurationFiles",
@@ -47,7 +47,7 @@ enum Layers {
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
     /// reach the C library only through CLinux, so that all calls are in one place.
-    static let librariesFromFloor8: Set<String> = [
+    static let librariesFromLayer8: Set<String> = [
         "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization", "Logging",
         "Hummingbird", "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
         "AsyncHTTPClient", "JWTKit", "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
@@ -74,8 +74,8 @@ enum Layers {
     ]
 
     /// Modules in this range of layers have a `Core` folder and a `Shell` folder.
-    static let firstFloorWithCore = 4
-    static let lastFloorWithCore = 7
+    static let firstLayerWithCore = 4
+    static let lastLayerWithCore = 7
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 

@@ -23,7 +23,7 @@ struct TidyTests {
             for name in row.imports where !Layers.shims.contains(name) {
                 let other = Layers.row(name)
                 #expect(other != nil, "\(row.module) names \(name), which has no row")
-                #expect((other?.floor ?? 99) < row.floor, "\(row.module) may not import \(name)")
+                #expect((other?.layer ?? 99) < row.layer, "\(row.module) may not import \(name)")
             }
         }
     }

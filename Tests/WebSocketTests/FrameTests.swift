@@ -169,7 +169,7 @@ struct FrameTests {
         #expect(connection.plain == packet)
         #expect(connection.buffer.isEmpty)
         #expect(
-            connection.keptMax
+            connection.bufferedBytesMax
                 <= PlainWindow.keptBytesMax(
                     plain: packet.count, raw: FrameDecoder.rawBytesMax))
     }

@@ -14,7 +14,7 @@ struct Receiver {
     var closed: CloseCode?
     var controls = 0
     /// The largest number of bytes buffered between two calls.
-    var keptMax = 0
+    var bufferedBytesMax = 0
     /// Given the number of available payload bytes, returns how many the MQTT decoder consumes.
     var consumption: (Int) -> Int = { $0 }
 
@@ -36,7 +36,7 @@ struct Receiver {
         plain += buffer[..<taken]
         let dropped = buffer.withUnsafeMutableBytes { decoder.settle($0, consumed: taken) }
         buffer.removeFirst(dropped)
-        keptMax = max(keptMax, buffer.count)
+        bufferedBytesMax = max(bufferedBytesMax, buffer.count)
         controls += decoder.takeControlCount()
     }
 }

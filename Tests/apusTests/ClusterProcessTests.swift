@@ -173,7 +173,7 @@ struct ClusterProcessTests {
 
     /// Starts three nodes and calls `prepare` with the third and its listeners. Then suspends the
     /// third until the others have declared it down, resumes it and calls `check`.
-    private func holdUp(
+    private func suspendThirdNode(
         _ arguments: [String], prepare: (ChildProcess, [String: String]) throws -> Void,
         check: (ChildProcess) throws -> Void
     ) throws {
@@ -213,7 +213,7 @@ struct ClusterProcessTests {
         var before: [String] = []
         // With as many loops as processors, each loop is pinned to one.
         let loops = ProcessInfo.processInfo.activeProcessorCount
-        try holdUp(["--set", "loops=\(loops)"]) { node, _ in
+        try suspendThirdNode(["--set", "loops=\(loops)"]) { node, _ in
             before = try traits(of: node)
             unlink(directory.file("ready-third"))
         } check: { node in
@@ -229,7 +229,7 @@ struct ClusterProcessTests {
     func endForGood() throws {
         var clients: [BlockingSocket] = []
         let slowly = ["shutdown.disconnectRate=1", "shutdown.drainTimeout=1h"]
-        try holdUp(slowly.flatMap { ["--set", $0] }) { node, addresses in
+        try suspendThirdNode(slowly.flatMap { ["--set", $0] }) { node, addresses in
             let port = try #require(
                 addresses["tcp"]?.split(separator: ":").last.flatMap { UInt16($0) })
             // An MQTT 3.1.1 CONNECT without its two-digit client ID.

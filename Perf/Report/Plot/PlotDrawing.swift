@@ -50,11 +50,11 @@ struct PlotDrawing {
                 """
         }
         for tick in plot.x.ticks {
-            let position = x(tick.value)
+            let x = x(tick.value)
             result += """
-                <line class="short" x1="\(position)" y1="\(height - bottom)" x2="\(position)" \
+                <line class="short" x1="\(x)" y1="\(height - bottom)" x2="\(position)" \
                 y2="\(height - bottom + 5)"/>\
-                <text class="middle" x="\(position)" y="\(height - bottom + 20)">\(tick.label)</text>
+                <text class="middle" x="\(x)" y="\(height - bottom + 20)">\(tick.label)</text>
                 """
         }
         result += """

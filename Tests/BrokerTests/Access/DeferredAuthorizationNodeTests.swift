@@ -8,7 +8,7 @@ import Testing
 /// Like `DeferredAuthorizationTests`, but over real sockets, where the event loop holds the input
 /// and delivers it again.
 @Suite("Per-action authorization over sockets", .serialized)
-struct AskedNodeTests {
+struct DeferredAuthorizationNodeTests {
     /// Always responds asynchronously, from a separate thread.
     private final class ThreadedAuthoriser: Authoriser {
         var epoch: UInt64 { 1 }
@@ -35,11 +35,11 @@ struct AskedNodeTests {
         let node = try ServingNode { $0.authoriser = ThreadedAuthoriser() }
         let client = WireClient(port: node.port)
         client.send(
-            ConnectOutcome.connect(.v5, "burst")
-                + ConnectOutcome.subscribe("a/#", qos: .atLeastOnce)
-                + ConnectOutcome.publish("a/1", [1], qos: .atLeastOnce, packetID: 1)
-                + ConnectOutcome.publish("denied/1", [2], qos: .atLeastOnce, packetID: 2)
-                + ConnectOutcome.publish("a/1", [3], qos: .atLeastOnce, packetID: 3) + [0xC0, 0])
+            ClientPackets.connect(.v5, "burst")
+                + ClientPackets.subscribe("a/#", qos: .atLeastOnce)
+                + ClientPackets.publish("a/1", [1], qos: .atLeastOnce, packetID: 1)
+                + ClientPackets.publish("denied/1", [2], qos: .atLeastOnce, packetID: 2)
+                + ClientPackets.publish("a/1", [3], qos: .atLeastOnce, packetID: 3) + [0xC0, 0])
         var packets: [[UInt8]] = []
         while packets.last?.first != 0xD0, let packet = client.next() { packets.append(packet) }
         while packets.count(where: { $0[0] >> 4 == 3 }) < 2

@@ -7,7 +7,7 @@ import Testing
 
 /// Tests an authoriser that is queried for every action.
 @Suite("Per-action authorization")
-struct AskedTests {
+struct DeferredAuthorizationTests {
     private typealias Script = ScriptedAuthoriser
 
     /// Chooses the response by the first level of the topic or filter: `slow/` is allowed later,

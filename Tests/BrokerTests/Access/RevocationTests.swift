@@ -55,14 +55,14 @@ final class RevocationTests {
         try directory.write(Self.line("ann", password: "new") + Self.line("bob"), to: "users")
         try control.reload(configuration)
         node.turn()
-        acme.mustHear(.disconnect(0x87), .closed)
-        ann.mustHear(.closed, version: .v311)
+        acme.expectServerResponses(.disconnect(0x87), .closed)
+        ann.expectServerResponses(.closed, version: .v311)
         bob.send([0xC0, 0])
-        bob.mustHear(.pingresp)
+        bob.expectServerResponses(.pingresp)
         try directory.write("", to: "users")
         try control.reload(configuration)
         node.turn()
-        bob.mustHear(.disconnect(0x87), .closed)
+        bob.expectServerResponses(.disconnect(0x87), .closed)
         #expect(node.open(.v5, "bob", change: login("bob")).connack == .connack(0x86))
     }
 
@@ -74,9 +74,9 @@ final class RevocationTests {
         configuration.authentication.order = [.password]
         try control.reload(configuration)
         node.turn()
-        guest.mustHear(.disconnect(0x87), .closed)
+        guest.expectServerResponses(.disconnect(0x87), .closed)
         bob.send([0xC0, 0])
-        bob.mustHear(.pingresp)
+        bob.expectServerResponses(.pingresp)
     }
 
     @Test("a user name that nobody verified does not survive turning passwords on")
@@ -89,7 +89,7 @@ final class RevocationTests {
         #expect(connack == .connack(0))
         try control.reload(configuration)
         node.turn()
-        bob.mustHear(.disconnect(0x87), .closed)
+        bob.expectServerResponses(.disconnect(0x87), .closed)
     }
 
     @Test("a broken rule file holds back new users, but not removals and bans")
@@ -104,10 +104,10 @@ final class RevocationTests {
         try directory.write("user acme/bob", to: "bans")
         #expect(throws: PolicyFileError.self) { try self.control.reload(self.configuration) }
         node.turn()
-        ann.mustHear(.disconnect(0x87), .closed)
-        acme.mustHear(.disconnect(0x87), .closed)
+        ann.expectServerResponses(.disconnect(0x87), .closed)
+        acme.expectServerResponses(.disconnect(0x87), .closed)
         bob.send([0xC0, 0])
-        bob.mustHear(.pingresp)
+        bob.expectServerResponses(.pingresp)
         #expect(node.open(.v5, "eve", change: login("eve")).connack == .connack(0x86))
     }
 }

@@ -57,7 +57,7 @@ struct FullQueueTests {
         #expect(publisher.acknowledged["1"] == .quotaExceeded)
         // The rejection has freed the packet ID for a new message.
         publisher.sendRaw(
-            ConnectOutcome.publish("q", Array("2".utf8), qos: .exactlyOnce, packetID: packetID))
+            ClientPackets.publish("q", Array("2".utf8), qos: .exactlyOnce, packetID: packetID))
         rig.pass(60)
         #expect(live.receivedNumbers == [0, 1, 2])
     }

@@ -91,7 +91,7 @@ struct ClusterTests {
         let link = try #require(publisher.link)
         let slot = try #require(rigWorker.port[link.key]).slot
         func publish() {
-            var packet = ConnectOutcome.publish("a")
+            var packet = ClientPackets.publish("a")
             _ = packet.withUnsafeMutableBytes { rigWorker.worker.receive(slot, $0) }
         }
         rigWorker.worker.beginTurn(now: rig.now, wallTime: rig.wallTime)

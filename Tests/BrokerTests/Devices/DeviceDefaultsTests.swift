@@ -26,14 +26,14 @@ struct DeviceDefaultsTests {
     func bridge(version: ProtocolVersion, cleanStart: Bool) throws {
         let node = try RefusalRig()
         let bridge = try #require(RigWire(node.rig, version))
-        var hello = ConnectOutcome.connect(version, "edge") { $0.cleanStart = cleanStart }
+        var hello = ClientPackets.connect(version, "edge") { $0.cleanStart = cleanStart }
         hello[4 + Int(hello[3])] |= 0x80
-        bridge.send(hello + ConnectOutcome.subscribe("a", qos: .atLeastOnce, version: version))
-        bridge.hears(.connack(0), .suback([1]))
-        bridge.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce, version: version))
+        bridge.send(hello + ClientPackets.subscribe("a", qos: .atLeastOnce, version: version))
+        bridge.expectResponses(.connack(0), .suback([1]))
+        bridge.send(ClientPackets.publish("a", [1], qos: .atLeastOnce, version: version))
         #expect(bridge.next()?.first == 0x40)
         try node.open("office").send(
-            ConnectOutcome.publish("a", [2], qos: .atLeastOnce, retain: true))
+            ClientPackets.publish("a", [2], qos: .atLeastOnce, retain: true))
         let delivery = try #require(bridge.next())
         #expect(delivery.first == 0x33 && delivery.last == 2)
     }
@@ -45,11 +45,11 @@ struct DeviceDefaultsTests {
         let node = try RefusalRig()
         let exact = try node.open("exact")
         let wild = try node.open("wild")
-        exact.send(ConnectOutcome.subscribe(topic))
-        wild.send(ConnectOutcome.subscribe("#"))
+        exact.send(ClientPackets.subscribe(topic))
+        wild.send(ClientPackets.subscribe("#"))
         node.pass()
         try node.open("lamp").send(
-            ConnectOutcome.publish(topic, [1]) + ConnectOutcome.publish("plain", [2]))
+            ClientPackets.publish(topic, [1]) + ClientPackets.publish("plain", [2]))
         #expect(exact.delivery()?.payload == [1])
         #expect(wild.delivery()?.payload == [2])
     }
@@ -64,7 +64,7 @@ struct DeviceDefaultsTests {
             ($0.will, $0.keepAlive) = (Self.will, 4)
         }
         node.rig.rigWorkers[0].worker.drain()
-        device.hears(.disconnect(0x8B), .closed)
+        device.expectResponses(.disconnect(0x8B), .closed)
         node.pass()
         observer.read()
         #expect(observer.waitingDelivery() == nil)
@@ -86,12 +86,12 @@ struct DeviceDefaultsTests {
         for number in 0..<20 {
             let topic = "order/\(number)"
             // Retain Handling 2: no retained message is sent for the subscription.
-            let subscribe = ConnectOutcome.packet(
-                0x82, [0, 1, 0] + ConnectOutcome.text(topic) + [0x20])
-            let unsubscribe = ConnectOutcome.packet(0xA2, [0, 1, 0] + ConnectOutcome.text(topic))
+            let subscribe = ClientPackets.packet(
+                0x82, [0, 1, 0] + ClientPackets.text(topic) + [0x20])
+            let unsubscribe = ClientPackets.packet(0xA2, [0, 1, 0] + ClientPackets.text(topic))
             client.send(
-                ConnectOutcome.publish(topic, [1], retain: retain) + subscribe
-                    + ConnectOutcome.publish(topic, [2], retain: retain) + unsubscribe)
+                ClientPackets.publish(topic, [1], retain: retain) + subscribe
+                    + ClientPackets.publish(topic, [2], retain: retain) + unsubscribe)
             let packets = (0..<3).compactMap { _ in client.next() }
             #expect(packets.map { $0[0] >> 4 } == [9, 3, 11])
             #expect(packets.dropFirst().first?.last == 2)
@@ -134,7 +134,7 @@ struct DeviceDefaultsTests {
         let publisher = try node.open("publisher")
         for _ in 0..<10 {
             if reads { subscriber.read() }
-            publisher.send(ConnectOutcome.publish("a", [1]))
+            publisher.send(ClientPackets.publish("a", [1]))
             node.rig.skip(.seconds(1))
             node.pass(3)
             node.rig.rigWorkers[0].worker.checkWrites()

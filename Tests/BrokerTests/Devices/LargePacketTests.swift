@@ -15,7 +15,7 @@ struct LargePacketTests {
     }
 
     private static func publish(_ size: Int) -> [UInt8] {
-        ConnectOutcome.publish(
+        ClientPackets.publish(
             "a", [UInt8](repeating: 7, count: size), qos: .atLeastOnce, retain: true)
     }
 
@@ -30,7 +30,7 @@ struct LargePacketTests {
         let publisher = try node.open("publisher")
         let size = (8 << 20) - 16
         publisher.send(Self.publish(size))
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         #expect(subscriber.delivery()?.payload.count == size)
     }
 
@@ -42,8 +42,8 @@ struct LargePacketTests {
         node.rig.rigWorkers[0].port.backlog = 1 << 20
         let size = (8 << 20) - 16
         publisher.send(
-            ConnectOutcome.publish("a", [UInt8](repeating: 7, count: size))
-                + ConnectOutcome.publish("a", [1]))
+            ClientPackets.publish("a", [UInt8](repeating: 7, count: size))
+                + ClientPackets.publish("a", [1]))
         node.pass()
         #expect(subscriber.delivery()?.payload.count == size)
         #expect(subscriber.delivery()?.payload == [1])
@@ -58,7 +58,7 @@ struct LargePacketTests {
         node.pass(5)
         #expect(senders.count(where: isPaused) == 5)
         for sender in senders { sender.send(Array(packet[1_000...])) }
-        for sender in senders { sender.hears(.puback(0x10)) }
+        for sender in senders { sender.expectResponses(.puback(0x10)) }
     }
 
     @Test("[refusal D31] a sender that stalls loses its reservation only when another needs it")
@@ -73,7 +73,7 @@ struct LargePacketTests {
         #expect(node.rig.isOpen(stalled.link))
         let other = try node.open("other", to: 1)
         other.send(packet)
-        other.hears(.puback(0x10))
-        stalled.hears(.disconnect(0x89), .closed)
+        other.expectResponses(.puback(0x10))
+        stalled.expectResponses(.disconnect(0x89), .closed)
     }
 }

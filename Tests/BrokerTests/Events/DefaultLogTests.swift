@@ -39,7 +39,7 @@ struct DefaultLogTests {
     func oversize() throws {
         let node = try RefusalRig(["MaxUserPayloadBytes": "1000"])
         let camera = try node.open("camera") { $0.username = Array("anna".utf8) }
-        camera.send(ConnectOutcome.publish("a", [UInt8](repeating: 0, count: 2_000)))
+        camera.send(ClientPackets.publish("a", [UInt8](repeating: 0, count: 2_000)))
         expectLine(
             node, "client='camera' user='anna' peer=", "listener=rig", "too large: 2007 bytes",
             "MaxUserPayloadBytes=1000")
@@ -60,7 +60,7 @@ struct DefaultLogTests {
     func unconfirmed() throws {
         let node = try RefusalRig()
         let subscriber = try node.subscriber()
-        try node.open("publisher").send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce))
+        try node.open("publisher").send(ClientPackets.publish("a", [1], qos: .atLeastOnce))
         #expect(subscriber.delivery() != nil)
         node.rig.cut(subscriber.link)
         expectLine(node, "QOS1_PUSH_ERROR", "client='subscriber'")
@@ -79,7 +79,7 @@ struct DefaultLogTests {
             $0.authenticator = ClosureAuthenticator { _ in .refused(.badUserOrPassword("wrong")) }
         }
         try #require(RigWire(node.rig)).send(
-            ConnectOutcome.connect(.v5, "pump") { $0.username = Array("anna".utf8) })
+            ClientPackets.connect(.v5, "pump") { $0.username = Array("anna".utf8) })
         expectLine(node, "UNAUTHENTICATED_CLIENT", "client='pump' user='anna'")
     }
 
@@ -88,8 +88,8 @@ struct DefaultLogTests {
         let node = try RefusalRig()
         _ = try node.open("boiler") { $0.username = Array("old".utf8) }
         let other = try #require(RigWire(node.rig))
-        other.send(ConnectOutcome.connect(.v5, "boiler") { $0.username = Array("new".utf8) })
-        other.hears(.connack(0x85))
+        other.send(ClientPackets.connect(.v5, "boiler") { $0.username = Array("new".utf8) })
+        other.expectResponses(.connack(0x85))
         expectLine(node, "client='boiler' user='new'", "ClientIdBoundToPrincipal=true")
     }
 
@@ -106,7 +106,7 @@ struct DefaultLogTests {
     @Test("[event subscribeRefused] a refused filter names its limit")
     func subscribeRefused() throws {
         let node = try RefusalRig(["MaxTopicLevels": "2"])
-        try node.open("client").send(ConnectOutcome.subscribe("a/b/c"))
+        try node.open("client").send(ClientPackets.subscribe("a/b/c"))
         expectLine(node, "SUBSCRIBE_REFUSED", "filter='a/b/c'", "MaxTopicLevels=2")
     }
 
@@ -114,10 +114,10 @@ struct DefaultLogTests {
     func publishRefused() throws {
         let node = try RefusalRig(["TotalRetainTopics": "1"])
         let client = try node.open("client")
-        client.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce, retain: true))
-        client.hears(.puback(0x10))
-        client.send(ConnectOutcome.publish("b", [1], qos: .atLeastOnce, retain: true))
-        client.hears(.puback(0x97))
+        client.send(ClientPackets.publish("a", [1], qos: .atLeastOnce, retain: true))
+        client.expectResponses(.puback(0x10))
+        client.send(ClientPackets.publish("b", [1], qos: .atLeastOnce, retain: true))
+        client.expectResponses(.puback(0x97))
         expectLine(node, "PUBLISH_REFUSED", "client='client'", "0x97", "TotalRetainTopics=1")
     }
 
@@ -131,8 +131,8 @@ struct DefaultLogTests {
         node.pass()
         let publisher = try node.open("publisher")
         for _ in 0..<3 {
-            publisher.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce))
-            publisher.hears(.puback(0))
+            publisher.send(ClientPackets.publish("a", [1], qos: .atLeastOnce))
+            publisher.expectResponses(.puback(0))
         }
         if expires { node.rig.skip(.seconds(601)) } else { _ = try node.open("device") }
         let kind = expires ? "SESSION_EXPIRED" : "STORED_DROPPED"

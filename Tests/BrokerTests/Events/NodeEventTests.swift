@@ -15,18 +15,18 @@ struct NodeEventTests {
         """)
     func descriptors() async {
         await #expect(processExitsWith: .success) {
-            let notes = EventNotes()
+            let notes = EventRecorder()
             let node = try ServingNode { $0.sinks = [notes] }
             var taken = Descriptors.takeAll()
             // Free one descriptor for the client's socket, which leaves none for the server's.
-            Descriptors.giveBack([taken.removeLast()])
+            Descriptors.closeAll([taken.removeLast()])
             let client = WireClient(port: node.port)
             #expect(Patience.waits { notes.count(.acceptPaused) > 0 })
             // The node keeps retrying `accept`, but reports the pause only once.
             for _ in 0..<50 { node.checkThatOthersAreServed() }
             #expect(notes.count(.acceptPaused) >= 1 && notes.count(.acceptResumed) == 0)
-            Descriptors.giveBack(taken)
-            client.send(ConnectOutcome.connect(.v5, "late"))
+            Descriptors.closeAll(taken)
+            client.send(ClientPackets.connect(.v5, "late"))
             #expect(client.next()?.first == 0x20)
             #expect(Patience.waits { notes.count(.acceptResumed) > 0 })
             let events = notes.all.map(\.event)

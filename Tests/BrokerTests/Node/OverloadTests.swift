@@ -25,7 +25,7 @@ struct OverloadTests {
     private func open(_ rig: Rig, _ clientID: String, _ version: ProtocolVersion = .v5) -> Rig.Link?
     {
         guard let link = rig.connect(to: 0) else { return nil }
-        rig.send(link, ConnectOutcome.connect(version, clientID))
+        rig.send(link, ClientPackets.connect(version, clientID))
         var response: [UInt8] = []
         _ = rig.run(500) {
             response += rig.take(link)
@@ -40,12 +40,12 @@ struct OverloadTests {
         let rig = rig()
         let reader = try #require(open(rig, "reader"))
         let sleeper = try #require(open(rig, "sleeper"))
-        for link in [reader, sleeper] { rig.send(link, ConnectOutcome.subscribe("a", packetID: 1)) }
+        for link in [reader, sleeper] { rig.send(link, ClientPackets.subscribe("a", packetID: 1)) }
         let publisher = try #require(open(rig, "publisher"))
         _ = rig.take(sleeper)
         let payload = [UInt8](repeating: 7, count: 60_000)
         for _ in 0..<20 {
-            rig.send(publisher, ConnectOutcome.publish("a", payload))
+            rig.send(publisher, ClientPackets.publish("a", payload))
             rig.step()
             _ = rig.take(reader)
         }
@@ -68,7 +68,7 @@ struct OverloadTests {
         _ = rig.options.load.measured(900, limits)
         rig.step()
         for number in 1...3 as ClosedRange<UInt16> {
-            rig.send(publisher, ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: number))
+            rig.send(publisher, ClientPackets.publish("a", qos: .atLeastOnce, packetID: number))
         }
         var answered: [Instant] = []
         for _ in 0..<400 where answered.count < 3 {
@@ -81,7 +81,7 @@ struct OverloadTests {
         }
         _ = rig.options.load.measured(1_000, limits)
         rig.step()
-        rig.send(publisher, ConnectOutcome.publish("a"))
+        rig.send(publisher, ClientPackets.publish("a"))
         rig.skip(.milliseconds(200))
         for _ in 0..<20 { rig.step() }
         let worker = rig.rigWorkers[0].worker
@@ -94,7 +94,7 @@ struct OverloadTests {
         func connect(_ clientID: String, cleanStart: Bool = false) throws -> HostileRow.Response? {
             let wire = try #require(RigWire(node.rig))
             wire.send(
-                ConnectOutcome.connect(.v5, clientID) {
+                ClientPackets.connect(.v5, clientID) {
                     $0.cleanStart = cleanStart
                     $0.properties.sessionExpiryInterval = 600
                 })
@@ -123,22 +123,22 @@ struct OverloadTests {
         }
         let stored = try #require(RigWire(node.rig))
         stored.send(
-            ConnectOutcome.connect(.v5, "stored") { $0.properties.sessionExpiryInterval = 600 }
-                + ConnectOutcome.subscribe("stored/#", qos: .atLeastOnce))
+            ClientPackets.connect(.v5, "stored") { $0.properties.sessionExpiryInterval = 600 }
+                + ClientPackets.subscribe("stored/#", qos: .atLeastOnce))
         #expect(HostileRow.respond(stored, .v5) == .connack(0))
         #expect(HostileRow.respond(stored, .v5) == .suback([1]))
         let live = try node.subscriber("live", qos: .atLeastOnce)
         let publisher = try node.open("publisher")
         func respond(_ topic: String, _ packetID: UInt16) -> HostileRow.Response? {
             publisher.send(
-                ConnectOutcome.publish(topic, [1], qos: .atLeastOnce, packetID: packetID))
+                ClientPackets.publish(topic, [1], qos: .atLeastOnce, packetID: packetID))
             return HostileRow.respond(publisher, .v5)
         }
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         #expect(respond("stored/a", 1) == .puback(0x97))
         #expect(respond("a", 2) == .puback(0))
         #expect(live.next()?.last == 1)
-        publisher.send(ConnectOutcome.publish("stored/a"))
+        publisher.send(ClientPackets.publish("stored/a"))
         node.pass()
         let drops = node.rig.rigWorkers.reduce(0) {
             $0 + $1.worker.events.total(.diskFull, TenantSlot(0))
@@ -167,23 +167,23 @@ struct OverloadTests {
         }
         let live = try node.subscriber("live")
         let member = try node.open("member") { $0.properties.sessionExpiryInterval = 600 }
-        member.send(ConnectOutcome.subscribe("$share/g/jobs", qos: .atLeastOnce))
-        member.hears(.suback([1]))
+        member.send(ClientPackets.subscribe("$share/g/jobs", qos: .atLeastOnce))
+        member.expectResponses(.suback([1]))
         func publish(
             _ topic: String, _ payload: [UInt8], _ qos: QoS = .atLeastOnce, retain: Bool = false
         ) {
-            publisher.send(ConnectOutcome.publish(topic, payload, qos: qos, retain: retain))
+            publisher.send(ClientPackets.publish(topic, payload, qos: qos, retain: retain))
         }
         publish("a", [1], retain: true)
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         #expect(live.delivery()?.payload == [1])
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         publish("a", [2], retain: true)
-        publisher.hears(.puback(0x97))
+        publisher.expectResponses(.puback(0x97))
         publish("a", [3], .exactlyOnce)
-        publisher.hears(.pubrec(0x97))
+        publisher.expectResponses(.pubrec(0x97))
         publish("jobs", [4])
-        publisher.hears(.puback(0x97))
+        publisher.expectResponses(.puback(0x97))
         // This message is delivered but not retained.
         publish("a", [5], .atMostOnce, retain: true)
         #expect(live.delivery()?.payload == [5])
@@ -191,10 +191,10 @@ struct OverloadTests {
         #expect(late.delivery()?.payload == [1])
         // Deleting a retained message frees space, so it is allowed.
         publish("a", [], retain: true)
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 2_000) }
         publish("jobs", [6])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         #expect(member.delivery()?.payload == [6])
     }
 
@@ -214,13 +214,13 @@ struct OverloadTests {
         let publisher = try node.open("publisher")
         load.recordPeerDisks(areFull: true)
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 2_000) }
-        publisher.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce, retain: true))
-        publisher.hears(.puback(0x97))
+        publisher.send(ClientPackets.publish("a", [1], qos: .atLeastOnce, retain: true))
+        publisher.expectResponses(.puback(0x97))
         // Otherwise two nodes would keep each other in the disk-full state forever.
         #expect(!load.isOwnDiskFull)
         load.recordPeerDisks(areFull: false)
-        publisher.send(ConnectOutcome.publish("a", [2], qos: .atLeastOnce, retain: true))
-        publisher.hears(.puback(0))
+        publisher.send(ClientPackets.publish("a", [2], qos: .atLeastOnce, retain: true))
+        publisher.expectResponses(.puback(0))
         #expect(live.delivery()?.payload == [2])
     }
 
@@ -232,14 +232,14 @@ struct OverloadTests {
             options.limits = NodeLimitStore(limits)
         }
         let stored = try node.open("stored") { $0.properties.sessionExpiryInterval = 600 }
-        stored.send(ConnectOutcome.subscribe("a"))
-        stored.hears(.suback([0]))
-        stored.send(ConnectOutcome.subscribe("$share/g/jobs"))
-        stored.hears(.suback([0]))
+        stored.send(ClientPackets.subscribe("a"))
+        stored.expectResponses(.suback([0]))
+        stored.send(ClientPackets.subscribe("$share/g/jobs"))
+        stored.expectResponses(.suback([0]))
         let publisher = try node.open("publisher")
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         for topic in ["a", "jobs"] {
-            publisher.send(ConnectOutcome.publish(topic, Array(topic.utf8)))
+            publisher.send(ClientPackets.publish(topic, Array(topic.utf8)))
             #expect(stored.delivery()?.payload == Array(topic.utf8))
         }
     }
@@ -255,14 +255,14 @@ struct OverloadTests {
             let member = try node.open(clientID) {
                 $0.properties.sessionExpiryInterval = UInt32(expiry)
             }
-            member.send(ConnectOutcome.subscribe("$share/g/jobs", qos: .atLeastOnce))
-            member.hears(.suback([1]))
+            member.send(ClientPackets.subscribe("$share/g/jobs", qos: .atLeastOnce))
+            member.expectResponses(.suback([1]))
         }
         let publisher = try node.open("publisher")
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
         var responses: [HostileRow.Response?] = []
         for _ in 0..<9 {
-            publisher.send(ConnectOutcome.publish("jobs", qos: .atLeastOnce))
+            publisher.send(ClientPackets.publish("jobs", qos: .atLeastOnce))
             responses.append(HostileRow.respond(publisher, .v5))
         }
         #expect(responses.count { $0 == .puback(0x97) } == 3, "\(responses)")
@@ -281,7 +281,7 @@ struct OverloadTests {
         let total = 2 * WorkerLimits.retainingMax + 1
         var packets: [UInt8] = []
         for number in 0..<total {
-            packets += ConnectOutcome.publish("a/\(10_000 + number)", [1], retain: true)
+            packets += ClientPackets.publish("a/\(10_000 + number)", [1], retain: true)
         }
         let slot = try #require(rigWorker.port[publisher.link.key]).slot
         rigWorker.worker.beginTurn(now: node.rig.now, wallTime: node.rig.wallTime)
@@ -292,7 +292,7 @@ struct OverloadTests {
         let areRetained = node.rig.run { rigWorker.worker.metrics.retainedSet == UInt64(total) }
         #expect(areRetained)
         publisher.send([0xC0, 0])
-        publisher.hears(.pingresp)
+        publisher.expectResponses(.pingresp)
     }
 
     @Test("reading from a client pauses while it does not read, and no response is lost")
@@ -302,7 +302,7 @@ struct OverloadTests {
         let publisher = try node.open("publisher")
         let port = node.rig.rigWorkers[0].port
         func publish(_ size: Int) {
-            publisher.send(ConnectOutcome.publish("a", [UInt8](repeating: 7, count: size)))
+            publisher.send(ClientPackets.publish("a", [UInt8](repeating: 7, count: size)))
             node.pass(1)
         }
         for _ in 0..<30 { publish(200_000) }
@@ -334,13 +334,13 @@ struct OverloadTests {
         let publisher = try node.open("publisher", .v311)
         let rigWorker = node.rig.rigWorkers[0]
         let port = rigWorker.port
-        let small = ConnectOutcome.publish("a", [], version: .v311)
+        let small = ClientPackets.publish("a", [], version: .v311)
         // Repeat, because the claimed output space often ends before the high watermark is crossed.
         for number in 0..<8 {
             let wire = try node.subscriber("quick-\(number)", .v311)
             func publish(_ size: Int) {
                 publisher.send(
-                    ConnectOutcome.publish("a", [UInt8](repeating: 7, count: size), version: .v311))
+                    ClientPackets.publish("a", [UInt8](repeating: 7, count: size), version: .v311))
                 node.pass()
             }
             for _ in 0..<5 { publish(200_000) }
@@ -358,7 +358,7 @@ struct OverloadTests {
             _ = rigWorker.worker.endTurn()
             for packetID in 1...20 {
                 publisher.send(
-                    ConnectOutcome.publish(
+                    ClientPackets.publish(
                         "a", [1], qos: .atLeastOnce, version: .v311, packetID: UInt16(packetID)))
             }
             node.pass()
@@ -386,8 +386,8 @@ struct OverloadTests {
         let worker = rig.rigWorkers[0].worker
         worker.drain()
         #expect(rig.connect(to: 0) == nil)
-        if let newer { rig.send(newer, ConnectOutcome.connect(.v5, "newer")) }
-        if let older { rig.send(older, ConnectOutcome.connect(.v311, "older")) }
+        if let newer { rig.send(newer, ClientPackets.connect(.v5, "newer")) }
+        if let older { rig.send(older, ClientPackets.connect(.v311, "older")) }
         let start = rig.now
         for _ in 0..<3 { rig.step() }
         #expect(newer.map(rig.take)?.dropFirst(2).prefix(2) == [0, 0x88])

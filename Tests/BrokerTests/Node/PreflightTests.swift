@@ -33,7 +33,7 @@ struct PreflightTests {
         #expect(Preflight.findings(unknown, Self.configuration).isEmpty)
     }
 
-    struct Ailment: Sendable, CustomTestStringConvertible {
+    struct HostProblem: Sendable, CustomTestStringConvertible {
         let change: @Sendable (inout HostResources) -> Void
         /// The remedy that the finding must mention.
         let remedy: String
@@ -45,23 +45,23 @@ struct PreflightTests {
         }
     }
 
-    static let ailments = [
-        Ailment("LimitNOFILE=") { $0.descriptorLimit = 1_024 },
-        Ailment("net.core.somaxconn=4096") { $0.listenQueueMax = 128 },
-        Ailment("256 MiB or more") { $0.memory = 64 << 20 },
-        Ailment("net.ipv4.tcp_mem") { $0.socketMemory = 1 << 20 },
-        Ailment("dataDirectory") { $0.diskFree = 1 << 20 },
-        Ailment("chrony") { $0.wallTime = .zero },
-        Ailment("prefer tsc") { $0.clockSource = "hpet" },
+    static let hostProblems = [
+        HostProblem("LimitNOFILE=") { $0.descriptorLimit = 1_024 },
+        HostProblem("net.core.somaxconn=4096") { $0.listenQueueMax = 128 },
+        HostProblem("256 MiB or more") { $0.memory = 64 << 20 },
+        HostProblem("net.ipv4.tcp_mem") { $0.socketMemory = 1 << 20 },
+        HostProblem("dataDirectory") { $0.diskFree = 1 << 20 },
+        HostProblem("chrony") { $0.wallTime = .zero },
+        HostProblem("prefer tsc") { $0.clockSource = "hpet" },
     ]
 
-    @Test("each host problem gives one finding that says what to change", arguments: ailments)
-    func findings(_ ailment: Ailment) {
+    @Test("each host problem gives one finding that says what to change", arguments: hostProblems)
+    func findings(_ problem: HostProblem) {
         var resources = Self.sound
-        ailment.change(&resources)
+        problem.change(&resources)
         let findings = Preflight.findings(resources, Self.configuration)
         #expect(findings.count == 1)
-        #expect(findings.first?.contains(ailment.remedy) == true, "\(findings)")
+        #expect(findings.first?.contains(problem.remedy) == true, "\(findings)")
     }
 
     @Test("with a connection limit, only the file descriptors for that limit are required")

@@ -323,14 +323,14 @@ struct PublishBatchTests {
     }
 
     /// The reasons why a receiver cannot get a plain copy of a batch.
-    enum Peculiar: CaseIterable {
+    enum SpecialReceiver: CaseIterable {
         case identifier, noLocal, otherVersion, smallPackets
     }
 
     @Test(
         "a receiver that needs its own encoding does not affect the other receivers",
-        arguments: Peculiar.allCases)
-    func peculiarReceiver(kind: Peculiar) {
+        arguments: SpecialReceiver.allCases)
+    func peculiarReceiver(kind: SpecialReceiver) {
         let rig = Rig(seed: 27)
         let publisher = RigClient(rig, "publisher", version: .v5)
         let plain = RigClient(rig, "plain", version: .v5)

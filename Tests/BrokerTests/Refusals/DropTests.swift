@@ -15,7 +15,7 @@ struct DropTests {
     }
 
     private func publish(_ wire: RigWire, _ payload: [UInt8], qos: QoS = .atLeastOnce) {
-        wire.send(ConnectOutcome.publish("a", payload, qos: qos, packetID: UInt16(payload[0])))
+        wire.send(ClientPackets.publish("a", payload, qos: qos, packetID: UInt16(payload[0])))
     }
 
     @Test(
@@ -34,7 +34,7 @@ struct DropTests {
             let publisher = try node.open("publisher")
             for number in 1...5 as ClosedRange<UInt8> {
                 publish(publisher, [number])
-                publisher.hears(.puback(0))
+                publisher.expectResponses(.puback(0))
             }
             var got: [UInt8] = []
             while got.count < 3, let delivery = receiver.delivery() {
@@ -53,8 +53,8 @@ struct DropTests {
         let newer = try node.subscriber("newer") { $0.properties.receiveMaximum = 1 }
         let publisher = try node.open("publisher")
         for number in 1...4 as ClosedRange<UInt8> { publish(publisher, [number]) }
-        publisher.hears(.puback(0), .puback(0), .puback(0), .puback(0))
-        newer.hears(.disconnect(0x97), .closed)
+        publisher.expectResponses(.puback(0), .puback(0), .puback(0), .puback(0))
+        newer.expectResponses(.disconnect(0x97), .closed)
         #expect(node.drops(.overflow) == 1)
     }
 
@@ -67,7 +67,7 @@ struct DropTests {
         let older = try node.subscriber("older", .v311)
         let publisher = try node.open("publisher")
         for number in 1...4 as ClosedRange<UInt8> { publish(publisher, [number]) }
-        older.hears(.closed)
+        older.expectResponses(.closed)
     }
 
     @Test("[refusal Q02] a message that expires before its delivery begins is dropped")
@@ -78,8 +78,8 @@ struct DropTests {
         publish(publisher, [1])
         publish(publisher, [2])
         publisher.send(
-            ConnectOutcome.packet(0x32, ConnectOutcome.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
-        publisher.hears(.puback(0), .puback(0), .puback(0))
+            ClientPackets.packet(0x32, ClientPackets.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
+        publisher.expectResponses(.puback(0), .puback(0), .puback(0))
         node.rig.skip(.seconds(5))
         var got: [UInt8] = []
         while got.count < 2, let delivery = receiver.delivery() {
@@ -98,11 +98,11 @@ struct DropTests {
         let receiver = try node.subscriber("receiver", change: stored)
         let publisher = try node.open("publisher")
         publisher.send(
-            ConnectOutcome.packet(0x32, ConnectOutcome.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
-        publisher.hears(.puback(0))
+            ClientPackets.packet(0x32, ClientPackets.text("a") + [0, 3, 5, 2, 0, 0, 0, 1, 3]))
+        publisher.expectResponses(.puback(0))
         #expect(receiver.delivery()?.payload == [3])
         receiver.send([0xE0, 0])
-        receiver.hears(.closed)
+        receiver.expectResponses(.closed)
         node.rig.skip(.seconds(5))
         node.pass()
         let again = try node.open("receiver", change: stored)
@@ -122,7 +122,7 @@ struct DropTests {
             let receiver = try node.subscriber("receiver", change: stored)
             let publisher = try node.open("publisher")
             receiver.send([0xE0, 0])
-            receiver.hears(.closed)
+            receiver.expectResponses(.closed)
             node.pass()
             publish(publisher, [1], qos: .atMostOnce)
             node.pass()
@@ -147,7 +147,7 @@ struct DropTests {
         let dropped = node.drops(.slowConsumer)
         #expect(dropped > 5 && dropped < 40)
         publish(publisher, [9])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         var got: [[UInt8]] = []
         while got.last != [9], let delivery = receiver.delivery() { got.append(delivery.payload) }
         #expect(got.count == 60 - dropped + 1)
@@ -159,12 +159,12 @@ struct DropTests {
         let receiver = try node.subscriber("receiver", to: 1)
         let publisher = try node.open("publisher")
         publish(publisher, [1])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         #expect(receiver.delivery()?.payload == [1])
         node.rig.rigWorkers[0].port.backlog = WorkerLimits.crowdedBytes + 1
         publish(publisher, [2], qos: .atMostOnce)
         publish(publisher, [3])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         #expect(receiver.delivery()?.payload == [3])
         #expect(node.drops(.mailboxFull) == 1)
         node.rig.rigWorkers[0].port.backlog = 0
@@ -180,7 +180,7 @@ struct DropTests {
         node.rig.rigWorkers[0].port.backlog = WorkerLimits.crowdedBytes + 1
         publish(publisher, [2], qos: .atMostOnce)
         publish(publisher, [3])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         #expect(receiver.delivery()?.payload == [3])
         #expect(node.drops(.mailboxFull) == 1)
         node.rig.rigWorkers[0].port.backlog = 0
@@ -212,9 +212,9 @@ struct DropTests {
         let receiver = try node.subscriber { $0.properties.receiveMaximum = 1 }
         let publisher = try node.open("publisher")
         for number in 1...4 as ClosedRange<UInt8> { publish(publisher, [number]) }
-        publisher.hears(.puback(0), .puback(0), .puback(0), .puback(0))
+        publisher.expectResponses(.puback(0), .puback(0), .puback(0), .puback(0))
         receiver.send([0xE0, 0])
-        receiver.hears(.closed)
+        receiver.expectResponses(.closed)
         #expect(node.drops(.sessionClosed) == 3, "one had been sent")
     }
 
@@ -228,8 +228,8 @@ struct DropTests {
         let authoriser = FileAuthoriser(try rules("allow"))
         let node = try RefusalRig { $0.authoriser = authoriser }
         let observer = try node.open("observer")
-        observer.send(ConnectOutcome.subscribe("w"))
-        observer.hears(.suback([0]))
+        observer.send(ClientPackets.subscribe("w"))
+        observer.expectResponses(.suback([0]))
         for isAllowed in [true, false] {
             let owner = try node.open("owner-\(isAllowed)") {
                 $0.will = WillMessage(
@@ -251,8 +251,8 @@ struct DropTests {
     func reservedWill() throws {
         let node = try RefusalRig()
         let observer = try node.open("observer")
-        observer.send(ConnectOutcome.subscribe("$SYS/#"))
-        observer.hears(.suback([0]))
+        observer.send(ClientPackets.subscribe("$SYS/#"))
+        observer.expectResponses(.suback([0]))
         for version in [ProtocolVersion.v5, .v311] {
             let bridge = try node.open("bridge", version) {
                 $0.will = WillMessage(
@@ -276,7 +276,7 @@ struct DropTests {
                     topic: Array("w".utf8), payload: [1], qos: .atMostOnce, retain: false)
             }
             node.rig.rigWorkers[0].worker.drain()
-            owner.hears(.disconnect(0x8B), .closed)
+            owner.expectResponses(.disconnect(0x8B), .closed)
             #expect(node.drops(.willSuppressed) == (isOff ? 1 : 0))
         }
     }
@@ -285,11 +285,11 @@ struct DropTests {
     func receiverRefuses() throws {
         let node = try RefusalRig()
         let first = try node.open("first")
-        first.send(ConnectOutcome.subscribe("$share/g/a", qos: .exactlyOnce))
-        first.hears(.suback([2]))
+        first.send(ClientPackets.subscribe("$share/g/a", qos: .exactlyOnce))
+        first.expectResponses(.suback([2]))
         let second = try node.open("second")
-        second.send(ConnectOutcome.subscribe("$share/g/a", qos: .exactlyOnce))
-        second.hears(.suback([2]))
+        second.send(ClientPackets.subscribe("$share/g/a", qos: .exactlyOnce))
+        second.expectResponses(.suback([2]))
         let publisher = try node.open("publisher")
         for qos in [QoS.atLeastOnce, .exactlyOnce] {
             publish(publisher, [qos.rawValue], qos: qos)
@@ -316,7 +316,7 @@ struct DropTests {
         let publisher = try node.open("publisher", change: stored)
         let older = try node.open("older", .v311) { $0.cleanStart = false }
         for number in 1...4_200 as ClosedRange<UInt16> {
-            publisher.send(ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: number))
+            publisher.send(ClientPackets.publish("a", qos: .exactlyOnce, packetID: number))
         }
         var responses: [HostileRow.Response?] = []
         for _ in 0..<4_200 { responses.append(HostileRow.respond(publisher, .v5)) }
@@ -325,7 +325,7 @@ struct DropTests {
         #expect(responses.count { $0 == .pubrec(0) } == 4_200 - refused)
         var all: [UInt8] = []
         for number in 1...4_200 as ClosedRange<UInt16> {
-            all += ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311, packetID: number)
+            all += ClientPackets.publish("a", qos: .exactlyOnce, version: .v311, packetID: number)
         }
         older.send(all)
         while let packet = older.next() { #expect(packet[0] == 0x50) }
@@ -339,9 +339,9 @@ struct DropTests {
         var refused = 0
         for _ in 0..<50 {
             publisher.send(
-                packetIDs.flatMap { ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: $0) })
+                packetIDs.flatMap { ClientPackets.publish("a", qos: .exactlyOnce, packetID: $0) })
             refused += packetIDs.count { _ in HostileRow.respond(publisher, .v5) != .pubrec(0) }
-            publisher.send(packetIDs.flatMap { ConnectOutcome.packet(0x62, [0, UInt8($0)]) })
+            publisher.send(packetIDs.flatMap { ClientPackets.packet(0x62, [0, UInt8($0)]) })
             refused += packetIDs.count { _ in HostileRow.respond(publisher, .v5) != .pubcomp(0) }
         }
         #expect(refused == 0)
@@ -352,12 +352,12 @@ struct DropTests {
         let node = try RefusalRig()
         let receiver = try node.subscriber("receiver", change: stored)
         receiver.send([0xE0, 0])
-        receiver.hears(.closed)
+        receiver.expectResponses(.closed)
         let publisher = try node.open("publisher")
         // Byte credit: the last message of the first grant exceeds the credit.
         for number in 1...60 as ClosedRange<UInt8> {
             publish(publisher, [number] + [UInt8](repeating: 7, count: 50_000))
-            publisher.hears(.puback(0))
+            publisher.expectResponses(.puback(0))
         }
         let again = try node.open("receiver", change: stored)
         var got: [UInt8] = []
@@ -375,7 +375,7 @@ struct DropTests {
         // Message credit: QoS 0 is pushed without credit.
         for _ in 0..<3_000 { publish(publisher, [1], qos: .atMostOnce) }
         publish(publisher, [2])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         got = []
         while got.last != 2, let delivery = again.delivery() { got += delivery.payload }
         #expect(got.count == 3_001 && got.last == 2)
@@ -393,7 +393,7 @@ struct DropTests {
         let publisher = try node.open("publisher")
         var thousand: [UInt8] = []
         for number in 1...1_000 as ClosedRange<UInt16> {
-            thousand += ConnectOutcome.publish("a", [7], qos: .atLeastOnce, packetID: number)
+            thousand += ClientPackets.publish("a", [7], qos: .atLeastOnce, packetID: number)
         }
         for _ in 0..<66 {
             publisher.send(thousand)
@@ -402,7 +402,7 @@ struct DropTests {
         }
         for number in [8, 9] as [UInt8] {
             publish(publisher, [number])
-            publisher.hears(.puback(0))
+            publisher.expectResponses(.puback(0))
         }
         // Acknowledging the first two makes room for messages whose sequence numbers are far beyond
         // the third's.
@@ -425,7 +425,7 @@ struct DropTests {
         #expect(receiver.delivery()?.payload.count == 50_000)
         for _ in 0..<5_000 { publish(publisher, [1], qos: .atMostOnce) }
         publish(publisher, [2])
-        publisher.hears(.puback(0))
+        publisher.expectResponses(.puback(0))
         node.pass()
         #expect(node.drops(.slowConsumer) == 5_000 - WorkerLimits.pushWaitingMessages)
     }
@@ -435,8 +435,8 @@ struct DropTests {
         let node = try RefusalRig(["MaxSharedGroupMembers": "2"])
         for (number, version) in [ProtocolVersion.v5, .v311, .v5, .v311].enumerated() {
             let wire = try node.open("member-\(number)", version)
-            wire.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce, version: version))
-            wire.hears(.suback([number < 2 ? 1 : version == .v5 ? 0x97 : 0x80]))
+            wire.send(ClientPackets.subscribe("$share/g/a", qos: .atLeastOnce, version: version))
+            wire.expectResponses(.suback([number < 2 ? 1 : version == .v5 ? 0x97 : 0x80]))
         }
     }
 
@@ -444,22 +444,22 @@ struct DropTests {
     func refusedByFullGroup() throws {
         let node = try RefusalRig(["MaxSharedGroupMembers": "1"])
         let member = try node.open("member")
-        member.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce))
-        member.hears(.suback([1]))
+        member.send(ClientPackets.subscribe("$share/g/a", qos: .atLeastOnce))
+        member.expectResponses(.suback([1]))
         let refused = try node.open("refused", change: stored)
-        refused.send(ConnectOutcome.subscribe("$share/g/a", qos: .atLeastOnce))
-        refused.hears(.suback([0x97]))
+        refused.send(ClientPackets.subscribe("$share/g/a", qos: .atLeastOnce))
+        refused.expectResponses(.suback([0x97]))
         // Allow time for any retry.
         node.rig.skip(.seconds(1))
         node.pass()
         member.send([0xE0, 0])
-        member.hears(.closed)
+        member.expectResponses(.closed)
         node.pass()
         let publisher = try node.open("publisher")
         publish(publisher, [1])
-        publisher.hears(.puback(0x10))
-        refused.send(ConnectOutcome.packet(0xA2, [0, 2, 0] + ConnectOutcome.text("$share/g/a")))
-        refused.hears(.unsuback([0x11]))
+        publisher.expectResponses(.puback(0x10))
+        refused.send(ClientPackets.packet(0xA2, [0, 2, 0] + ClientPackets.text("$share/g/a")))
+        refused.expectResponses(.unsuback([0x11]))
     }
 
     @Test(
@@ -468,15 +468,15 @@ struct DropTests {
         """)
     func manyFilters() throws {
         let node = try RefusalRig()
-        let entries = (0..<1_000).flatMap { ConnectOutcome.text("f/\($0)") + [1] as [UInt8] }
+        let entries = (0..<1_000).flatMap { ClientPackets.text("f/\($0)") + [1] as [UInt8] }
         for _ in 0..<2 {
             let wire = try node.open("home", change: stored)
-            wire.send(ConnectOutcome.packet(0x82, [0, 1, 0] + entries))
+            wire.send(ClientPackets.packet(0x82, [0, 1, 0] + entries))
             let suback = try #require(wire.next())
             #expect(suback[0] == 0x90)
             #expect(suback.suffix(1_000).allSatisfy { $0 == 1 })
             wire.send([0xE0, 0])
-            wire.hears(.closed)
+            wire.expectResponses(.closed)
             node.pass()
         }
     }
@@ -489,8 +489,8 @@ struct DropTests {
     func respondToTooLarge() throws {
         let node = try RefusalRig()
         let wire = try node.open("small") { $0.properties.maximumPacketSize = 60 }
-        let entries = (0..<60).flatMap { ConnectOutcome.text("f/\($0)") + [0] as [UInt8] }
-        wire.send(ConnectOutcome.packet(0x82, [0, 1, 0] + entries))
-        wire.hears(.disconnect(0x83), .closed)
+        let entries = (0..<60).flatMap { ClientPackets.text("f/\($0)") + [0] as [UInt8] }
+        wire.send(ClientPackets.packet(0x82, [0, 1, 0] + entries))
+        wire.expectResponses(.disconnect(0x83), .closed)
     }
 }

@@ -49,7 +49,7 @@ final class RigWire: PacketSource {
     }
 
     /// Expects these responses from the server, in order. Deliveries in between are skipped.
-    func hears(
+    func expectResponses(
         _ responses: HostileRow.Response..., at location: SourceLocation = #_sourceLocation
     ) {
         for response in responses {
@@ -114,8 +114,8 @@ struct RefusalRig {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) throws -> RigWire {
         let wire = try #require(RigWire(rig, version, to: worker), sourceLocation: location)
-        wire.send(ConnectOutcome.connect(version, clientID, change: change))
-        wire.hears(.connack(0), at: location)
+        wire.send(ClientPackets.connect(version, clientID, change: change))
+        wire.expectResponses(.connack(0), at: location)
         return wire
     }
 
@@ -127,8 +127,8 @@ struct RefusalRig {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) throws -> RigWire {
         let wire = try open(clientID, version, to: worker, at: location, change: change)
-        wire.send(ConnectOutcome.subscribe("a", qos: qos, version: version))
-        wire.hears(.suback([qos.rawValue]), at: location)
+        wire.send(ClientPackets.subscribe("a", qos: qos, version: version))
+        wire.expectResponses(.suback([qos.rawValue]), at: location)
         return wire
     }
 

@@ -46,9 +46,9 @@ struct SettingLiveTests {
         ])
         let payload = String(repeating: "x", count: 1_000)
         #expect(rig.publish(client, "a", payload) == "0x10")
-        client.sendRaw(ConnectOutcome.publish("a", [1], alias: 10))
+        client.sendRaw(ClientPackets.publish("a", [1], alias: 10))
         for packetID in 100..<150 as Range<UInt16> {
-            client.sendRaw(ConnectOutcome.publish("a", [1], qos: .exactlyOnce, packetID: packetID))
+            client.sendRaw(ClientPackets.publish("a", [1], qos: .exactlyOnce, packetID: packetID))
         }
         rig.pass()
         #expect(client.isConnected)

@@ -136,7 +136,7 @@ final class SettingRig {
     func publish(_ client: RigClient, forwarding bytes: [UInt8], _ payload: [UInt8]) -> String {
         let packetID = UInt16(60_000 + next())
         client.sendRaw(
-            ConnectOutcome.publish(
+            ClientPackets.publish(
                 "raw", payload, qos: .atLeastOnce, packetID: packetID, forwarded: bytes))
         settle { client.codes[packetID] != nil || end(of: client) != nil }
         return client.codes[packetID].map(Self.text) ?? end(of: client) ?? "no answer"

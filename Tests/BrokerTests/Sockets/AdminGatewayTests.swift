@@ -29,7 +29,7 @@ struct AdminGatewayTests {
     func responses() throws {
         let node = try ServingNode()
         let client = WireClient(port: node.port)
-        client.send(ConnectOutcome.connect(.v5, "watched"))
+        client.send(ClientPackets.connect(.v5, "watched"))
         #expect(HostileRow.respond(client, .v5) == .connack(0))
         let name = AdminSessionName(tenant: .standard, clientID: Array("watched".utf8))
         guard case .session(let session) = ask(node.adminGateway, .session(name)),

@@ -5,23 +5,23 @@ import Testing
 
 /// Builds a 5.0 CONNECT with the given flags, properties and the bytes that follow the client ID.
 private func connect5(_ flags: UInt8, _ properties: [UInt8], _ rest: [UInt8] = []) -> [UInt8] {
-    ConnectOutcome.packet(
+    ClientPackets.packet(
         0x10,
-        ConnectOutcome.text("MQTT") + [5, flags, 0, 0] + measured(properties)
-            + ConnectOutcome.text("hostile") + rest)
+        ClientPackets.text("MQTT") + [5, flags, 0, 0] + measured(properties)
+            + ClientPackets.text("hostile") + rest)
 }
 
-private func measured(_ bytes: [UInt8]) -> [UInt8] { ConnectOutcome.measured(bytes) }
+private func measured(_ bytes: [UInt8]) -> [UInt8] { ClientPackets.measured(bytes) }
 
 /// Builds a 5.0 SUBSCRIBE from its parts.
 private func subscribe5(_ properties: [UInt8], _ entries: [UInt8]) -> [UInt8] {
-    ConnectOutcome.packet(0x82, [0, 1] + measured(properties) + entries)
+    ClientPackets.packet(0x82, [0, 1] + measured(properties) + entries)
 }
 
 private func publish5(_ topic: [UInt8], _ properties: [UInt8], qos: UInt8 = 0) -> [UInt8] {
-    ConnectOutcome.packet(
+    ClientPackets.packet(
         0x30 | qos << 1,
-        ConnectOutcome.text16(topic) + (qos > 0 ? [0, 7] : []) + measured(properties) + [1, 2])
+        ClientPackets.text16(topic) + (qos > 0 ? [0, 7] : []) + measured(properties) + [1, 2])
 }
 
 private let userProperty: [UInt8] = [38, 0, 0, 0, 0]
@@ -40,7 +40,7 @@ struct AttackTests {
             [0x30, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF], .closed),
         .init(
             "[attack 02] CONNECT of 256 MB", nil,
-            [0x10, 0xFF, 0xFF, 0xFF, 0x7F] + ConnectOutcome.text("MQTT") + [5, 2], .connack(0x95),
+            [0x10, 0xFF, 0xFF, 0xFF, 0x7F] + ClientPackets.text("MQTT") + [5, 2], .connack(0x95),
             .closed),
         .init(
             "[attack 02] PUBLISH of 256 MB", .v5, [0x30, 0xFF, 0xFF, 0xFF, 0x7F],
@@ -48,7 +48,7 @@ struct AttackTests {
         .init("[attack 03] first PUBLISH", nil, [0x30, 4, 0, 1, 0x61, 0], .closed),
         .init("[attack 03] first PINGREQ", nil, [0xC0, 0], .closed),
         .init("[attack 03] first AUTH", nil, [0xF0, 0], .closed),
-        .init("[attack 03] first SUBSCRIBE", nil, ConnectOutcome.subscribe("a"), .closed),
+        .init("[attack 03] first SUBSCRIBE", nil, ClientPackets.subscribe("a"), .closed),
         .init("[attack 03] first DISCONNECT", nil, [0xE0, 0], .closed),
         .init("[attack 03] first CONNACK", nil, [0x20, 2, 0, 0], .closed),
         .init("[attack 03] packet type 0", nil, [0, 0], .closed),
@@ -56,10 +56,10 @@ struct AttackTests {
             "[attack 03] HTTP on the MQTT port", nil,
             Array("GET / HTTP/1.1\r\n\r\n".utf8), .closed),
         .init(
-            "[attack 04] second CONNECT, 5.0", .v5, ConnectOutcome.connect(.v5, "hostile"),
+            "[attack 04] second CONNECT, 5.0", .v5, ClientPackets.connect(.v5, "hostile"),
             .disconnect(0x82), .closed),
         .init(
-            "[attack 04] second CONNECT, 3.1.1", .v311, ConnectOutcome.connect(.v311, "hostile"),
+            "[attack 04] second CONNECT, 3.1.1", .v311, ClientPackets.connect(.v311, "hostile"),
             .closed),
     ]
 
@@ -68,13 +68,13 @@ struct AttackTests {
             "[attack 05] will with a property that wills do not have", nil,
             connect5(
                 0x06, [],
-                measured([0x11, 0, 0, 0, 1]) + ConnectOutcome.text("w") + ConnectOutcome.text("")),
+                measured([0x11, 0, 0, 0, 1]) + ClientPackets.text("w") + ClientPackets.text("")),
             .connack(0x81), .closed),
         .init(
             "[attack 05] will with a property twice", nil,
             connect5(
                 0x06, [],
-                measured([1, 1, 1, 1]) + ConnectOutcome.text("w") + ConnectOutcome.text("")),
+                measured([1, 1, 1, 1]) + ClientPackets.text("w") + ClientPackets.text("")),
             .connack(0x82), .closed),
         .init(
             "[attack 06] twelve thousand user properties in CONNECT", nil,
@@ -85,7 +85,7 @@ struct AttackTests {
             .closed),
         .init(
             "[attack 07] property length beyond the packet", nil,
-            ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 0x7F]),
+            ClientPackets.packet(0x10, ClientPackets.text("MQTT") + [5, 2, 0, 0, 0x7F]),
             .connack(0x81),
             .closed),
         .init(
@@ -96,7 +96,7 @@ struct AttackTests {
             .connack(0x81), .closed),
         .init(
             "[attack 07] property length beyond a PUBLISH", .v5,
-            ConnectOutcome.packet(0x30, [0, 1, 0x61, 0x7F, 1]), .disconnect(0x81), .closed),
+            ClientPackets.packet(0x30, [0, 1, 0x61, 0x7F, 1]), .disconnect(0x81), .closed),
     ]
 
     static let topics: [HostileRow] = [
@@ -119,13 +119,13 @@ struct AttackTests {
             publish5([UInt8](repeating: 0x2F, count: 65_535), [], qos: 1), .puback(0x90)),
         .init(
             "[attack 10] a filter of 65,535 slashes", .v5,
-            subscribe5([], ConnectOutcome.text16([UInt8](repeating: 0x2F, count: 65_535)) + [0]),
+            subscribe5([], ClientPackets.text16([UInt8](repeating: 0x2F, count: 65_535)) + [0]),
             .suback([0x8F])),
         .init(
             "[attack 10] a filter of 32,767 single-level wildcards", .v5,
             subscribe5(
                 [],
-                ConnectOutcome.text16(
+                ClientPackets.text16(
                     (0..<32_767).flatMap { $0 == 0 ? [0x2B] : [0x2F, 0x2B] as [UInt8] }) + [0]),
             .suback([0x8F])),
         .init(
@@ -135,44 +135,44 @@ struct AttackTests {
                 [
                     "$share/g", "$share//x", "$share/g/", "$share/+/x", "$share/a#b/x", "$share/",
                     "$share/g/#/x",
-                ].flatMap { ConnectOutcome.text($0) + [0] }),
+                ].flatMap { ClientPackets.text($0) + [0] }),
             .disconnect(0x81), .closed),
         .init(
             "[attack 14] reserved topics, QoS 1", .v5,
             ["$SYS/a", "$SYS", "$share/g/a", "$oshare/g/a", "$SYS/broker/connection/x/state"]
                 .flatMap {
-                    ConnectOutcome.publish($0, qos: .atLeastOnce)
+                    ClientPackets.publish($0, qos: .atLeastOnce)
                 }, .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90), .puback(0x90)),
         .init(
             "[attack 14] a reserved topic, QoS 0", .v5,
-            ConnectOutcome.publish("$SYS/a") + [0xC0, 0], .pingresp),
+            ClientPackets.publish("$SYS/a") + [0xC0, 0], .pingresp),
         .init(
             "[attack 14] a reserved topic, 3.1.1", .v311,
-            ConnectOutcome.publish("$SYS/a", qos: .atLeastOnce, version: .v311), .puback(0)),
+            ClientPackets.publish("$SYS/a", qos: .atLeastOnce, version: .v311), .puback(0)),
     ]
 
     static let values: [HostileRow] = [
         .init(
             "[attack 29] subscription identifier 0", .v5,
-            subscribe5([0x0B, 0], ConnectOutcome.text("a") + [0]), .disconnect(0x82), .closed),
+            subscribe5([0x0B, 0], ClientPackets.text("a") + [0]), .disconnect(0x82), .closed),
         .init(
             "[attack 29] subscription identifier above 268,435,455", .v5,
-            subscribe5([0x0B, 0xFF, 0xFF, 0xFF, 0xFF, 0x01], ConnectOutcome.text("a") + [0]),
+            subscribe5([0x0B, 0xFF, 0xFF, 0xFF, 0xFF, 0x01], ClientPackets.text("a") + [0]),
             .disconnect(0x81), .closed),
         .init(
             "[attack 29] subscription identifier in a client's PUBLISH", .v5,
             publish5([0x61], [0x0B, 1]), .disconnect(0x82), .closed),
         .init(
             "[attack 31] payload that is not the text it claims, QoS 1", .v5,
-            ConnectOutcome.publish("a", [0xFF, 0xFE], qos: .atLeastOnce, forwarded: [1, 1]),
+            ClientPackets.publish("a", [0xFF, 0xFE], qos: .atLeastOnce, forwarded: [1, 1]),
             .puback(0x99)),
         .init(
             "[attack 31] payload that is not the text it claims, QoS 2", .v5,
-            ConnectOutcome.publish("a", [0xC0, 0x80], qos: .exactlyOnce, forwarded: [1, 1]),
+            ClientPackets.publish("a", [0xC0, 0x80], qos: .exactlyOnce, forwarded: [1, 1]),
             .pubrec(0x99)),
         .init(
             "[attack 31] payload that is not the text it claims, QoS 0", .v5,
-            ConnectOutcome.publish("a", [0xED, 0xA0, 0x80], forwarded: [1, 1]), .disconnect(0x99),
+            ClientPackets.publish("a", [0xED, 0xA0, 0x80], forwarded: [1, 1]), .disconnect(0x99),
             .closed),
         .init(
             "[attack 32] response topic with a wildcard", .v5,
@@ -182,11 +182,11 @@ struct AttackTests {
             publish5([0x61], [2, 0, 0, 0, 0], qos: 1), .puback(0x10)),
         .init(
             "[attack 36] AUTH without a method in CONNECT", .v5,
-            ConnectOutcome.packet(0xF0, [0x19] + measured([0x15] + ConnectOutcome.text("x"))),
+            ClientPackets.packet(0xF0, [0x19] + measured([0x15] + ClientPackets.text("x"))),
             .disconnect(0x82), .closed),
         .init(
             "[attack 38] a client id that would write into a log", nil,
-            ConnectOutcome.connect(.v5, "a\n\u{1B}[31mroot logged in"), .connack(0x85), .closed),
+            ClientPackets.connect(.v5, "a\n\u{1B}[31mroot logged in"), .connack(0x85), .closed),
     ]
 
     /// Every kind of ill-formed UTF-8 in every field where a client can send a string.
@@ -197,16 +197,16 @@ struct AttackTests {
             ("beyond U+10FFFF", [0xF4, 0x90, 0x80, 0x80]), ("cut short", [0xE2, 0x82]),
         ]
         return bad.flatMap { name, bytes -> [HostileRow] in
-            let text = ConnectOutcome.text16(bytes)
+            let text = ClientPackets.text16(bytes)
             return [
                 HostileRow(
                     "[attack 30] \(name) in a client id", nil,
-                    ConnectOutcome.packet(
-                        0x10, ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 0] + text),
+                    ClientPackets.packet(
+                        0x10, ClientPackets.text("MQTT") + [5, 2, 0, 0, 0] + text),
                     .connack(0x81), .closed),
                 HostileRow(
                     "[attack 30] \(name) in a will topic", nil,
-                    connect5(6, [], [0] + text + ConnectOutcome.text("")), .connack(0x81), .closed),
+                    connect5(6, [], [0] + text + ClientPackets.text("")), .connack(0x81), .closed),
                 HostileRow(
                     "[attack 30] \(name) in a topic", .v5, publish5(bytes, []),
                     .disconnect(0x81), .closed),
@@ -215,7 +215,7 @@ struct AttackTests {
                     .disconnect(0x81), .closed),
                 HostileRow(
                     "[attack 30] \(name) in a user property", .v5,
-                    publish5([0x61], [38] + text + ConnectOutcome.text("")), .disconnect(0x81),
+                    publish5([0x61], [38] + text + ClientPackets.text("")), .disconnect(0x81),
                     .closed),
             ]
         }

@@ -95,12 +95,12 @@ struct ClusterNodeTests {
     /// Creates a persistent session with one queued message.
     private func store(_ payload: UInt8, for clientID: String, _ node: ServingNode) {
         let (subscriber, _) = DurabilityTests.resume(node, clientID)
-        subscriber.send(ConnectOutcome.subscribe("for/\(clientID)", qos: .atLeastOnce))
+        subscriber.send(ClientPackets.subscribe("for/\(clientID)", qos: .atLeastOnce))
         #expect(subscriber.next()?.first == 0x90)
         subscriber.send([0xE0, 0])
         #expect(subscriber.next() == nil)
         let publisher = node.open(.v5, "publisher").client
-        publisher.send(ConnectOutcome.publish("for/\(clientID)", [payload], qos: .atLeastOnce))
+        publisher.send(ClientPackets.publish("for/\(clientID)", [payload], qos: .atLeastOnce))
         #expect(publisher.next()?.first == 0x40)
     }
 
@@ -112,7 +112,7 @@ struct ClusterNodeTests {
         }
         let id = try #require(itself(node)).node.rawValue
         let watcher = node.open(.v5, "watcher").client
-        watcher.send(ConnectOutcome.subscribe("$SYS/broker/nodes/\(id)/version", qos: .atMostOnce))
+        watcher.send(ClientPackets.subscribe("$SYS/broker/nodes/\(id)/version", qos: .atMostOnce))
         // A message may come before the SUBACK (MQTT 5.0, 3.8.4).
         var packet = try #require(watcher.next())
         if packet[0] == 0x90 { packet = try #require(watcher.next()) }
@@ -127,13 +127,13 @@ struct ClusterNodeTests {
             node.open(.v5, "subscriber-\(number)").client
         }
         for subscriber in subscribers {
-            subscriber.send(ConnectOutcome.subscribe("news/#", qos: .atLeastOnce))
+            subscriber.send(ClientPackets.subscribe("news/#", qos: .atLeastOnce))
             #expect(subscriber.next()?.first == 0x90)
         }
         for (number, node) in nodes.enumerated() {
             let publisher = node.open(.v5, "publisher-\(number)").client
             publisher.send(
-                ConnectOutcome.publish("news/\(number)", [UInt8(number)], qos: .atLeastOnce))
+                ClientPackets.publish("news/\(number)", [UInt8(number)], qos: .atLeastOnce))
             #expect(publisher.next()?.first == 0x40)
             for subscriber in subscribers { #expect(subscriber.next()?.last == UInt8(number)) }
         }
@@ -254,7 +254,7 @@ struct ClusterNodeTests {
 
     @Test("[event serverRedirected] the clients of a stopping node are redirected to another node")
     func redirect() throws {
-        let notes = EventNotes()
+        let notes = EventRecorder()
         let first = try serve("first") { $0.sinks = [notes] }
         let second = try serve("second", join: ["first"])
         let (modern, _) = first.open(.v5, "modern")
@@ -271,9 +271,9 @@ struct ClusterNodeTests {
         first.drain()
         #expect(
             modern.next()
-                == ConnectOutcome.packet(
+                == ClientPackets.packet(
                     0xE0,
-                    [0x9C] + ConnectOutcome.measured([0x1C] + ConnectOutcome.text("second.example"))
+                    [0x9C] + ClientPackets.measured([0x1C] + ClientPackets.text("second.example"))
                 ))
         #expect(modern.next() == nil && old.next() == nil)
         first.stop()

@@ -13,5 +13,5 @@ enum Descriptors {
         return taken
     }
 
-    static func giveBack(_ taken: [Int32]) { for descriptor in taken { close(descriptor) } }
+    static func closeAll(_ taken: [Int32]) { for descriptor in taken { close(descriptor) } }
 }

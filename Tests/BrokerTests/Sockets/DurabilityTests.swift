@@ -66,7 +66,7 @@ struct DurabilityTests {
     ) -> (client: WireClient, hasSession: Bool) {
         let client = WireClient(port: node.port)
         client.send(
-            ConnectOutcome.connect(.v5, clientID) {
+            ClientPackets.connect(.v5, clientID) {
                 $0.cleanStart = false
                 $0.properties.sessionExpiryInterval = expirySeconds
             })
@@ -103,13 +103,13 @@ struct DurabilityTests {
         try Self.serving(directory) { node in
             let (subscriber, isOld) = Self.resume(node, "subscriber")
             #expect(!isOld)
-            subscriber.send(ConnectOutcome.subscribe("news/#", qos: .atLeastOnce))
+            subscriber.send(ClientPackets.subscribe("news/#", qos: .atLeastOnce))
             #expect(subscriber.next()?.first == 0x90)
             subscriber.close()
             let publisher = node.open(.v5, "publisher").client
             for number in UInt8(1)...5 {
                 publisher.send(
-                    ConnectOutcome.publish(
+                    ClientPackets.publish(
                         "news/\(number)", [number], qos: .atLeastOnce, retain: number == 5,
                         packetID: UInt16(number)))
                 #expect(publisher.next()?.first == 0x40)
@@ -124,7 +124,7 @@ struct DurabilityTests {
                     #expect(packet?.last == number, "round \(round): \(packet ?? [])")
                 }
                 let late = node.open(.v5, "late-\(round)").client
-                late.send(ConnectOutcome.subscribe("news/+", qos: .atMostOnce))
+                late.send(ClientPackets.subscribe("news/+", qos: .atMostOnce))
                 #expect(late.next()?.first == 0x90)
                 #expect(late.next()?.last == 5, "the retained message, round \(round)")
             }
@@ -138,14 +138,14 @@ struct DurabilityTests {
         try Self.serving(directory) { node in
             for number in 0..<count {
                 let subscriber = Self.resume(node, "subscriber-\(number)").client
-                subscriber.send(ConnectOutcome.subscribe("news", qos: .atLeastOnce))
+                subscriber.send(ClientPackets.subscribe("news", qos: .atLeastOnce))
                 #expect(subscriber.next()?.first == 0x90)
                 subscriber.close()
             }
             let publisher = node.open(.v5, "publisher").client
             for number in UInt8(1)...3 {
                 publisher.send(
-                    ConnectOutcome.publish(
+                    ClientPackets.publish(
                         "news", [number], qos: .atLeastOnce, packetID: UInt16(number)))
                 #expect(publisher.next()?.first == 0x40)
             }
@@ -181,14 +181,14 @@ struct DurabilityTests {
         let directory = try TemporaryDirectory("released")
         try Self.serving(directory) { node in
             let subscriber = Self.resume(node, "subscriber").client
-            subscriber.send(ConnectOutcome.subscribe("news", qos: .atLeastOnce))
+            subscriber.send(ClientPackets.subscribe("news", qos: .atLeastOnce))
             #expect(subscriber.next()?.first == 0x90)
         }
         for number in UInt8(1)...4 {
             try Self.serving(directory) { node in
                 let publisher = Self.resume(node, "publisher").client
                 publisher.send(
-                    ConnectOutcome.publish("news", [number], qos: .exactlyOnce, packetID: 1))
+                    ClientPackets.publish("news", [number], qos: .exactlyOnce, packetID: 1))
                 #expect(publisher.next()?.first == 0x50)
                 publisher.send([0x62, 2, 0, 1])
                 #expect(publisher.next()?.first == 0x70)

@@ -54,14 +54,14 @@ struct EarlierDataTests {
     private static func fill(_ node: ServingNode) {
         for (name, filter) in [("reader", "news/#"), ("worker", "$share/all/jobs")] {
             let client = resume(node, name)
-            client.send(ConnectOutcome.subscribe(filter, qos: .exactlyOnce))
+            client.send(ClientPackets.subscribe(filter, qos: .exactlyOnce))
             #expect(client.next()?.first == 0x90)
             client.close()
         }
         let writer = resume(node, "writer")
         for number in UInt8(1)...5 {
             writer.send(
-                ConnectOutcome.publish(
+                ClientPackets.publish(
                     number == 2 ? "jobs" : "news/\(number)", [number],
                     qos: number < 4 ? .atLeastOnce : .exactlyOnce, retain: number == 3,
                     packetID: UInt16(number)))
@@ -74,18 +74,18 @@ struct EarlierDataTests {
     private static func check(_ node: ServingNode) throws {
         // A retransmission in the unfinished QoS 2 exchange is not treated as a new message.
         let writer = resume(node, "writer")
-        writer.send(ConnectOutcome.publish("news/5", [5], qos: .exactlyOnce, packetID: 5))
+        writer.send(ClientPackets.publish("news/5", [5], qos: .exactlyOnce, packetID: 5))
         #expect(writer.next()?.first == 0x50)
         writer.send([0x62, 2, 0, 5])
         #expect(writer.next()?.first == 0x70)
-        writer.send(ConnectOutcome.publish("news/6", [6], qos: .atLeastOnce, packetID: 6))
+        writer.send(ClientPackets.publish("news/6", [6], qos: .atLeastOnce, packetID: 6))
         #expect(writer.next()?.first == 0x40)
 
         let reader = resume(node, "reader")
         for number in [1, 3, 4, 5, 6] as [UInt8] { #expect(reader.next()?.last == number) }
         #expect(resume(node, "worker").next()?.last == 2)
         let late = node.open(.v5, "late").client
-        late.send(ConnectOutcome.subscribe("news/+", qos: .atMostOnce))
+        late.send(ClientPackets.subscribe("news/+", qos: .atMostOnce))
         #expect(late.next()?.first == 0x90)
         #expect(late.next()?.last == 3)
     }

@@ -20,21 +20,24 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
 
     let testDescription: String
     /// The version of a valid CONNECT to send first, or nil to send no CONNECT.
-    let greets: ProtocolVersion?
+    let connectVersion: ProtocolVersion?
     let bytes: [UInt8]
     /// The expected responses, in order. Unless the last is `closed`, the connection must still
     /// respond to a ping.
     let responses: [Response]
 
-    init(_ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], _ responses: Response...) {
-        self.init(title, greets, bytes, responses: responses)
+    init(
+        _ title: String, _ connectVersion: ProtocolVersion?, _ bytes: [UInt8],
+        _ responses: Response...
+    ) {
+        self.init(title, connectVersion, bytes, responses: responses)
     }
 
     init(
-        _ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8], responses: [Response]
+        _ title: String, _ connectVersion: ProtocolVersion?, _ bytes: [UInt8], responses: [Response]
     ) {
         testDescription = title
-        self.greets = greets
+        self.connectVersion = connectVersion
         self.bytes = bytes
         self.responses = responses
     }
@@ -42,14 +45,15 @@ struct HostileRow: CustomTestStringConvertible, Sendable {
     /// Runs the case against a node.
     func check(_ node: ServingNode, at location: SourceLocation = #_sourceLocation) {
         let client = WireClient(port: node.port)
-        if let greets {
-            client.send(ConnectOutcome.connect(greets, "hostile"))
+        if let connectVersion {
+            client.send(ClientPackets.connect(connectVersion, "hostile"))
             let connack = client.next()
             #expect(connack?.dropFirst(3).first == 0, sourceLocation: location)
         }
         client.send(bytes)
-        var version = greets ?? .v5
-        if greets == nil, bytes.count > 8, bytes[2..<8].elementsEqual([0, 4] + "MQTT".utf8) {
+        var version = connectVersion ?? .v5
+        if connectVersion == nil, bytes.count > 8, bytes[2..<8].elementsEqual([0, 4] + "MQTT".utf8)
+        {
             version = ProtocolVersion(rawValue: bytes[8]) ?? .v311
         }
         for response in responses {
@@ -97,7 +101,7 @@ protocol PacketSource {
 
 extension PacketSource {
     /// Expects these responses from the server, in order. Deliveries in between are skipped.
-    func mustHear(
+    func expectServerResponses(
         _ responses: HostileRow.Response..., version: ProtocolVersion = .v5,
         at location: SourceLocation = #_sourceLocation
     ) {

@@ -9,7 +9,7 @@ import Testing
 @Suite("Node limits", .serialized)
 struct LimitTests {
     /// Creates a node whose memory usage is set by the test.
-    private func poor(_ sinks: [any EventSink] = []) throws -> ServingNode {
+    private func nodeWithFakeMemory(_ sinks: [any EventSink] = []) throws -> ServingNode {
         try ServingNode {
             $0.measureMemory = { nil }
             $0.sinks = sinks
@@ -71,10 +71,10 @@ struct LimitTests {
         #expect(node.open().connack == .connack(0))
         let newer = node.open(.v5, "newer")
         #expect(newer.connack == .connack(0x9F))
-        newer.client.mustHear(.closed)
+        newer.client.expectServerResponses(.closed)
         let older = node.open(.v311, "older")
         #expect(older.connack == .connack(0x03))
-        older.client.mustHear(.closed, version: .v311)
+        older.client.expectServerResponses(.closed, version: .v311)
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()
     }
@@ -90,9 +90,9 @@ struct LimitTests {
         for node in [byListener, byNode] {
             let clients = (0..<50).map { _ in WireClient(port: node.port) }
             for (number, client) in clients.enumerated() {
-                client.send(ConnectOutcome.connect(.v5, "waiting-\(number)"))
+                client.send(ClientPackets.connect(.v5, "waiting-\(number)"))
             }
-            for client in clients { client.mustHear(.connack(0)) }
+            for client in clients { client.expectServerResponses(.connack(0)) }
             node.checkThatOthersAreServed()
         }
     }
@@ -114,7 +114,7 @@ struct LimitTests {
         #expect(second.connack == .connack(0))
         let third = node.open(.v5, "third")
         #expect(third.connack == .connack(0x89))
-        third.client.mustHear(.closed)
+        third.client.expectServerResponses(.closed)
         #expect(node.open(.v311, "third").connack == .connack(0x03))
         limits.connections = 3
         node.handle.limits.replace(with: limits)
@@ -151,7 +151,7 @@ struct LimitTests {
 
     @Test("[refusal C21] high memory usage rejects new clients and slows publishers")
     func memoryHigh() throws {
-        let node = try poor()
+        let node = try nodeWithFakeMemory()
         let (before, _) = node.open(.v5, "before")
         use(850, of: node)
         #expect(node.open(.v5, "newer").connack == .connack(0x89))
@@ -159,9 +159,9 @@ struct LimitTests {
         node.checkThatOthersAreServed()
         // The publishes are slowed but not rejected, and the packets after them are not lost.
         before.send(
-            ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1)
-                + ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 2) + [0xC0, 0])
-        before.mustHear(.puback(0x10), .puback(0x10), .pingresp)
+            ClientPackets.publish("a", qos: .atLeastOnce, packetID: 1)
+                + ClientPackets.publish("a", qos: .atLeastOnce, packetID: 2) + [0xC0, 0])
+        before.expectServerResponses(.puback(0x10), .puback(0x10), .pingresp)
         use(770, of: node)
         #expect(
             node.open(.v5, "newer").connack == .connack(0x89),
@@ -172,23 +172,23 @@ struct LimitTests {
 
     @Test("[refusal P16] exhausted memory rejects publishes and reports the drop reason")
     func memoryOver() throws {
-        let notes = EventNotes()
-        let node = try poor([notes])
+        let notes = EventRecorder()
+        let node = try nodeWithFakeMemory([notes])
         let (newer, _) = node.open(.v5, "newer")
         let (older, _) = node.open(.v311, "older")
         use(1_000, of: node)
         node.turn()
-        newer.send(ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1))
-        newer.mustHear(.puback(0x83))
-        newer.send(ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 2))
-        newer.mustHear(.pubrec(0x83))
-        newer.send(ConnectOutcome.publish("a") + [0xC0, 0])
-        newer.mustHear(.pingresp)
-        older.send(ConnectOutcome.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1))
-        older.mustHear(.closed, version: .v311)
+        newer.send(ClientPackets.publish("a", qos: .atLeastOnce, packetID: 1))
+        newer.expectServerResponses(.puback(0x83))
+        newer.send(ClientPackets.publish("a", qos: .exactlyOnce, packetID: 2))
+        newer.expectServerResponses(.pubrec(0x83))
+        newer.send(ClientPackets.publish("a") + [0xC0, 0])
+        newer.expectServerResponses(.pingresp)
+        older.send(ClientPackets.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1))
+        older.expectServerResponses(.closed, version: .v311)
         use(0, of: node)
-        newer.send(ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 3))
-        newer.mustHear(.puback(0x10))
+        newer.send(ClientPackets.publish("a", qos: .atLeastOnce, packetID: 3))
+        newer.expectServerResponses(.puback(0x10))
         node.checkThatOthersAreServed()
         #expect(
             notes.drops(for: .memoryPressure) == [
@@ -198,7 +198,7 @@ struct LimitTests {
 
     @Test("[refusal C21, P21] a lagging loop temporarily rejects new clients and drops QoS 0")
     func loopLag() throws {
-        let notes = EventNotes()
+        let notes = EventRecorder()
         let node = try ServingNode { $0.sinks = [notes] }
         let (client, _) = node.open(.v5, "before")
         var limits = NodeLimits()
@@ -207,12 +207,12 @@ struct LimitTests {
         node.turn()
         #expect(node.open(.v5, "newer").connack == .connack(0x89))
         #expect(node.open(.v31, "older").connack == .connack(0x03))
-        client.send(ConnectOutcome.subscribe("a"))
-        client.mustHear(.suback([0]))
-        client.send(ConnectOutcome.publish("a", [1]) + [0xC0, 0])
+        client.send(ClientPackets.subscribe("a"))
+        client.expectServerResponses(.suback([0]))
+        client.send(ClientPackets.publish("a", [1]) + [0xC0, 0])
         #expect(client.next() == [0xD0, 0], "QoS 0 must be dropped")
-        client.send(ConnectOutcome.publish("a", [2], qos: .atLeastOnce))
-        client.mustHear(.puback(0))
+        client.send(ClientPackets.publish("a", [2], qos: .atLeastOnce))
+        client.expectServerResponses(.puback(0))
         node.checkThatOthersAreServed()
         #expect(notes.drops(for: .loopLate) == [.qos0DistError])
     }

@@ -17,23 +17,23 @@ struct RefusalTests {
     }
 
     private static func row(
-        _ title: String, _ settings: [String: String], _ greets: ProtocolVersion?,
+        _ title: String, _ settings: [String: String], _ connectVersion: ProtocolVersion?,
         _ bytes: [UInt8], _ responses: HostileRow.Response...
     ) -> Row {
-        Row(settings: settings, row: HostileRow(title, greets, bytes, responses: responses))
+        Row(settings: settings, row: HostileRow(title, connectVersion, bytes, responses: responses))
     }
 
     private static func row(
-        _ title: String, _ greets: ProtocolVersion?, _ bytes: [UInt8],
+        _ title: String, _ connectVersion: ProtocolVersion?, _ bytes: [UInt8],
         _ responses: HostileRow.Response...
     ) -> Row {
-        Row(settings: [:], row: HostileRow(title, greets, bytes, responses: responses))
+        Row(settings: [:], row: HostileRow(title, connectVersion, bytes, responses: responses))
     }
 
     private static func connect(
         _ version: ProtocolVersion, _ clientID: String = "refused",
         change: (inout ConnectPacket) -> Void = { _ in }
-    ) -> [UInt8] { ConnectOutcome.connect(version, clientID, change: change) }
+    ) -> [UInt8] { ClientPackets.connect(version, clientID, change: change) }
 
     private static func will(
         _ topic: String = "w", _ payload: [UInt8] = [1], qos: QoS = .atMostOnce,
@@ -44,51 +44,51 @@ struct RefusalTests {
 
     private static func filters(_ count: Int, _ version: ProtocolVersion = .v5) -> [UInt8] {
         let options: [UInt8] = [0]
-        return ConnectOutcome.packet(
+        return ClientPackets.packet(
             0x82,
             [0, 1] + (version == .v5 ? [0] : [])
-                + (0..<count).flatMap { ConnectOutcome.text("f/\($0)") + options })
+                + (0..<count).flatMap { ClientPackets.text("f/\($0)") + options })
     }
 
     private static func unsubscribe(_ filters: [String], _ version: ProtocolVersion) -> [UInt8] {
-        ConnectOutcome.packet(
+        ClientPackets.packet(
             0xA2,
-            [0, 1] + (version == .v5 ? [0] : []) + filters.flatMap { ConnectOutcome.text($0) })
+            [0, 1] + (version == .v5 ? [0] : []) + filters.flatMap { ClientPackets.text($0) })
     }
 
     private static func ack(_ first: UInt8, _ packetID: UInt8, _ code: [UInt8] = []) -> [UInt8] {
-        ConnectOutcome.packet(first, [0, packetID] + code)
+        ClientPackets.packet(first, [0, packetID] + code)
     }
 
     static let connects: [Row] = [
         row("[refusal C02] not CONNECT first", nil, [0xC0, 0], .closed),
         row(
             "[refusal C03] truncated CONNECT, 5.0", nil,
-            ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0]), .closed),
+            ClientPackets.packet(0x10, ClientPackets.text("MQTT") + [5, 2, 0]), .closed),
         row(
             "[refusal C03] a reserved flag in CONNECT, 5.0", nil,
-            ConnectOutcome.packet(
-                0x10, ConnectOutcome.text("MQTT") + [5, 3, 0, 0, 0] + ConnectOutcome.text("c")),
+            ClientPackets.packet(
+                0x10, ClientPackets.text("MQTT") + [5, 3, 0, 0, 0] + ClientPackets.text("c")),
             .connack(0x81), .closed),
         row(
             "[refusal C03] truncated CONNECT, 3.1.1", nil,
-            ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [4, 2, 0]), .closed),
+            ClientPackets.packet(0x10, ClientPackets.text("MQTT") + [4, 2, 0]), .closed),
         row(
             "[refusal C04] receive maximum 0", nil,
-            ConnectOutcome.packet(
+            ClientPackets.packet(
                 0x10,
-                ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 3, 0x21, 0, 0] + ConnectOutcome.text("c")
+                ClientPackets.text("MQTT") + [5, 2, 0, 0, 3, 0x21, 0, 0] + ClientPackets.text("c")
             ),
             .connack(0x82), .closed),
         row(
             "[refusal C05] another protocol name", nil,
-            ConnectOutcome.packet(
-                0x10, ConnectOutcome.text("AMQP") + [5, 2, 0, 0, 0] + ConnectOutcome.text("c")),
+            ClientPackets.packet(
+                0x10, ClientPackets.text("AMQP") + [5, 2, 0, 0, 0] + ClientPackets.text("c")),
             .closed),
         row(
             "[refusal C06] an unknown version", nil,
-            ConnectOutcome.packet(
-                0x10, ConnectOutcome.text("MQTT") + [9, 2, 0, 0, 0] + ConnectOutcome.text("c")),
+            ClientPackets.packet(
+                0x10, ClientPackets.text("MQTT") + [9, 2, 0, 0, 0] + ClientPackets.text("c")),
             .connack(0x01), .closed),
         row(
             "[refusal C06] 3.1.1 switched off", ["MQTT4Enabled": "false"], nil, connect(.v311),
@@ -159,10 +159,10 @@ struct RefusalTests {
             }, .connack(0x99), .closed),
         row(
             "[refusal C30] more user properties than allowed", ["MaxUserProperties": "2"], nil,
-            ConnectOutcome.packet(
+            ClientPackets.packet(
                 0x10,
-                ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 15]
-                    + [38, 0, 0, 0, 0, 38, 0, 0, 0, 0, 38, 0, 0, 0, 0] + ConnectOutcome.text("c")),
+                ClientPackets.text("MQTT") + [5, 2, 0, 0, 15]
+                    + [38, 0, 0, 0, 0, 38, 0, 0, 0, 0, 38, 0, 0, 0, 0] + ClientPackets.text("c")),
             .connack(0x97), .closed),
         row(
             "[refusal C31] no CONNACK fits", nil,
@@ -186,12 +186,12 @@ struct RefusalTests {
             .disconnect(0x82), .closed),
         row(
             "[refusal D19] AUTH without a method in CONNECT", .v5,
-            ConnectOutcome.packet(0xF0, [0x19, 4, 0x15] + ConnectOutcome.text("x")),
+            ClientPackets.packet(0xF0, [0x19, 4, 0x15] + ClientPackets.text("x")),
             .disconnect(0x82),
             .closed),
         row(
             "[refusal D20] more user properties than allowed", ["MaxUserProperties": "1"], .v5,
-            ConnectOutcome.publish(
+            ClientPackets.publish(
                 "a", qos: .atLeastOnce, forwarded: [38, 0, 0, 0, 0, 38, 0, 0, 0, 0]),
             .disconnect(0x97), .closed),
     ]
@@ -199,142 +199,142 @@ struct RefusalTests {
     static let publishes: [Row] = [
         row(
             "[refusal P03] topic with too many levels, QoS 0", ["MaxTopicLevels": "2"], .v5,
-            ConnectOutcome.publish("a/b/c"), .disconnect(0x90), .closed),
+            ClientPackets.publish("a/b/c"), .disconnect(0x90), .closed),
         row(
             "[refusal P03] topic with too many levels, QoS 1", ["MaxTopicLevels": "2"], .v5,
-            ConnectOutcome.publish("a/b/c", qos: .atLeastOnce), .puback(0x90)),
+            ClientPackets.publish("a/b/c", qos: .atLeastOnce), .puback(0x90)),
         row(
             "[refusal P03] a level too long, QoS 2", ["MaxTopicLevelLength": "3"], .v5,
-            ConnectOutcome.publish("a/bcde", qos: .exactlyOnce), .pubrec(0x90)),
+            ClientPackets.publish("a/bcde", qos: .exactlyOnce), .pubrec(0x90)),
         row(
             "[refusal P03] topic too long, 3.1.1", ["MaxTopicLength": "10"], .v311,
-            ConnectOutcome.publish("a/b/c/d/e/f", qos: .atLeastOnce, version: .v311), .closed),
+            ClientPackets.publish("a/b/c/d/e/f", qos: .atLeastOnce, version: .v311), .closed),
         row(
-            "[refusal P04] topic with a wildcard, QoS 0", .v5, ConnectOutcome.publish("a/+"),
+            "[refusal P04] topic with a wildcard, QoS 0", .v5, ClientPackets.publish("a/+"),
             .disconnect(0x90), .closed),
         row(
             "[refusal P04] topic with a wildcard, QoS 1", .v5,
-            ConnectOutcome.publish("a/#", qos: .atLeastOnce), .disconnect(0x90), .closed),
+            ClientPackets.publish("a/#", qos: .atLeastOnce), .disconnect(0x90), .closed),
         row(
             "[refusal P04] topic with a wildcard, 3.1.1", .v311,
-            ConnectOutcome.publish("#", version: .v311), .closed),
+            ClientPackets.publish("#", version: .v311), .closed),
         row(
-            "[refusal P05] empty topic without an alias", .v5, ConnectOutcome.publish(""),
+            "[refusal P05] empty topic without an alias", .v5, ClientPackets.publish(""),
             .disconnect(0x82), .closed),
         row(
             "[refusal P06] a reserved name, QoS 0", .v5,
-            ConnectOutcome.publish("$SYS/x") + [0xC0, 0],
+            ClientPackets.publish("$SYS/x") + [0xC0, 0],
             .pingresp),
         row(
             "[refusal P06] a reserved name, QoS 2", .v5,
-            ConnectOutcome.publish("$SYS/x", qos: .exactlyOnce), .pubrec(0x90)),
+            ClientPackets.publish("$SYS/x", qos: .exactlyOnce), .pubrec(0x90)),
         row(
             "[refusal P06] a reserved name, 3.1", .v31,
-            ConnectOutcome.publish("$SYS/x", version: .v31)
-                + ConnectOutcome.publish("$SYS/x", qos: .exactlyOnce, version: .v31),
+            ClientPackets.publish("$SYS/x", version: .v31)
+                + ClientPackets.publish("$SYS/x", qos: .exactlyOnce, version: .v31),
             .pubrec(0)),
         row(
-            "[refusal P07] alias above the maximum", .v5, ConnectOutcome.publish("a", alias: 11),
+            "[refusal P07] alias above the maximum", .v5, ClientPackets.publish("a", alias: 11),
             .disconnect(0x94), .closed),
         row(
-            "[refusal P07] alias that is not known", .v5, ConnectOutcome.publish("", alias: 10),
+            "[refusal P07] alias that is not known", .v5, ClientPackets.publish("", alias: 10),
             .disconnect(0x82), .closed),
         row(
             "[refusal P08] QoS above the maximum, 5.0", ["MaximumQoS": "1"], .v5,
-            ConnectOutcome.publish("a", qos: .exactlyOnce), .disconnect(0x9B), .closed),
+            ClientPackets.publish("a", qos: .exactlyOnce), .disconnect(0x9B), .closed),
         row(
             "[refusal P08] QoS above the maximum, 3.1.1", ["MaximumQoS": "1"], .v311,
-            ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311), .closed),
+            ClientPackets.publish("a", qos: .exactlyOnce, version: .v311), .closed),
         row(
             "[refusal P09] RETAIN where retaining is off, QoS 0", ["RetainEnabled": "false"], .v5,
-            ConnectOutcome.publish("a", retain: true), .disconnect(0x9A), .closed),
+            ClientPackets.publish("a", retain: true), .disconnect(0x9A), .closed),
         row(
             "[refusal P09] RETAIN where retaining is off, QoS 1", ["RetainEnabled": "false"], .v5,
-            ConnectOutcome.publish("a", qos: .atLeastOnce, retain: true), .disconnect(0x9A), .closed
+            ClientPackets.publish("a", qos: .atLeastOnce, retain: true), .disconnect(0x9A), .closed
         ),
         row(
             "[refusal P09] RETAIN where retaining is off, 3.1.1", ["RetainEnabled": "false"],
-            .v311, ConnectOutcome.publish("a", retain: true, version: .v311), .closed),
+            .v311, ClientPackets.publish("a", retain: true, version: .v311), .closed),
         row(
             "[refusal P10] more open publishes than the receive maximum",
             ["ReceivingMaximum": "2"], .v5,
             (1...3 as ClosedRange<UInt16>).flatMap {
-                ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: $0)
+                ClientPackets.publish("a", qos: .exactlyOnce, packetID: $0)
             }, .disconnect(0x93), .closed),
         row(
             "[refusal P12] payload that is not the text it claims, QoS 0", .v5,
-            ConnectOutcome.publish("a", [0xFF], forwarded: [1, 1]), .disconnect(0x99), .closed),
+            ClientPackets.publish("a", [0xFF], forwarded: [1, 1]), .disconnect(0x99), .closed),
         row(
             "[refusal P12] payload that is not the text it claims, QoS 1", .v5,
-            ConnectOutcome.publish("a", [0xFF], qos: .atLeastOnce, forwarded: [1, 1]), .puback(0x99)
+            ClientPackets.publish("a", [0xFF], qos: .atLeastOnce, forwarded: [1, 1]), .puback(0x99)
         ),
         row(
             "[refusal P13] publish rate exceeded, 5.0", ["MsgPubPerSec": "1"], .v5,
-            ConnectOutcome.publish("a") + ConnectOutcome.publish("a"), .disconnect(0x96), .closed),
+            ClientPackets.publish("a") + ClientPackets.publish("a"), .disconnect(0x96), .closed),
         row(
             "[refusal P13] publish rate exceeded, 3.1.1", ["MsgPubPerSec": "1"], .v311,
-            ConnectOutcome.publish("a", version: .v311)
-                + ConnectOutcome.publish("a", version: .v311),
+            ClientPackets.publish("a", version: .v311)
+                + ClientPackets.publish("a", version: .v311),
             .closed),
         row(
             "[refusal P19] subscription identifier in a PUBLISH", .v5,
-            ConnectOutcome.packet(0x30, ConnectOutcome.text("a") + [2, 0x0B, 1]), .disconnect(0x82),
+            ClientPackets.packet(0x30, ClientPackets.text("a") + [2, 0x0B, 1]), .disconnect(0x82),
             .closed),
     ]
 
     static let subscribes: [Row] = [
         row(
             "[refusal S01] a wildcard misplaced, 5.0", .v5,
-            ConnectOutcome.packet(
+            ClientPackets.packet(
                 0x82,
-                [0, 1, 0] + ConnectOutcome.text("a/b#") + [0] + ConnectOutcome.text("a/b") + [1]),
+                [0, 1, 0] + ClientPackets.text("a/b#") + [0] + ClientPackets.text("a/b") + [1]),
             .disconnect(0x81), .closed),
         row(
             "[refusal S01] a share name without a filter, 5.0", .v5,
-            ConnectOutcome.subscribe("$share/p"),
+            ClientPackets.subscribe("$share/p"),
             .disconnect(0x81), .closed),
         row(
             "[refusal S01] a share name without a filter, 3.1.1", .v311,
-            ConnectOutcome.subscribe("$share/p", version: .v311), .suback([0x80])),
+            ClientPackets.subscribe("$share/p", version: .v311), .suback([0x80])),
         row(
             "[refusal S01] a wildcard misplaced, 3.1.1", .v311,
-            ConnectOutcome.subscribe("a/b#", version: .v311), .closed),
+            ClientPackets.subscribe("a/b#", version: .v311), .closed),
         row(
-            "[refusal S17] an empty filter, 5.0", .v5, ConnectOutcome.subscribe(""),
+            "[refusal S17] an empty filter, 5.0", .v5, ClientPackets.subscribe(""),
             .disconnect(0x82),
             .closed),
         row(
             "[refusal S17] an empty filter, 3.1.1", .v311,
-            ConnectOutcome.subscribe("", version: .v311),
+            ClientPackets.subscribe("", version: .v311),
             .closed),
         row(
             "[refusal S02] too many levels, 5.0", ["MaxTopicLevels": "2"], .v5,
-            ConnectOutcome.subscribe("a/b/c"), .suback([0x8F])),
+            ClientPackets.subscribe("a/b/c"), .suback([0x8F])),
         row(
             "[refusal S02] too many levels, 3.1.1", ["MaxTopicLevels": "2"], .v311,
-            ConnectOutcome.subscribe("a/b/c", version: .v311), .suback([0x80])),
+            ClientPackets.subscribe("a/b/c", version: .v311), .suback([0x80])),
         row(
             "[refusal S05] wildcards off, 5.0", ["WildcardSubscriptionEnabled": "false"], .v5,
-            ConnectOutcome.subscribe("a/+"), .disconnect(0xA2), .closed),
+            ClientPackets.subscribe("a/+"), .disconnect(0xA2), .closed),
         row(
             "[refusal S05] wildcards off, 3.1.1", ["WildcardSubscriptionEnabled": "false"], .v311,
-            ConnectOutcome.subscribe("a/+", version: .v311), .suback([0x80])),
+            ClientPackets.subscribe("a/+", version: .v311), .suback([0x80])),
         row(
             "[refusal S06] shared subscriptions off, 5.0",
-            ["SharedSubscriptionEnabled": "false"], .v5, ConnectOutcome.subscribe("$share/g/a"),
+            ["SharedSubscriptionEnabled": "false"], .v5, ClientPackets.subscribe("$share/g/a"),
             .disconnect(0x9E), .closed),
         row(
             "[refusal S06] shared subscriptions off, 3.1.1",
             ["SharedSubscriptionEnabled": "false"], .v311,
-            ConnectOutcome.subscribe("$share/g/a", version: .v311), .suback([0x80])),
+            ClientPackets.subscribe("$share/g/a", version: .v311), .suback([0x80])),
         row(
             "[refusal S07] subscription identifiers off",
             ["SubscriptionIdentifierEnabled": "false"], .v5,
-            ConnectOutcome.packet(0x82, [0, 1, 2, 0x0B, 5] + ConnectOutcome.text("a") + [0]),
+            ClientPackets.packet(0x82, [0, 1, 2, 0x0B, 5] + ClientPackets.text("a") + [0]),
             .disconnect(0xA1), .closed),
         row(
             "[refusal S08] no local on a shared subscription", .v5,
-            ConnectOutcome.packet(0x82, [0, 1, 0] + ConnectOutcome.text("$share/g/a") + [4]),
+            ClientPackets.packet(0x82, [0, 1, 0] + ClientPackets.text("$share/g/a") + [4]),
             .disconnect(0x82), .closed),
         row(
             "[refusal S09] too many filters in one packet, 5.0", ["MaxTopicFiltersPerSub": "3"],
@@ -374,21 +374,21 @@ struct RefusalTests {
         row("[refusal A02] PUBREC with unknown ID, 3.1.1", .v311, ack(0x50, 9), .pubrel(0)),
         row(
             "[refusal S16] SUBSCRIBE with an identifier in use", .v5,
-            ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1)
-                + ConnectOutcome.subscribe("a", packetID: 1), .pubrec(0x10), .suback([0x91])),
+            ClientPackets.publish("a", qos: .exactlyOnce, packetID: 1)
+                + ClientPackets.subscribe("a", packetID: 1), .pubrec(0x10), .suback([0x91])),
         row(
             "[refusal U07] UNSUBSCRIBE with an identifier in use", .v5,
-            ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1) + unsubscribe(["a"], .v5),
+            ClientPackets.publish("a", qos: .exactlyOnce, packetID: 1) + unsubscribe(["a"], .v5),
             .pubrec(0x10), .unsuback([0x91])),
         row(
             "[refusal P11] an identifier of an open QoS 2 exchange, 5.0", .v5,
-            ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: 1)
-                + ConnectOutcome.publish("a", qos: .atLeastOnce, packetID: 1), .pubrec(0x10),
+            ClientPackets.publish("a", qos: .exactlyOnce, packetID: 1)
+                + ClientPackets.publish("a", qos: .atLeastOnce, packetID: 1), .pubrec(0x10),
             .puback(0x91)),
         row(
             "[refusal P11] an identifier of an open QoS 2 exchange, 3.1.1", .v311,
-            ConnectOutcome.publish("a", qos: .exactlyOnce, version: .v311, packetID: 1)
-                + ConnectOutcome.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1),
+            ClientPackets.publish("a", qos: .exactlyOnce, version: .v311, packetID: 1)
+                + ClientPackets.publish("a", qos: .atLeastOnce, version: .v311, packetID: 1),
             .closed),
         row("[refusal A03] PUBACK with unknown ID", .v5, ack(0x40, 9)),
         row("[refusal A03] PUBCOMP with unknown ID, 3.1.1", .v311, ack(0x70, 9)),
@@ -408,7 +408,7 @@ struct RefusalTests {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) -> (client: WireClient, connack: HostileRow.Response?) {
         let client = WireClient(port: node.port)
-        client.send(ConnectOutcome.connect(version, clientID, change: change))
+        client.send(ClientPackets.connect(version, clientID, change: change))
         return (client, HostileRow.respond(client, version))
     }
 
@@ -435,7 +435,7 @@ struct RefusalTests {
 
     /// Creates a node whose rules allow `open` to everyone and deny the other topics. One user may
     /// not connect.
-    private func ruled() throws -> ServingNode {
+    private func nodeWithRules() throws -> ServingNode {
         let rules = """
             default deny
             allow publish,subscribe  open/#
@@ -448,7 +448,7 @@ struct RefusalTests {
 
     @Test("[refusal C12] an authenticated client without permission to connect is rejected")
     func connectDenied() throws {
-        let node = try ruled()
+        let node = try nodeWithRules()
         for (version, code) in [(ProtocolVersion.v5, 0x87), (.v311, 5)]
             as [(ProtocolVersion, UInt8)]
         {
@@ -486,31 +486,31 @@ struct RefusalTests {
 
     @Test("[refusal P01] a PUBLISH without permission is rejected")
     func publishDenied() throws {
-        let node = try ruled()
+        let node = try nodeWithRules()
         let (patient, _) = open(node, .v5, "patient")
-        patient.send(ConnectOutcome.publish("closed/a", qos: .atLeastOnce))
+        patient.send(ClientPackets.publish("closed/a", qos: .atLeastOnce))
         expect(patient, .puback(0x87))
-        patient.send(ConnectOutcome.publish("closed/a", qos: .exactlyOnce))
+        patient.send(ClientPackets.publish("closed/a", qos: .exactlyOnce))
         expect(patient, .pubrec(0x87))
-        patient.send(ConnectOutcome.publish("open/a", qos: .exactlyOnce))
+        patient.send(ClientPackets.publish("open/a", qos: .exactlyOnce))
         expect(patient, .pubrec(0x10))
-        patient.send(ConnectOutcome.publish("closed/a"))
+        patient.send(ClientPackets.publish("closed/a"))
         expect(patient, .disconnect(0x87), .closed)
         let (older, _) = open(node, .v311, "older")
-        older.send(ConnectOutcome.publish("closed/a", qos: .atLeastOnce, version: .v311))
+        older.send(ClientPackets.publish("closed/a", qos: .atLeastOnce, version: .v311))
         expect(older, .closed, version: .v311)
         node.checkThatOthersAreServed()
     }
 
     @Test("[refusal S03] a SUBSCRIBE without permission is rejected per filter")
     func subscribeDenied() throws {
-        let node = try ruled()
+        let node = try nodeWithRules()
         let filters = ["closed/a", "open/a", "#", "$share/g/closed/#"]
         for version in [ProtocolVersion.v5, .v311] {
             let (client, _) = open(node, version, "client-\(version)")
-            let entries = filters.flatMap { filter -> [UInt8] in ConnectOutcome.text(filter) + [1] }
+            let entries = filters.flatMap { filter -> [UInt8] in ClientPackets.text(filter) + [1] }
             let properties: [UInt8] = version == .v5 ? [0] : []
-            client.send(ConnectOutcome.packet(0x82, [0, 1] + properties + entries))
+            client.send(ClientPackets.packet(0x82, [0, 1] + properties + entries))
             let no: UInt8 = version == .v5 ? 0x87 : 0x80
             expect(client, .suback([no, 1, no, no]), version: version)
         }
@@ -550,9 +550,9 @@ struct RefusalTests {
         let node = try ServingNode()
         for version in [ProtocolVersion.v5, .v311] {
             let (client, _) = open(node, version, "wrong")
-            client.send(ConnectOutcome.subscribe("a", qos: qos, version: version))
+            client.send(ClientPackets.subscribe("a", qos: qos, version: version))
             expect(client, .suback([qos.rawValue]), version: version)
-            client.send(ConnectOutcome.publish("a", qos: qos, version: version))
+            client.send(ClientPackets.publish("a", qos: qos, version: version))
             var delivery = client.next() ?? []
             if delivery.first.map({ $0 >> 4 }) != 3 { delivery = client.next() ?? [] }
             guard delivery.count > 6 else {
@@ -580,12 +580,12 @@ struct RefusalTests {
     func oversize() throws {
         let node = try ServingNode()
         let (client, _) = open(node) { $0.properties.maximumPacketSize = 60 }
-        client.send(ConnectOutcome.subscribe("a", qos: .atLeastOnce))
+        client.send(ClientPackets.subscribe("a", qos: .atLeastOnce))
         expect(client, .suback([1]))
         client.send(
-            ConnectOutcome.publish("a", [UInt8](repeating: 1, count: 60), qos: .atLeastOnce))
+            ClientPackets.publish("a", [UInt8](repeating: 1, count: 60), qos: .atLeastOnce))
         expect(client, .puback(0))
-        client.send(ConnectOutcome.publish("a", [2]))
+        client.send(ClientPackets.publish("a", [2]))
         #expect(client.next()?.last == 2)
         node.checkThatOthersAreServed()
     }

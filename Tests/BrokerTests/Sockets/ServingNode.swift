@@ -17,7 +17,7 @@ final class ServingNode {
     var port: UInt16 { ports[0] }
     var webSocketPort: UInt16 { ports[1] }
     /// Existing client sockets of other tests to which the kernel had assigned one of these ports.
-    private let strangers: Set<Int32>
+    private let foreignSockets: Set<Int32>
     private let bystander: WireClient
 
     init(
@@ -50,16 +50,16 @@ final class ServingNode {
             case .unix: 0
             }
         }
-        strangers = Set(Self.connections(at: ports))
+        foreignSockets = Set(Self.connections(at: ports))
         bystander = WireClient(port: ports[0])
         // The bystander has its own tenant, so a test's settings do not affect it.
         bystander.send(
-            ConnectOutcome.connect(.v5, "bystander-\(ports[0])") {
+            ClientPackets.connect(.v5, "bystander-\(ports[0])") {
                 $0.username = Array("other/bystander".utf8)
             })
         let connack = bystander.next()
         #expect(connack?.first == 0x20 && connack?[3] == 0, "the bystander: \(connack ?? [])")
-        bystander.send(ConnectOutcome.subscribe("bystander/#", qos: .atLeastOnce))
+        bystander.send(ClientPackets.subscribe("bystander/#", qos: .atLeastOnce))
         #expect(bystander.next()?.first == 0x90)
     }
 
@@ -85,7 +85,7 @@ final class ServingNode {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) -> (client: WireClient, connack: HostileRow.Response?) {
         let client = WireClient(port: port)
-        client.send(ConnectOutcome.connect(version, clientID, change: change))
+        client.send(ClientPackets.connect(version, clientID, change: change))
         return (client, HostileRow.respond(client, version))
     }
 
@@ -120,7 +120,7 @@ final class ServingNode {
 
     /// Accepted sockets of this node that are open in this process.
     private var connectionCount: Int {
-        Self.connections(at: ports).count { !strangers.contains($0) }
+        Self.connections(at: ports).count { !foreignSockets.contains($0) }
     }
 
     private static func connections(at ports: [UInt16]) -> [Int32] {
@@ -155,7 +155,7 @@ final class ServingNode {
 }
 
 /// Builders for the packets that well-behaved clients send.
-enum ConnectOutcome {
+enum ClientPackets {
     static func bytes(_ write: (inout ByteWriter) -> Void) -> [UInt8] {
         var writer = ByteWriter()
         write(&writer)

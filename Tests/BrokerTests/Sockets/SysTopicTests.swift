@@ -32,7 +32,7 @@ struct SysTopicTests {
     }
 
     private func subscribe(_ client: WireClient, _ filter: String) {
-        client.send(ConnectOutcome.subscribe(filter, qos: .atMostOnce))
+        client.send(ClientPackets.subscribe(filter, qos: .atMostOnce))
     }
 
     /// Reads until the topics' numeric values satisfy `condition`. Returns false on timeout.
@@ -62,7 +62,7 @@ struct SysTopicTests {
             }, "the bystander and the watcher: \(known)")
         let (other, response) = node.open(.v5, "other")
         #expect(response == .connack(0))
-        other.send(ConnectOutcome.publish("a/b", qos: .atLeastOnce))
+        other.send(ClientPackets.publish("a/b", qos: .atLeastOnce))
         #expect(
             wait(watcher, &known) {
                 $0["clients/connected"] == 3 && $0["clients/maximum"] == 3
@@ -106,10 +106,10 @@ struct SysTopicTests {
         }
         subscribe(stranger, "$SYS/#")
         let (publisher, _) = node.open(.v5, "publisher")
-        publisher.send(ConnectOutcome.publish("$SYS/broker/uptime", qos: .atLeastOnce))
+        publisher.send(ClientPackets.publish("$SYS/broker/uptime", qos: .atLeastOnce))
         #expect(HostileRow.respond(publisher, .v5) == .puback(0x90))
         // By the time this message arrives, both clients would have received any `$SYS` message.
-        publisher.send(ConnectOutcome.publish("end", qos: .atLeastOnce))
+        publisher.send(ClientPackets.publish("end", qos: .atLeastOnce))
         #expect(message(all)?.topic == "end")
         stranger.send([0xC0, 0])
         #expect(HostileRow.respond(stranger, .v5) == .suback([0]))

@@ -44,7 +44,7 @@ struct TransportAttackTests {
             try TLSContext.server(options, ticketKeys: TLSTicketKeys()))
     }
 
-    private static func measured16(_ bytes: [UInt8]) -> [UInt8] { ConnectOutcome.text16(bytes) }
+    private static func measured16(_ bytes: [UInt8]) -> [UInt8] { ClientPackets.text16(bytes) }
 
     /// A ClientHello of TLS 1.2 with a server name and the given protocols.
     private static func hello(name: [UInt8], protocols: [UInt8]) -> [UInt8] {
@@ -97,7 +97,7 @@ struct TransportAttackTests {
         let node = try node { $0.socket.tls = store }
         let long = [UInt8](repeating: 0x61, count: 255)
         let inputs: [[UInt8]] = [
-            ConnectOutcome.connect(.v5, "plain"), [UInt8](repeating: 0, count: 100),
+            ClientPackets.connect(.v5, "plain"), [UInt8](repeating: 0, count: 100),
             [UInt8](repeating: 0xFF, count: 20_000), [22, 3, 1, 0xFF, 0xFF],
             [22, 3, 1, 0, 5, 1, 0xFF, 0xFF, 0xFF, 0],
             Self.hello(name: Array("localhost".utf8), protocols: [200, 1, 2, 3]),
@@ -141,7 +141,7 @@ struct TransportAttackTests {
         """)
     func proxy() throws {
         let node = try proxied("127.0.0.0/8")
-        let connect = ConnectOutcome.connect(.v5, "behind")
+        let connect = ClientPackets.connect(.v5, "behind")
         let header = Self.signature + [0x21, 0x11, 0, 12] + Self.addresses
         func respond(_ bytes: [UInt8]) -> HostileRow.Response? {
             let client = WireClient(port: node.ports[2])

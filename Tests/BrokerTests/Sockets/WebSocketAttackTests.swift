@@ -12,7 +12,7 @@ struct WebSocketAttackTests {
     private static func request(
         path: String = "/mqtt", subprotocols: String? = "mqtt", origin: String? = nil
     ) -> [UInt8] {
-        ConnectOutcome.bytes {
+        ClientPackets.bytes {
             ClientFrameEncoder.appendRequest(
                 path: path, key: key, subprotocols: subprotocols, origin: origin, to: &$0)
         }
@@ -21,7 +21,7 @@ struct WebSocketAttackTests {
     private static func frame(
         _ payload: [UInt8], _ opcode: Opcode = .binary, isFinal: Bool = true
     ) -> [UInt8] {
-        ConnectOutcome.bytes {
+        ClientPackets.bytes {
             ClientFrameEncoder.append(
                 opcode, payload, isFinal: isFinal, mask: 0x1234_5678, to: &$0)
         }
@@ -55,7 +55,7 @@ struct WebSocketAttackTests {
     func reassembly() throws {
         let node = try ServingNode()
         let client = open(node)
-        let hello = ConnectOutcome.connect(.v5, "websocket")
+        let hello = ClientPackets.connect(.v5, "websocket")
         for byte in hello { client.send(Self.frame([byte])) }
         let connack = next(client)
         #expect(connack?.opcode == 2 && connack?.payload.first == 0x20)
@@ -102,7 +102,7 @@ struct WebSocketAttackTests {
     func wrongFrame(title: String, bytes: [UInt8], code: UInt16) throws {
         let node = try ServingNode()
         let client = open(node)
-        client.send(Self.frame(ConnectOutcome.connect(.v5, "websocket")))
+        client.send(Self.frame(ClientPackets.connect(.v5, "websocket")))
         #expect(next(client)?.payload.first == 0x20)
         client.send(bytes)
         let close = next(client)
@@ -118,7 +118,7 @@ struct WebSocketAttackTests {
     func pingFlood() throws {
         let node = try ServingNode()
         let client = open(node)
-        client.send(Self.frame(ConnectOutcome.connect(.v5, "websocket")))
+        client.send(Self.frame(ClientPackets.connect(.v5, "websocket")))
         for _ in 0..<2_000 { client.send(Self.frame([1, 2, 3], .ping)) }
         var last: (opcode: UInt8, payload: [UInt8])?
         while let frame = next(client) { last = frame }
@@ -130,10 +130,10 @@ struct WebSocketAttackTests {
 
     @Test("a client that does not read gets no pongs")
     func deafPings() throws {
-        let notes = EventNotes()
+        let notes = EventRecorder()
         let node = try ServingNode(["MaxUserPayloadBytes": "20000000"]) { $0.sinks = [notes] }
         let client = open(node)
-        client.send(Self.frame(ConnectOutcome.connect(.v5, "deaf") + ConnectOutcome.subscribe("a")))
+        client.send(Self.frame(ClientPackets.connect(.v5, "deaf") + ClientPackets.subscribe("a")))
         var responses: [UInt8] = []
         // Read CONNACK and the SUBACK that follows it.
         while !responses.suffix(6).starts(with: [0x90, 4]), let frame = next(client) {
@@ -141,11 +141,11 @@ struct WebSocketAttackTests {
         }
         let (publisher, _) = node.open(.v5, "publisher")
         // Send far more than the kernel buffers, so that the last message is dropped.
-        let packet = ConnectOutcome.publish("a", [UInt8](repeating: 7, count: 16_000_000))
+        let packet = ClientPackets.publish("a", [UInt8](repeating: 7, count: 16_000_000))
         for _ in 0..<5 { publisher.send(packet) }
         #expect(Patience.waits { !notes.drops(for: .slowConsumer).isEmpty })
         publisher.send([0xC0, 0])
-        publisher.mustHear(.pingresp)
+        publisher.expectServerResponses(.pingresp)
         node.turn()
         // Send more pings than are allowed, so that the server closes the connection after them.
         client.send((0..<200).flatMap { _ in Self.frame([1, 2, 3], .ping) })
@@ -190,13 +190,13 @@ struct WebSocketAttackTests {
     func closeBehindPackets() throws {
         let node = try ServingNode()
         let (receiver, _) = node.open()
-        receiver.send(ConnectOutcome.subscribe("last/words"))
-        receiver.mustHear(.suback([0]))
+        receiver.send(ClientPackets.subscribe("last/words"))
+        receiver.expectServerResponses(.suback([0]))
         for number in 0..<20 as Range<UInt8> {
             let client = open(node)
             client.send(
-                Self.frame(ConnectOutcome.connect(.v5, "brief"))
-                    + Self.frame(ConnectOutcome.publish("last/words", [number]))
+                Self.frame(ClientPackets.connect(.v5, "brief"))
+                    + Self.frame(ClientPackets.publish("last/words", [number]))
                     + Self.frame([0x03, 0xE8], .close))
             #expect(receiver.next()?.last == number)
             while let frame = next(client) {
@@ -218,7 +218,7 @@ struct WebSocketAttackTests {
     func refusedPacket() throws {
         let node = try ServingNode()
         let client = open(node)
-        client.send(Self.frame(ConnectOutcome.connect(.v5, "websocket") + [0x00, 0]))
+        client.send(Self.frame(ClientPackets.connect(.v5, "websocket") + [0x00, 0]))
         var packets: [UInt8] = []
         var closes = 0
         while let frame = next(client) {
@@ -242,7 +242,7 @@ struct WebSocketAttackTests {
             Array("POST /mqtt HTTP/1.1\r\nHost: a\r\n\r\n".utf8), "405"
         ),
         ("[refusal W10] no upgrade", Array("GET /mqtt HTTP/1.1\r\nHost: a\r\n\r\n".utf8), "426"),
-        ("[refusal W11] MQTT on the WebSocket port", ConnectOutcome.connect(.v5, "lost"), "400"),
+        ("[refusal W11] MQTT on the WebSocket port", ClientPackets.connect(.v5, "lost"), "400"),
         (
             "[attack 23] [refusal W12] a megabyte of headers",
             Array("GET /mqtt HTTP/1.1\r\nX: ".utf8) + [UInt8](repeating: 0x61, count: 1 << 20),

@@ -22,7 +22,7 @@ struct WebSocketProxyTests {
     {
         let client = WireClient(port: node.webSocketPort)
         let key = Array("dGhlIHNhbXBsZSBub25jZQ==".utf8)
-        let request = ConnectOutcome.bytes { ClientFrameEncoder.appendRequest(key: key, to: &$0) }
+        let request = ClientPackets.bytes { ClientFrameEncoder.appendRequest(key: key, to: &$0) }
         client.send(request.dropLast(2) + Array((field + "\r\n\r\n").utf8))
         var head: [UInt8] = []
         while !head.suffix(4).elementsEqual("\r\n\r\n".utf8) {
@@ -31,7 +31,7 @@ struct WebSocketProxyTests {
         }
         client.send {
             ClientFrameEncoder.append(
-                .binary, ConnectOutcome.connect(.v311, ""), isFinal: true, mask: 1, to: &$0)
+                .binary, ClientPackets.connect(.v311, ""), isFinal: true, mask: 1, to: &$0)
         }
         return (client, client.read(6).last)
     }

@@ -52,7 +52,7 @@ extension HistoryChecker {
         let isDisturbed = isDisturbed(number)
         let keepsSession = clients[client].keepsSession
         if !isDisturbed || keepsSession && !isResumed {
-            judgeSession(number, isResumed: isResumed)
+            checkSession(number, isResumed: isResumed)
         }
         if isResumed && connection.connect.isClean {
             report.add(
@@ -132,7 +132,7 @@ extension HistoryChecker {
 
     // MARK: I9
 
-    private mutating func judgeSession(_ number: Int, isResumed: Bool) {
+    private mutating func checkSession(_ number: Int, isResumed: Bool) {
         let client = connections[number].client
         guard let session = clients[client].session, let last = clients[client].latest else {
             if isResumed {
@@ -143,13 +143,13 @@ extension HistoryChecker {
             return
         }
         if isResumed {
-            judgeLateExpiry(number, after: last, of: session)
+            checkLateExpiry(number, after: last, of: session)
         } else if !connections[number].connect.isClean && sessions[session].isStored {
-            judgeEarlyExpiry(number, after: last, of: session)
+            checkEarlyExpiry(number, after: last, of: session)
         }
     }
 
-    private mutating func judgeEarlyExpiry(_ number: Int, after last: Int, of session: Int) {
+    private mutating func checkEarlyExpiry(_ number: Int, after last: Int, of session: Int) {
         report.check(.sessionExpiry)
         let before = connections[last]
         let expiry = sessions[session].expiry
@@ -160,7 +160,7 @@ extension HistoryChecker {
             [before.invoked, before.attached, before.proof, connections[number].invoked, event])
     }
 
-    private mutating func judgeLateExpiry(_ number: Int, after last: Int, of session: Int) {
+    private mutating func checkLateExpiry(_ number: Int, after last: Int, of session: Int) {
         report.check(.sessionExpiry)
         let expiry = sessions[session].expiry
         guard expiry != .max, let end = latestEnd(last) else { return }
@@ -193,16 +193,16 @@ extension HistoryChecker {
         connections[number].proofAt = proofAt
         let client = connections[number].client
         guard let latest = clients[client].latest else { return }
-        if latest != number { judgeOwner(number, against: latest) }
+        if latest != number { checkOwner(number, against: latest) }
         guard clients[client].open.count > 1 else { return }
         for other in clients[client].open where other != number && other != latest {
-            judgeOwner(number, against: other)
+            checkOwner(number, against: other)
         }
     }
 
     /// Reports a violation if two connections were both alive after both were attached, or if a
     /// connection was alive after it was taken over.
-    private mutating func judgeOwner(_ number: Int, against other: Int) {
+    private mutating func checkOwner(_ number: Int, against other: Int) {
         let (this, that) = (connections[number], connections[other])
         let both = max(this.attached, that.attached)
         let isTakenOver = that.invoked > this.attached

@@ -76,8 +76,8 @@ extension HistoryChecker {
             willDeliveries[id] = WillDelivery(event: event, at: time)
         }
         let match = match(message, delivery, at: session)
-        judgeCause(message, delivery, match, at: session)
-        judgePermission(message, delivery, at: session)
+        checkCause(message, delivery, match, at: session)
+        checkPermission(message, delivery, at: session)
         if delivery.isRetained { recordRead(id, match, at: session) }
         let isReplay = delivery.isRetained && !match.keepsFlag
         if match.plain == 0 && match.shared == 1 && !isReplay {
@@ -144,7 +144,7 @@ extension HistoryChecker {
         }
     }
 
-    private mutating func judgeCause(
+    private mutating func checkCause(
         _ message: Message, _ delivery: Delivery, _ match: Match, at session: Int
     ) {
         report.check(.cause)
@@ -183,7 +183,7 @@ extension HistoryChecker {
         }
     }
 
-    private mutating func judgePermission(
+    private mutating func checkPermission(
         _ message: Message, _ delivery: Delivery, at session: Int
     ) {
         let client = sessions[session].client
@@ -216,13 +216,13 @@ extension HistoryChecker {
             guard !delivery.isRetained, match.shared == 0, !messages[id].isWill,
                 connections[number].successor == nil
             else { return }
-            if !delivery.isDuplicate { judgeOrder(id, delivery, at: session) }
-            return judgePrevious(id, delivery, match, at: session)
+            if !delivery.isDuplicate { checkOrder(id, delivery, at: session) }
+            return checkPrevious(id, delivery, match, at: session)
         }
         if !isRedelivery(delivery, of: &receipt, on: number) {
             receipt.copies += 1
             receipt.exactCopies += delivery.qos == 2 ? 1 : 0
-            judgeCopies(id, delivery, match, receipt, at: session)
+            checkCopies(id, delivery, match, receipt, at: session)
         }
         receipts[pair] = receipt
     }
@@ -246,7 +246,7 @@ extension HistoryChecker {
         return receipt.redeliveries <= receipt.copies
     }
 
-    private mutating func judgeCopies(
+    private mutating func checkCopies(
         _ id: Int, _ delivery: Delivery, _ match: Match, _ receipt: Receipt, at session: Int
     ) {
         let message = messages[id]
@@ -257,15 +257,16 @@ extension HistoryChecker {
         let copies = mayRise && delivery.qos == 2 ? receipt.exactCopies : receipt.copies
         guard copies > copiesMax, !message.isRenewed, copies > copiesMax + 1 || !mayFollowOlder(id)
         else { return }
-        let story = [message.invoked, receipt.first, receipt.acknowledged, event]
+        let proofEvents = [message.invoked, receipt.first, receipt.acknowledged, event]
         let name = name(session: session)
         if message.isWill {
-            report.add(.will, "the will \(delivery.id) reached \(name) more than once", story)
+            report.add(.will, "the will \(delivery.id) reached \(name) more than once", proofEvents)
         } else if delivery.qos == 2 {
-            report.add(.exactlyOnce, "\(delivery.id) reached \(name) more than once", story)
+            report.add(.exactlyOnce, "\(delivery.id) reached \(name) more than once", proofEvents)
         } else if message.qos == 0 {
             report.add(
-                .cause, "\(delivery.id) was sent once with QoS 0 and reached \(name) again", story)
+                .cause, "\(delivery.id) was sent once with QoS 0 and reached \(name) again",
+                proofEvents)
         }
     }
 
@@ -282,14 +283,14 @@ extension HistoryChecker {
 
     // MARK: Order
 
-    private mutating func judgeOrder(_ id: Int, _ delivery: Delivery, at session: Int) {
+    private mutating func checkOrder(_ id: Int, _ delivery: Delivery, at session: Int) {
         let message = messages[id]
-        let lane = Lane(
+        let orderingKey = OrderingKey(
             session: session, publisher: message.publisher, topic: message.topic,
             qos: message.qos << 2 | delivery.qos)
-        guard let last = lastMessages[lane] else { return lastMessages[lane] = id }
+        guard let last = lastMessages[orderingKey] else { return lastMessages[orderingKey] = id }
         report.check(.order)
-        guard last > id else { return lastMessages[lane] = id }
+        guard last > id else { return lastMessages[orderingKey] = id }
         let later = messages[last]
         // A resent publish can reach subscribers that did not exist the first time.
         guard !message.isRepeated || message.qos == 2 && !message.isRenewed,
@@ -303,7 +304,7 @@ extension HistoryChecker {
     }
 
     /// Records a gap if the previous message of the same `OrderingKey` has not arrived yet.
-    private mutating func judgePrevious(
+    private mutating func checkPrevious(
         _ id: Int, _ delivery: Delivery, _ match: Match, at session: Int
     ) {
         guard delivery.qos > 0, let previous = messages[id].previous,

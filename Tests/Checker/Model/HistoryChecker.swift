@@ -33,7 +33,7 @@ package struct HistoryChecker {
     var receipts: [Pair: Receipt] = [:]
     /// For a sending `OrderingKey`, the last message sent. For a receiving one, the newest message
     /// that has arrived.
-    var lastMessages: [Lane: Int] = [:]
+    var lastMessages: [OrderingKey: Int] = [:]
     /// The messages that had not arrived when a later one did.
     var gaps: [Gap] = []
     /// The drops that the broker reported. The key's `session` holds a client number, or -1 for all
@@ -93,11 +93,11 @@ package struct HistoryChecker {
 
     /// Runs the checks that need the complete history, and returns the report.
     package mutating func close() -> Report {
-        judgeRegisters()
-        judgeGroupRepeats()
-        judgeWillsPublished()
-        if report.isSettled { judgeLosses() }
-        judgeGaps()
+        checkRegisters()
+        checkGroupRepeats()
+        checkWillsPublished()
+        if report.isSettled { checkLosses() }
+        checkGaps()
         return report
     }
 

@@ -53,7 +53,7 @@ package struct Report: Equatable, Sendable {
     mutating func add(_ invariant: Invariant, _ summary: String, _ events: [Int]) {
         broken[invariant.rawValue] += 1
         guard broken[invariant.rawValue] <= Self.violationsMax else { return }
-        let story = Set(events.filter { $0 >= 0 && $0 != .max }).sorted()
-        violations.append(Violation(invariant: invariant, summary: summary, events: story))
+        let proofEvents = Set(events.filter { $0 >= 0 && $0 != .max }).sorted()
+        violations.append(Violation(invariant: invariant, summary: summary, events: proofEvents))
     }
 }

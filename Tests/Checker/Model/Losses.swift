@@ -9,7 +9,7 @@ extension HistoryChecker {
         let isFresh: Bool
     }
 
-    mutating func judgeLosses() {
+    mutating func checkLosses() {
         for client in clients.indices { forgetUnanswered(of: client, at: time) }
         let holders = holders()
         for id in messages.indices {
@@ -19,13 +19,13 @@ extension HistoryChecker {
             }
             for filter in topics.filters(matching: message.topic) where !topics.isShared(filter) {
                 for holder in holders[filter] where holder.subscription.held < message.invoked {
-                    judgeLoss(id, holder)
+                    checkLoss(id, holder)
                 }
             }
         }
-        for topic in writes.keys.sorted() { judgeReplays(of: topic, holders) }
-        judgeWillsLost(holders)
-        judgeGroups(holders)
+        for topic in writes.keys.sorted() { checkReplays(of: topic, holders) }
+        checkWillsLost(holders)
+        checkGroups(holders)
     }
 
     /// The holders of each filter.
@@ -49,7 +49,7 @@ extension HistoryChecker {
         return holders
     }
 
-    private mutating func judgeLoss(_ id: Int, _ holder: Holder) {
+    private mutating func checkLoss(_ id: Int, _ holder: Holder) {
         let message = messages[id]
         let isOwn = message.publisher == sessions[holder.session].client
         if isOwn && holder.subscription.isNoLocal { return }
@@ -76,7 +76,7 @@ extension HistoryChecker {
 
     /// Reports the messages that a later message of the same `OrderingKey` overtook and that never
     /// arrived.
-    mutating func judgeGaps() {
+    mutating func checkGaps() {
         for gap in gaps {
             let pair = Pair(session: gap.session, message: gap.missing)
             guard messages[gap.missing].outcome == .ok, receipts[pair] == nil,
@@ -121,16 +121,16 @@ extension HistoryChecker {
     // MARK: I4
 
     /// A new subscriber must receive the topic's retained message or a newer one.
-    private mutating func judgeReplays(of topic: Int, _ holders: [[Holder]]) {
+    private mutating func checkReplays(of topic: Int, _ holders: [[Holder]]) {
         for filter in topics.filters(matching: topic) where !topics.isShared(filter) {
             for holder in holders[filter]
             where holder.isFresh && holder.subscription.wantsRetained {
-                judgeReplay(of: topic, holder)
+                checkReplay(of: topic, holder)
             }
         }
     }
 
-    private mutating func judgeReplay(of topic: Int, _ holder: Holder) {
+    private mutating func checkReplay(of topic: Int, _ holder: Holder) {
         let row = writes[topic] ?? []
         let asked = holder.subscription.begun
         let before = row.prefix { messages[$0].invoked < asked }
@@ -172,8 +172,8 @@ extension HistoryChecker {
 
     // MARK: I10
 
-    private mutating func judgeGroups(_ holders: [[Holder]]) {
-        let troubles = groupTroubles(holders)
+    private mutating func checkGroups(_ holders: [[Holder]]) {
+        let departures = lastMemberDepartures(holders)
         for id in messages.indices {
             let message = messages[id]
             guard message.outcome == .ok, message.qos > 0, !message.publish.isEmpty else {
@@ -182,7 +182,7 @@ extension HistoryChecker {
             let filters = topics.filters(matching: message.topic)
             for filter in filters where topics.isShared(filter) {
                 let members = holders[filter]
-                guard troubles[filter] ?? -1 < message.invoked,
+                guard departures[filter] ?? -1 < message.invoked,
                     let member = members.first(where: { $0.subscription.held < message.invoked })
                 else { continue }
                 report.check(.sharedOnce)
@@ -202,19 +202,19 @@ extension HistoryChecker {
 
     /// For each shared filter, the last event at which a member may have left and taken messages
     /// with it.
-    private func groupTroubles(_ holders: [[Holder]]) -> [Int: Int] {
-        var troubles: [Int: Int] = [:]
+    private func lastMemberDepartures(_ holders: [[Holder]]) -> [Int: Int] {
+        var departures: [Int: Int] = [:]
         for (number, session) in sessions.enumerated() {
             for filter in session.filters where topics.isShared(filter) {
                 let isMember = holders[filter].contains { $0.session == number }
                 let row = session.subscriptions[filter] ?? []
                 for subscription in isMember ? row.dropLast() : row[...] {
-                    troubles[filter] = max(
-                        troubles[filter] ?? -1, min(subscription.ended, end(of: number)))
+                    departures[filter] = max(
+                        departures[filter] ?? -1, min(subscription.ended, end(of: number)))
                 }
             }
         }
-        return troubles
+        return departures
     }
 
     /// The event at which another session replaced this one, or `never`.

@@ -19,8 +19,9 @@ extension HistoryChecker {
             publisher: client, connection: connection, invoked: event, invokedAt: time)
         if publish.isRetained { writes[topic, default: []].append(number) }
         if !isWill && !publish.isEmpty {
-            let lane = Lane(session: -1, publisher: connection, topic: topic, qos: publish.qos)
-            message.previous = lastMessages.updateValue(number, forKey: lane)
+            let orderingKey = OrderingKey(
+                session: -1, publisher: connection, topic: topic, qos: publish.qos)
+            message.previous = lastMessages.updateValue(number, forKey: orderingKey)
             // A persistent session's QoS 2 message goes through its outbox, so it is acknowledged
             // before it is routed.
             message.isDeferred =

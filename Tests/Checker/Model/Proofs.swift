@@ -5,7 +5,7 @@ extension HistoryChecker {
 
     /// A second member may receive a message only if the first disconnected without acknowledging
     /// it.
-    mutating func judgeGroupRepeats() {
+    mutating func checkGroupRepeats() {
         for again in groupRepeats {
             let pair = Pair(session: again.first, message: again.message)
             let message = messages[again.message]
@@ -46,13 +46,13 @@ extension HistoryChecker {
         let first: Int
         /// The event of the message's publish, or of the latest SUBSCRIBE that still read it.
         let last: Int
-        let story: [Int]
+        let proofEvents: [Int]
     }
 
     /// Checks each topic's retained message as a register. A register with distinct values is
     /// linearizable if no value was certainly current at two times while another was certainly
     /// written between them.
-    mutating func judgeRegisters() {
+    mutating func checkRegisters() {
         for topic in writes.keys.sorted() {
             let zones = (writes[topic] ?? []).compactMap(zone)
             let spans = zones.filter { $0.first < $0.last }.sorted { $0.first < $1.first }
@@ -76,12 +76,13 @@ extension HistoryChecker {
         let written = message.effectiveUntil
         guard let read = reads[id] else {
             if written == never { return nil }
-            return Zone(message: id, first: written, last: message.invoked, story: [])
+            return Zone(message: id, first: written, last: message.invoked, proofEvents: [])
         }
         let isAsked = read.asked > message.invoked
         return Zone(
             message: id, first: min(written, read.first),
-            last: isAsked ? read.asked : message.invoked, story: isAsked ? [read.delivered] : [])
+            last: isAsked ? read.asked : message.invoked,
+            proofEvents: isAsked ? [read.delivered] : [])
     }
 
     private mutating func reportStale(_ old: Zone, overwrittenBy new: Zone) {
@@ -90,13 +91,13 @@ extension HistoryChecker {
             "\(messages[old.message].publish.id) was read from its topic after "
                 + "\(messages[new.message].publish.id) had replaced it",
             [messages[old.message].invoked, old.first, messages[new.message].invoked, new.first]
-                + [old.last, new.last] + old.story + new.story)
+                + [old.last, new.last] + old.proofEvents + new.proofEvents)
     }
 
     // MARK: I7
 
     /// Reports wills that were published although their connection had not failed.
-    mutating func judgeWillsPublished() {
+    mutating func checkWillsPublished() {
         for connection in connections where connection.attached != never {
             guard let will = connection.will else { continue }
             report.check(.will)
@@ -141,7 +142,7 @@ extension HistoryChecker {
     }
 
     /// Reports wills of failed connections that were never delivered.
-    mutating func judgeWillsLost(_ holders: [[Holder]]) {
+    mutating func checkWillsLost(_ holders: [[Holder]]) {
         for number in connections.indices {
             let connection = connections[number]
             guard let will = connection.will, isDue(number) else { continue }

@@ -183,7 +183,7 @@ struct Pair: Hashable {
 }
 
 /// Identifies a sequence of messages that must stay in order.
-struct Lane: Hashable {
+struct OrderingKey: Hashable {
     /// The receiving session, or -1 for a sequence of sent messages.
     let session: Int
     /// The publishing client or, for a sequence of sent messages, its connection.

@@ -45,11 +45,11 @@ func show(_ report: Report, events: Int) {
 func tell(_ violations: [Violation], of path: String) throws(HistoryError) {
     let wanted = Set(violations.flatMap(\.events))
     var told: [Int: String] = [:]
-    var narrator = Narrator()
+    var formatter = EventFormatter()
     var number = 0
     try read(path) { event in
-        narrator.follow(event)
-        if wanted.contains(number) { told[number] = narrator.tell(event) }
+        formatter.follow(event)
+        if wanted.contains(number) { told[number] = formatter.tell(event) }
         number += 1
     }
     for violation in violations {

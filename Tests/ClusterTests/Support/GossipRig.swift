@@ -9,14 +9,14 @@ final class GossipRig {
     final class Node {
         let loop: EventLoop
         let handler: GossipLoop
-        let notes: Notes
+        let eventLog: EventLog
         var gossip: Gossip { handler.gossip }
         var isRunning = true
 
-        init(_ loop: EventLoop, _ handler: GossipLoop, _ notes: Notes) {
+        init(_ loop: EventLoop, _ handler: GossipLoop, _ eventLog: EventLog) {
             self.loop = loop
             self.handler = handler
-            self.notes = notes
+            self.eventLog = eventLog
         }
 
         var port: UInt16 { gossip.address.port }
@@ -24,7 +24,7 @@ final class GossipRig {
     }
 
     /// The membership events that a node has reported.
-    final class Notes {
+    final class EventLog {
         var events: [MembershipEvent] = []
 
         var warnings: [MembershipWarning] {
@@ -63,11 +63,11 @@ final class GossipRig {
         let loop = try EventLoop(
             worker: WorkerIndex(0), fabric: fabric, options: loopOptions, poller: poller,
             listeners: [])
-        let notes = Notes()
-        let gossip = try Gossip(on: loop, options) { notes.events.append($0) }
+        let eventLog = EventLog()
+        let gossip = try Gossip(on: loop, options) { eventLog.events.append($0) }
         let handler = GossipLoop(gossip, on: loop)
         loop.attach(handler)
-        let node = Node(loop, handler, notes)
+        let node = Node(loop, handler, eventLog)
         nodes.append(node)
         return node
     }

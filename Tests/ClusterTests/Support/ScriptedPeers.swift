@@ -75,7 +75,7 @@ struct ScriptedPeers {
 
     /// Sends a message to the machine. Returns the messages that it sends in response.
     @discardableResult
-    mutating func say(
+    mutating func sendMessage(
         _ head: GossipHead, about node: NodeID? = nil, at address: MemberAddress? = nil,
         _ update: [MemberUpdate] = []
     ) -> [Sent] {
@@ -88,11 +88,11 @@ struct ScriptedPeers {
             writer.append(bigEndian: address.port)
         }
         for memberUpdate in update { GossipUpdateFormat.encode(memberUpdate, into: &writer) }
-        return say(writer.array, from: Self.address(of: head.node))
+        return sendMessage(writer.array, from: Self.address(of: head.node))
     }
 
     @discardableResult
-    mutating func say(_ bytes: [UInt8], from address: MemberAddress) -> [Sent] {
+    mutating func sendMessage(_ bytes: [UInt8], from address: MemberAddress) -> [Sent] {
         let (now, wallTime) = (now, wallTime)
         bytes.withRawSpan { machine.receive($0, from: address, now, wallTime) }
         return take()
@@ -103,7 +103,7 @@ struct ScriptedPeers {
     mutating func hear(_ update: [MemberUpdate], from node: NodeID = NodeID(1)) -> [Sent] {
         var sent: [Sent] = []
         for start in stride(from: 0, to: update.count, by: 20) {
-            sent += say(
+            sent += sendMessage(
                 head(.update, from: node), Array(update[start..<min(start + 20, update.count)]))
         }
         return sent
@@ -111,7 +111,7 @@ struct ScriptedPeers {
 
     /// Responds to a ping as its target, or to a ping request as the indirect prober.
     mutating func respond(_ ping: Sent, from node: NodeID? = nil, _ kind: GossipKind = .ack) {
-        say(
+        sendMessage(
             head(kind, from: node ?? ping.to, number: ping.head.number),
             about: ping.about ?? ping.to)
     }
@@ -139,7 +139,7 @@ struct ScriptedPeers {
     }
 
     /// Runs with healthy peers that acknowledge every ping, except for the nodes in `silent`.
-    mutating func runAnswering(_ span: Duration, except silent: Set<NodeID> = []) -> [Sent] {
+    mutating func runWithAcks(_ span: Duration, except silent: Set<NodeID> = []) -> [Sent] {
         run(span) { peers, message in
             if message.head.kind == .ping, !silent.contains(message.to) { peers.respond(message) }
             if message.head.kind == .pingRequest { peers.respond(message, from: message.to, .nack) }

@@ -44,7 +44,7 @@ struct Host: Sendable, CustomStringConvertible {
     static let all: [Host] = wanted.compactMap(start)
 
     /// The hosts for tests that need real time to be accurate to the second.
-    static let punctual: [Host] = all.filter { $0.kind != .faulty }
+    static let realTime: [Host] = all.filter { $0.kind != .faulty }
 
     private static let wanted: [Kind] = {
         guard let text = ProcessInfo.processInfo.environment["APUS_CONFORMANCE_HOSTS"] else {

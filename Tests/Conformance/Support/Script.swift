@@ -26,7 +26,7 @@ extension ScriptedClient {
     func connack(_ line: Int = #line) throws -> ConnackPacket {
         let incoming = try next(line)
         guard case .connack(let packet) = incoming else {
-            throw Surprise("expected CONNACK, got \(incoming)", line)
+            throw ScriptFailure("expected CONNACK, got \(incoming)", line)
         }
         return packet
     }
@@ -139,29 +139,29 @@ extension ScriptedClient {
     func release(_ packetID: UInt16, _ line: Int = #line) throws {
         send(.pubrel, packetID)
         let code = try acknowledged(.pubcomp, packetID, line)
-        guard code == .success else { throw Surprise("PUBCOMP \(packetID) has \(code)", line) }
+        guard code == .success else { throw ScriptFailure("PUBCOMP \(packetID) has \(code)", line) }
     }
 
     // MARK: Receiving
 
     /// Returns the next packet, which must be a PUBLISH, without acknowledging it.
-    func message(_ line: Int = #line) throws -> Arrival {
+    func message(_ line: Int = #line) throws -> ReceivedPublish {
         let incoming = try next(line)
         guard case .publish(let arrival) = incoming else {
-            throw Surprise("expected PUBLISH, got \(incoming)", line)
+            throw ScriptFailure("expected PUBLISH, got \(incoming)", line)
         }
         return arrival
     }
 
     /// Returns the next packet, which must be a PUBLISH, and completes its acknowledgement flow.
-    func receive(_ line: Int = #line) throws -> Arrival {
+    func receive(_ line: Int = #line) throws -> ReceivedPublish {
         let arrival = try message(line)
         try finish(arrival, line)
         return arrival
     }
 
     /// Completes the acknowledgement flow of a received PUBLISH.
-    func finish(_ arrival: Arrival, _ line: Int = #line) throws {
+    func finish(_ arrival: ReceivedPublish, _ line: Int = #line) throws {
         switch arrival.qos {
         case .atMostOnce: return
         case .atLeastOnce: send(.puback, arrival.packetID)
@@ -181,7 +181,7 @@ extension ScriptedClient {
     func acknowledgement(_ line: Int = #line) throws -> Acknowledgement {
         let incoming = try next(line)
         guard case .acknowledgement(let found) = incoming else {
-            throw Surprise("expected an acknowledgement, got \(incoming)", line)
+            throw ScriptFailure("expected an acknowledgement, got \(incoming)", line)
         }
         return found
     }
@@ -192,7 +192,7 @@ extension ScriptedClient {
         send([0xC0, 0])
         let incoming = try next(line)
         guard case .pingresp = incoming else {
-            throw Surprise("expected only PINGRESP, got \(incoming)", line)
+            throw ScriptFailure("expected only PINGRESP, got \(incoming)", line)
         }
     }
 
@@ -200,7 +200,7 @@ extension ScriptedClient {
     func expectClosed(_ line: Int = #line) throws {
         let incoming = try next(line)
         guard case .end = incoming else {
-            throw Surprise("expected the connection to close, got \(incoming)", line)
+            throw ScriptFailure("expected the connection to close, got \(incoming)", line)
         }
     }
 
@@ -214,7 +214,7 @@ extension ScriptedClient {
         }
         let incoming = try next(line)
         guard case .disconnect(let packet, _) = incoming, packet.reasonCode == code else {
-            throw Surprise("expected DISCONNECT \(code), got \(incoming)", line)
+            throw ScriptFailure("expected DISCONNECT \(code), got \(incoming)", line)
         }
         try expectClosed(line)
         return packet
@@ -254,14 +254,14 @@ struct Scene: ~Copyable {
             change(&packet)
         }
         guard connack.reasonCode == .success else {
-            throw Surprise("CONNACK \(connack.reasonCode)", line)
+            throw ScriptFailure("CONNACK \(connack.reasonCode)", line)
         }
         return client
     }
 
     /// Connects a client with a persistent session. Also returns the Session Present flag of
     /// CONNACK.
-    func kept(
+    func connectPersistent(
         _ name: String = "a", _ version: ProtocolVersion = .v5, cleanStart: Bool = false,
         line: Int = #line, _ change: (inout ConnectPacket) -> Void = { _ in }
     ) throws -> (client: ScriptedClient, present: Bool) {
@@ -271,7 +271,7 @@ struct Scene: ~Copyable {
             change(&packet)
         }
         guard connack.reasonCode == .success else {
-            throw Surprise("CONNACK \(connack.reasonCode)", line)
+            throw ScriptFailure("CONNACK \(connack.reasonCode)", line)
         }
         return (client, connack.sessionPresent)
     }

@@ -17,11 +17,12 @@ struct ScriptedAuthenticator: Authenticator {
             return .accepted(principal)
         }
         guard method == Self.method else { return .notMine }
-        return Chapter(principal: principal, expected: "begin").receive(request.data, completion)
+        return AuthenticationStep(principal: principal, expected: "begin").receive(
+            request.data, completion)
     }
 
     /// One step of the `story` exchange.
-    private struct Chapter: AuthenticationExchange {
+    private struct AuthenticationStep: AuthenticationExchange {
         let principal: Principal
         let expected: String
 
@@ -40,7 +41,8 @@ struct ScriptedAuthenticator: Authenticator {
 
         private func next(_ word: String) -> AuthenticationResult {
             .challenge(
-                data: Array("and \(word)?".utf8), Chapter(principal: principal, expected: word))
+                data: Array("and \(word)?".utf8),
+                AuthenticationStep(principal: principal, expected: word))
         }
     }
 }

@@ -4,7 +4,7 @@ import MQTT
 import TestKit
 
 /// An unexpected packet or event in a test script, with the source line of the calling test.
-struct Surprise: Error, CustomStringConvertible {
+struct ScriptFailure: Error, CustomStringConvertible {
     let description: String
 
     init(_ what: String, _ line: Int) { description = "line \(line): \(what)" }
@@ -54,7 +54,7 @@ final class ScriptedClient {
     }
 
     /// Closes the socket without sending DISCONNECT.
-    func cut() { socket.close() }
+    func dropConnection() { socket.close() }
 
     // MARK: Receiving
 
@@ -79,7 +79,9 @@ final class ScriptedClient {
             let incoming = try read(line)
             if let found = choose(incoming) { return found }
             pending.append(incoming)
-            if case .end = incoming { throw Surprise("expected \(what), got \(pending)", line) }
+            if case .end = incoming {
+                throw ScriptFailure("expected \(what), got \(pending)", line)
+            }
         }
     }
 
@@ -105,7 +107,7 @@ final class ScriptedClient {
             switch socket.receive(until: deadline) {
             case .bytes(let bytes): buffer += bytes
             case .end: return .end
-            case .nothing: throw Surprise("no packet within \(Patience.span)", line)
+            case .nothing: throw ScriptFailure("no packet within \(Patience.span)", line)
             }
         }
     }
@@ -116,14 +118,15 @@ final class ScriptedClient {
         }
         switch frame {
         case .needMore: return nil
-        case .fault(let fault): throw Surprise("invalid header from the server: \(fault)", line)
+        case .fault(let fault):
+            throw ScriptFailure("invalid header from the server: \(fault)", line)
         case .frame(let header):
             let bytes = Array(buffer[..<header.totalSize])
             buffer.removeFirst(header.totalSize)
             do {
                 return try incoming(header, bytes)
             } catch {
-                throw Surprise("\(error) in the server's packet \(bytes.prefix(80))", line)
+                throw ScriptFailure("\(error) in the server's packet \(bytes.prefix(80))", line)
             }
         }
     }
@@ -155,7 +158,7 @@ final class ScriptedClient {
 /// A packet from the server, copied out of the receive buffer, or the end of the connection.
 enum Incoming: Sendable {
     case connack(ConnackPacket)
-    case publish(Arrival)
+    case publish(ReceivedPublish)
     case acknowledgement(Acknowledgement)
     case suback(SubackPacket)
     case unsuback(SubackPacket)
@@ -167,7 +170,7 @@ enum Incoming: Sendable {
     fileprivate init(_ packet: Packet, _ bytes: RawSpan, size: Int) {
         switch packet {
         case .connack(let packet): self = .connack(packet)
-        case .publish(let packet): self = .publish(Arrival(packet, bytes, size: size))
+        case .publish(let packet): self = .publish(ReceivedPublish(packet, bytes, size: size))
         case .acknowledgement(let type, let packet):
             self = .acknowledgement(
                 Acknowledgement(
@@ -192,7 +195,7 @@ struct Acknowledgement: Equatable, Sendable {
 }
 
 /// A received PUBLISH.
-struct Arrival: Sendable {
+struct ReceivedPublish: Sendable {
     /// The topic, resolved through the alias if the packet has no topic name.
     var topic: String
     /// The topic name exactly as it appeared in the packet.

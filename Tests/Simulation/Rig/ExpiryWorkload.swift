@@ -10,18 +10,18 @@ package final class ExpiryWorkload {
     private static let filter = "brief/news/#"
     private static let topics = 16
     /// The longest message expiry interval, in seconds.
-    private static let lifeMax = 3
+    private static let expirySecondsMax = 3
     /// How long a message may be in transit after its delivery has begun, in milliseconds.
     private static let slack: UInt64 = 700
     /// Replaces `slack` under clock skew. A restarted node learns a range's time from a log entry,
     /// and continues from that time if it becomes leader. The range's time then lags by as long as
     /// an election delayed that entry.
-    private static let slackOfClocks: UInt64 = 5_000
+    private static let clockSkewSlack: UInt64 = 5_000
 
     /// The number of trips over the slowest link by which a range's time may lag. The entry from
     /// which a restarted node learns the time arrives late, and in a rolling restart each node
     /// learns from the previous one.
-    private static let slowWays: UInt64 = 6
+    private static let slowLinkTrips: UInt64 = 6
 
     package let client: RigClient
     private let rig: Rig
@@ -29,7 +29,7 @@ package final class ExpiryWorkload {
     private var asked: UInt16?
     private var isSubscribed = false
     private var comesBackAt: UInt64 = 0
-    private var judged = 0
+    private var checkedCount = 0
     private var publishedAt: UInt64 = 0
     /// The number of messages received, whether expired or not.
     package var receivedCount: Int { client.received.count }
@@ -48,7 +48,7 @@ package final class ExpiryWorkload {
         isQuiet: Bool, _ random: inout SeededRandom, _ journal: inout Journal
     ) {
         client.receive()
-        judgeAges(&journal)
+        checkAges(&journal)
         if !isQuiet, random.below(1_000) < 20 { publish(&random) }
         if client.link == nil {
             asked = nil
@@ -79,33 +79,33 @@ package final class ExpiryWorkload {
     private func publish(_ random: inout SeededRandom) {
         let worker = random.below(rig.rigWorkers.count)
         guard rig.isServing(worker / rig.options.workers) else { return }
-        let life = 1 + random.below(Self.lifeMax)
+        let lifetimeSeconds = 1 + random.below(Self.expirySecondsMax)
         var message = AdminMessage(topic: Array("brief/news/\(random.below(Self.topics))".utf8))
         message.qos = .atLeastOnce
         message.retain = random.chance(percent: 30)
-        message.expirySeconds = UInt32(life)
-        message.payload = Array("\(now + UInt64(life) * 1_000)".utf8)
+        message.expirySeconds = UInt32(lifetimeSeconds)
+        message.payload = Array("\(now + UInt64(lifetimeSeconds) * 1_000)".utf8)
         _ = admin.post(.publish(AdminPublish(tenant: .standard, message: message)), to: worker)
         publishedAt = now
     }
 
     /// Checks the age of newly received messages. Each payload holds its expiry time. Redeliveries
     /// are exempt, because their delivery began before they expired.
-    private func judgeAges(_ journal: inout Journal) {
-        let slowness = UInt64(rig.slowestLink.nanoseconds / 1_000_000) * Self.slowWays
-        for message in client.received[judged...] where !message.isDuplicate {
+    private func checkAges(_ journal: inout Journal) {
+        let slowness = UInt64(rig.slowestLink.nanoseconds / 1_000_000) * Self.slowLinkTrips
+        for message in client.received[checkedCount...] where !message.isDuplicate {
             let end = UInt64(message.payload) ?? 0
-            if now > end + (rig.areClocksApart ? Self.slackOfClocks : Self.slack + slowness) {
+            if now > end + (rig.areClocksApart ? Self.clockSkewSlack : Self.slack + slowness) {
                 journal.fail("a message arrived \(now - end) ms after it expired")
             }
         }
-        judged = client.received.count
+        checkedCount = client.received.count
     }
 
     /// Checks that no message is still retained, once the longest expiry interval has passed since
     /// the last publish.
     package func verify(_ journal: inout Journal) {
-        guard now > publishedAt + UInt64(Self.lifeMax) * 1_000 else { return }
+        guard now > publishedAt + UInt64(Self.expirySecondsMax) * 1_000 else { return }
         for number in 0..<Self.topics {
             let topic = Array("brief/news/\(number)".utf8)
             let response = admin.ask(.retainedShow(.standard, topic: topic))

@@ -92,7 +92,7 @@ final class FaultInjector {
 
     var isSettled: Bool { script.isEmpty }
 
-    var openEnds: [String] { script.prefix(1).map { "nodes: \($0)" } }
+    var pendingWork: [String] { script.prefix(1).map { "nodes: \($0)" } }
 
     /// Advances the current fault by one step. In the quiet phase, the last fault is finished
     /// without its waits.

@@ -56,12 +56,12 @@ final class FreshSubscriber {
             phase = .subscribing(packetID: client.subscribe([topic], qos: .atLeastOnce))
         case .subscribing(let packetID):
             guard let codes = client.responses[packetID] else { return }
-            let errands = codes.contains(where: \.isFailure) ? [] : publish()
-            publishCount += errands.count
-            phase = .publishing(errands, until: step + Self.responseSteps)
-        case .publishing(let errands, let end):
+            let pendingRequests = codes.contains(where: \.isFailure) ? [] : publish()
+            publishCount += pendingRequests.count
+            phase = .publishing(pendingRequests, until: step + Self.responseSteps)
+        case .publishing(let pendingRequests, let end):
             guard step >= end else { return }
-            for (ticket, worker) in errands
+            for (ticket, worker) in pendingRequests
             where admin.respond(ticket, by: worker) == .published(.noMatchingSubscribers) {
                 journal.fail("worker \(worker) missed \(topic) after its SUBACK at step \(step)")
             }

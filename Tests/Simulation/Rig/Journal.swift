@@ -32,7 +32,7 @@ package struct Journal: Sendable {
     /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
     package var allowsFullQueues = false
     /// No member of a group leaves, so no message is redelivered to another one.
-    package var judgesOrderOfMembers = false
+    package var checksOrderOfMembers = false
     /// Payloads that their publishers sent again after a reconnect.
     package var repeated: Set<String> = []
     package private(set) var fullQueueCount = 0
@@ -149,7 +149,7 @@ package struct Journal: Sendable {
 
     // MARK: Delivery checks
 
-    private struct Lane: Hashable {
+    private struct OrderingKey: Hashable {
         var name: Substring
         /// The subscriber's connection number, or 0 for a persistent session, whose connections
         /// count as one.
@@ -162,10 +162,10 @@ package struct Journal: Sendable {
 
     /// Checks that QoS 2 and QoS 0 messages are not duplicated, and that each sequence arrives in
     /// order.
-    package mutating func judgeReceived(_ actor: SimulatedActor) {
-        var newest: [Lane: Int] = [:]
-        var seen: [Lane: Set<Int>] = [:]
-        let mayReorder = !actor.isPlainSubscriber && !judgesOrderOfMembers
+    package mutating func checkReceived(_ actor: SimulatedActor) {
+        var newest: [OrderingKey: Int] = [:]
+        var seen: [OrderingKey: Set<Int>] = [:]
+        let mayReorder = !actor.isPlainSubscriber && !checksOrderOfMembers
         for (message, step) in zip(actor.client.received, actor.receivedAt) {
             guard let space = message.payload.lastIndex(of: " "),
                 let original = sent[message.payload],
@@ -174,11 +174,11 @@ package struct Journal: Sendable {
                 fail("\(actor.client.clientID) received \(message), which was never sent")
                 continue
             }
-            let lane = Lane(
+            let orderingKey = OrderingKey(
                 name: message.payload[..<space],
                 connection: actor.isStored ? 0 : message.connection,
                 publisherConnection: original.qos == .atMostOnce ? original.connection : 0)
-            let isFirst = seen[lane, default: []].insert(serial).inserted
+            let isFirst = seen[orderingKey, default: []].insert(serial).inserted
             let isExcused =
                 message.qos == .atLeastOnce
                 || message.qos == .exactlyOnce && actor.isOrderedMember
@@ -190,27 +190,28 @@ package struct Journal: Sendable {
             // message that was sent before the subscription may arrive late if its publisher
             // resends it.
             let isLater =
-                original.step > actor.firstSubscribed[lane.connection] ?? .max
+                original.step > actor.firstSubscribed[orderingKey.connection] ?? .max
             // A full queue may have rejected the message, and the publisher may have disconnected
             // before it received the rejection. The queue may then accept a later message before
             // the resent one.
             let mayHaveBeenRefused =
                 allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
                 && repeated.contains(message.payload)
-            if isFirst, !mayReorder, isLater, serial < newest[lane, default: -1],
+            if isFirst, !mayReorder, isLater, serial < newest[orderingKey, default: -1],
                 !mayHaveWaited(original, until: step), !mayHaveBeenRefused
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) after "
-                        + "\(newest[lane, default: -1]): sent at \(original.step), came at \(step)")
+                        + "\(newest[orderingKey, default: -1]): sent at \(original.step), came at \(step)"
+                )
             }
-            newest[lane] = max(serial, newest[lane, default: -1])
+            newest[orderingKey] = max(serial, newest[orderingKey, default: -1])
         }
     }
 
     /// Checks that the subscriber received every acknowledged message that was sent after its
     /// SUBACK.
-    package mutating func judgeDelivered(_ actor: SimulatedActor) {
+    package mutating func checkDelivered(_ actor: SimulatedActor) {
         guard let since = actor.subscribedSince else { return }
         let received = Set(actor.client.received.map(\.payload))
         let topics = Set(sent.values.map(\.topic)).filter { Self.matches(actor.filter, $0) }
@@ -230,27 +231,27 @@ package struct Journal: Sendable {
 
     /// Checks that no connection of a clean session skipped an acknowledged message and received
     /// later ones. `checkDelivered` checks only the last connection of such a session.
-    package mutating func judgeGaps(_ actor: SimulatedActor) {
+    package mutating func checkGaps(_ actor: SimulatedActor) {
         guard !actor.isStored else { return }
-        var serials: [Lane: Set<Int>] = [:]
+        var serials: [OrderingKey: Set<Int>] = [:]
         for message in actor.client.received where message.qos != .atMostOnce {
             guard let space = message.payload.lastIndex(of: " "),
                 let serial = Int(message.payload[message.payload.index(after: space)...])
             else { continue }
-            let lane = Lane(
+            let orderingKey = OrderingKey(
                 name: message.payload[..<space], connection: message.connection,
                 publisherConnection: 0)
-            serials[lane, default: []].insert(serial)
+            serials[orderingKey, default: []].insert(serial)
         }
         var missed: [String] = []
-        for (lane, received) in serials {
+        for (orderingKey, received) in serials {
             for serial in (received.min() ?? 0)...(received.max() ?? 0)
             where !received.contains(serial) {
-                let payload = "\(lane.name) \(serial)"
+                let payload = "\(orderingKey.name) \(serial)"
                 guard let one = sent[payload], one.code != nil,
-                    one.step > actor.firstSubscribed[lane.connection] ?? .max
+                    one.step > actor.firstSubscribed[orderingKey.connection] ?? .max
                 else { continue }
-                missed.append("\(payload) on connection \(lane.connection)")
+                missed.append("\(payload) on connection \(orderingKey.connection)")
             }
         }
         for gap in missed.sorted() { fail("\(actor.client.clientID) skipped \(gap)") }

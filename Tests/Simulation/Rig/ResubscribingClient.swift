@@ -9,22 +9,22 @@ import Policy
 /// At the end, the session must have exactly the subscriptions that were last acknowledged, and
 /// must receive only the messages that match them.
 package final class ResubscribingClient {
-    private enum Errand {
+    private enum PendingRequest {
         /// Requested by the client on a connection.
         case client(packetID: UInt16, connection: Int)
         /// Requested through the admin API on a worker, which always responds unless its node
         /// crashes.
-        case admin(ticket: UInt64, worker: Int, life: Int)
+        case admin(ticket: UInt64, worker: Int, restartCount: Int)
     }
 
     private struct Change {
         var filter: String
         var isWanted: Bool
-        var errand: Errand
+        var pendingRequest: PendingRequest
     }
 
     /// The expected state of the subscription to a filter.
-    private enum Standing {
+    private enum FilterState {
         case wanted
         case unwanted
         /// The outcome of the last change is unknown.
@@ -45,7 +45,7 @@ package final class ResubscribingClient {
     private var change: Change?
     /// Until this step, a change with an unknown outcome may still take effect.
     private var restsUntil = 0
-    private var standings: [String: Standing] = [:]
+    private var filterStates: [String: FilterState] = [:]
     /// The number of acknowledged changes.
     package private(set) var changes = 0
 
@@ -53,7 +53,7 @@ package final class ResubscribingClient {
         self.rig = rig
         self.admin = admin
         client = RigClient(rig, name)
-        for filter in Self.filters { standings[filter] = .unwanted }
+        for filter in Self.filters { filterStates[filter] = .unwanted }
     }
 
     private var name: AdminSessionName {
@@ -62,7 +62,7 @@ package final class ResubscribingClient {
 
     /// Whether no change is in flight and the state of every filter is known.
     package var isSettled: Bool {
-        client.isConnected && change == nil && !standings.values.contains(.unknown)
+        client.isConnected && change == nil && !filterStates.values.contains(.unknown)
     }
 
     package func act(_ step: Int, isQuiet: Bool, _ random: inout SeededRandom) {
@@ -75,13 +75,13 @@ package final class ResubscribingClient {
         if rig.isHoldingMail { restsUntil = max(restsUntil, step + Self.commandSteps) }
         if let change {
             see(change, step)
-        } else if step < restsUntil, standings.values.contains(.unknown) {
+        } else if step < restsUntil, filterStates.values.contains(.unknown) {
             return
-        } else if let unknown = Self.filters.first(where: { standings[$0] == .unknown }) {
+        } else if let unknown = Self.filters.first(where: { filterStates[$0] == .unknown }) {
             begin(unknown, isWanted: true, &random)
         } else if !isQuiet, random.chance(percent: 10) {
             let filter = Self.filters[random.below(Self.filters.count)]
-            begin(filter, isWanted: standings[filter] == .unwanted, &random)
+            begin(filter, isWanted: filterStates[filter] == .unwanted, &random)
         }
         if !isQuiet, client.isConnected, random.below(1_000) < 3 { client.cut() }
     }
@@ -89,12 +89,12 @@ package final class ResubscribingClient {
     private func begin(_ filter: String, isWanted: Bool, _ random: inout SeededRandom) {
         // The session exists only after the first connection.
         guard client.isConnected else { return }
-        let errand: Errand
+        let pendingRequest: PendingRequest
         if random.chance(percent: 50) {
             let packetID =
                 isWanted
                 ? client.subscribe([filter], qos: .atLeastOnce) : client.unsubscribe([filter])
-            errand = .client(packetID: packetID, connection: client.connectionCount)
+            pendingRequest = .client(packetID: packetID, connection: client.connectionCount)
         } else {
             let worker = random.below(rig.rigWorkers.count)
             guard rig.isServing(worker / rig.options.workers) else { return }
@@ -105,38 +105,39 @@ package final class ResubscribingClient {
                     ? .subscribe(name, subscription)
                     : .unsubscribe(name, filter: Array(filter.utf8)),
                 to: worker)
-            errand = .admin(ticket: ticket, worker: worker, life: rig.life(of: worker))
+            pendingRequest = .admin(
+                ticket: ticket, worker: worker, restartCount: rig.restartCount(of: worker))
         }
-        change = Change(filter: filter, isWanted: isWanted, errand: errand)
+        change = Change(filter: filter, isWanted: isWanted, pendingRequest: pendingRequest)
     }
 
     private func see(_ change: Change, _ step: Int) {
-        switch change.errand {
+        switch change.pendingRequest {
         case .client(let packetID, let connection):
             if let codes = client.responses[packetID], connection == client.connectionCount {
                 end(change, isDone: codes.allSatisfy { !$0.isFailure }, step)
             } else if connection != client.connectionCount || !client.isConnected {
                 end(change, isDone: false, step)
             }
-        case .admin(let ticket, let worker, let life):
+        case .admin(let ticket, let worker, let restartCount):
             switch admin.respond(ticket, by: worker) {
             case .subscribed, .done: end(change, isDone: true, step)
             case .refused(.notFound) where !change.isWanted: end(change, isDone: true, step)
-            case nil where rig.life(of: worker) == life: break
+            case nil where rig.restartCount(of: worker) == restartCount: break
             default: end(change, isDone: false, step)
             }
         }
     }
 
     private func end(_ change: Change, isDone: Bool, _ step: Int) {
-        standings[change.filter] = isDone ? change.isWanted ? .wanted : .unwanted : .unknown
+        filterStates[change.filter] = isDone ? change.isWanted ? .wanted : .unwanted : .unknown
         if isDone { changes += 1 } else { restsUntil = step + Self.commandSteps }
         self.change = nil
     }
 
     /// The final check. Lists the session's subscriptions, then publishes messages to test them.
     package func verify(_ journal: inout Journal) {
-        let wanted = Self.filters.filter { standings[$0] == .wanted }
+        let wanted = Self.filters.filter { filterStates[$0] == .wanted }
         guard case .subscriptionPage(let page, _) = admin.ask(.subscriptions(name, skip: 0)) else {
             return journal.fail("\(client.clientID): listing its subscriptions failed")
         }

@@ -12,11 +12,12 @@ package struct RetainedJournal: Sendable {
     /// The payloads that their publishers resent. They may have been retained twice.
     package var repeated: Set<String> = []
     /// Whether node clocks are skewed. Ranges may then have different times, so a message that was
-    /// just retained can seem too old to have been delivered live (Docs/DECISIONS.md 23).
+    /// just retained can seem too old to have been delivered live (see "Retained messages are
+    /// replayed after SUBACK, by version" in Docs/DECISIONS.md).
     package var areClocksApart = false
     package private(set) var failures: [String] = []
     /// The number of (subscriber, topic) pairs that were checked.
-    package private(set) var lookedFor = 0
+    package private(set) var checkedCount = 0
 
     package init() {}
 
@@ -50,11 +51,11 @@ package struct RetainedJournal: Sendable {
         _ name: String, _ received: [RigMessage], settled: [String: Int]
     ) {
         for (topic, count) in settled.sorted(by: { $0.key < $1.key }) where count > 0 {
-            lookedFor += 1
+            checkedCount += 1
             let all = writes[topic] ?? []
             let replayed = received.filter { $0.topic == topic && $0.isRetained }
             let allowed = all[(count - 1)...]
-            judgeLive(name, received.filter { $0.topic == topic }, topic)
+            checkLive(name, received.filter { $0.topic == topic }, topic)
             if isBehind(replayed, of: topic, in: received) {
                 failures.append("\(name) got the retained message of \(topic) after a newer one")
             }
@@ -78,7 +79,7 @@ package struct RetainedJournal: Sendable {
 
     /// Checks that a message that was replayed as retained is not also delivered live, except after
     /// an older message. The last message to arrive must be the newest.
-    private mutating func judgeLive(_ name: String, _ received: [RigMessage], _ topic: String) {
+    private mutating func checkLive(_ name: String, _ received: [RigMessage], _ topic: String) {
         guard let position = received.firstIndex(where: \.isRetained),
             let found = writes[topic]?.firstIndex(of: received[position].payload),
             !repeated.contains(received[position].payload)

@@ -76,12 +76,12 @@ package final class Rig {
 
     /// The rig's state of a node, apart from its loops.
     private struct NodeState {
-        var lives = 0
+        var restarts = 0
         /// Neither dead nor paused.
         var isRunning = true
         var isServing = false
         /// The last step in which the node was paused or affected by a partition.
-        var apartAt: Int?
+        var lastUnreachableStep: Int?
         /// How far the node's wall clock is ahead, in milliseconds.
         var clockLead: Int64 = 0
         /// The clock that the node's loops use after its wall clock has been stepped.
@@ -305,16 +305,16 @@ package final class Rig {
 
     /// The number of restarts of a worker's node. A restarted node has forgotten all earlier
     /// requests.
-    package func life(of worker: Int) -> Int { nodes[node(of: worker)].lives }
+    package func restartCount(of worker: Int) -> Int { nodes[node(of: worker)].restarts }
 
     /// Whether the process that accepted the connection is still running.
-    package func isAlive(_ link: Link, in life: Int) -> Bool {
-        !dead.contains(node(of: link.worker)) && self.life(of: link.worker) == life
+    package func isAlive(_ link: Link, in restartCount: Int) -> Bool {
+        !dead.contains(node(of: link.worker)) && self.restartCount(of: link.worker) == restartCount
     }
 
     /// Restarts a node. Mail in flight to or from its previous process is dropped.
     package func revive(_ node: Int) {
-        nodes[node].lives += 1
+        nodes[node].restarts += 1
         for loop in mail.indices where self.node(of: loop) == node {
             for other in mail.indices {
                 mail[loop].drop(from: other)
@@ -462,7 +462,9 @@ package final class Rig {
     /// Whether the cluster has fenced the connection's node, which may not know that yet.
     package func isBehind(_ link: Link) -> Bool {
         let node = node(of: link.worker)
-        guard let apartAt = nodes[node].apartAt, steps < apartAt + Self.learningSteps else {
+        guard let lastUnreachableStep = nodes[node].lastUnreachableStep,
+            steps < lastUnreachableStep + Self.learningSteps
+        else {
             return false
         }
         return rigWorkers.contains { rigWorker in
@@ -490,9 +492,13 @@ package final class Rig {
     /// One turn of every worker.
     package func step() {
         advance()
-        for node in cutOff { nodes[node].apartAt = steps }
-        for node in paused { nodes[node].apartAt = steps }
-        for way in severed { (nodes[way.from].apartAt, nodes[way.to].apartAt) = (steps, steps) }
+        for node in cutOff { nodes[node].lastUnreachableStep = steps }
+        for node in paused { nodes[node].lastUnreachableStep = steps }
+        for way in severed {
+            (nodes[way.from].lastUnreachableStep, nodes[way.to].lastUnreachableStep) = (
+                steps, steps
+            )
+        }
         order.removeAll(keepingCapacity: true)
         order += rigWorkers.indices
         order.shuffle(using: &random)

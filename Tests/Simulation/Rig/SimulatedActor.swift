@@ -20,7 +20,7 @@ package final class SimulatedActor {
     private struct Abandoned {
         let link: Rig.Link
         /// The node's restart count when the connection was abandoned.
-        let life: Int
+        let restartCount: Int
         var since: Int?
     }
 
@@ -28,7 +28,7 @@ package final class SimulatedActor {
     /// The spans of steps during which the broker delivered to an abandoned connection, until that
     /// connection's node crashed.
     private var diedUnread: [ClosedRange<Int>] = []
-    private var wasGreeted = false
+    private var hasHandledConnack = false
     private var asked: UInt16?
     /// The step of the SUBACK since which the session has had its subscription without a gap.
     package private(set) var subscribedSince: Int?
@@ -68,7 +68,7 @@ package final class SimulatedActor {
         }
     }
 
-    package var canAct: Bool { client.isConnected && wasGreeted }
+    package var canAct: Bool { client.isConnected && hasHandledConnack }
 
     package var isSettled: Bool {
         canAct && client.sending.isEmpty && asked == nil
@@ -78,7 +78,7 @@ package final class SimulatedActor {
     // MARK: Acting
 
     package func connect(to worker: Int) {
-        wasGreeted = false
+        hasHandledConnack = false
         asked = nil
         if !isStored { subscribedSince = nil }
         client.connect(to: worker, cleanStart: !isStored, expirySeconds: isStored ? 3_600 : 0) {
@@ -100,7 +100,7 @@ package final class SimulatedActor {
 
     private func abandon() {
         guard let link = client.link else { return }
-        abandoned.append(Abandoned(link: link, life: rig.life(of: link.worker)))
+        abandoned.append(Abandoned(link: link, restartCount: rig.restartCount(of: link.worker)))
     }
 
     /// Whether a group's message that was sent in this step may have gone to an abandoned
@@ -121,10 +121,10 @@ package final class SimulatedActor {
     package func publish(
         _ topic: String, _ qos: QoS, _ step: Int, _ journal: inout Journal
     ) {
-        let lane = "\(client.clientID) \(topic) \(qos.rawValue)"
-        let serial = serials[lane, default: 0]
-        serials[lane] = serial + 1
-        let payload = "\(lane) \(serial)"
+        let orderingKey = "\(client.clientID) \(topic) \(qos.rawValue)"
+        let serial = serials[orderingKey, default: 0]
+        serials[orderingKey] = serial + 1
+        let payload = "\(orderingKey) \(serial)"
         journal.recordSent(
             payload, topic: topic, qos: qos, step: step, connection: client.connectionCount)
         client.publish(topic, payload, qos: qos)
@@ -139,7 +139,7 @@ package final class SimulatedActor {
             acknowledgedAt.append(step)
         }
         watchAbandoned(step, &journal)
-        if client.isConnected, !wasGreeted { greet(&journal) }
+        if client.isConnected, !hasHandledConnack { handleConnack(&journal) }
         if let asked, let codes = client.responses[asked] {
             self.asked = nil
             if codes.allSatisfy({ !$0.isFailure }) {
@@ -161,7 +161,7 @@ package final class SimulatedActor {
             // Messages that were sent shortly before are not read either.
             abandoned[at].since = one.since ?? step - Self.unreadSteps
             _ = rig.take(one.link)
-            if rig.isForgotten(one.link), !rig.isAlive(one.link, in: one.life) {
+            if rig.isForgotten(one.link), !rig.isAlive(one.link, in: one.restartCount) {
                 diedUnread.append((one.since ?? step)...step)
             }
         }
@@ -174,8 +174,8 @@ package final class SimulatedActor {
         }
     }
 
-    private func greet(_ journal: inout Journal) {
-        wasGreeted = true
+    private func handleConnack(_ journal: inout Journal) {
+        hasHandledConnack = true
         let isResumed = client.connack?.sessionPresent == true
         if isResumed {
             client.resumeSending()

@@ -6,12 +6,12 @@ import Policy
 /// Simulates an operator. During faults it sends admin requests that query nodes, publish messages
 /// and disconnect clients. At the end it checks that every node can list every session.
 package final class SimulatedOperator {
-    private struct Errand {
+    private struct PendingRequest {
         var ticket: UInt64
         var worker: Int
         var step: Int
         /// The restart count of the worker's node. A restarted node has forgotten the request.
-        var life: Int
+        var restartCount: Int
         /// The payload, if the request is a publish.
         var payload: String?
     }
@@ -21,7 +21,7 @@ package final class SimulatedOperator {
 
     private let rig: Rig
     private let admin: RigAdminClient
-    private var errand: Errand?
+    private var pendingRequest: PendingRequest?
     private var published = 0
     package private(set) var responses = 0
 
@@ -30,24 +30,25 @@ package final class SimulatedOperator {
         self.admin = admin
     }
 
-    package var isSettled: Bool { errand == nil }
+    package var isSettled: Bool { pendingRequest == nil }
 
     package func act(
         _ step: Int, _ actors: [SimulatedActor], isQuiet: Bool, _ random: inout SeededRandom,
         _ journal: inout Journal
     ) {
-        if let errand {
-            guard let response = admin.respond(errand.ticket, by: errand.worker) else {
-                if errand.step + Self.patience < step
-                    || errand.life != rig.life(of: errand.worker)
+        if let pendingRequest {
+            guard let response = admin.respond(pendingRequest.ticket, by: pendingRequest.worker)
+            else {
+                if pendingRequest.step + Self.patience < step
+                    || pendingRequest.restartCount != rig.restartCount(of: pendingRequest.worker)
                 {
-                    self.errand = nil
+                    self.pendingRequest = nil
                 }
                 return
             }
             responses += 1
-            self.errand = nil
-            if let payload = errand.payload, response == .published(.delivered) {
+            self.pendingRequest = nil
+            if let payload = pendingRequest.payload, response == .published(.delivered) {
                 journal.recordAcknowledged(payload, at: step)
             }
             if case .session(let session) = response { follow(session, step, &random) }
@@ -65,8 +66,9 @@ package final class SimulatedOperator {
         if let rigWorker, rig.options.isSameNode(asked, rigWorker) { asked = rigWorker }
         guard rig.isServing(asked / rig.options.workers) else { return }
         let ticket = admin.post(request, to: rigWorker ?? asked, at: asked)
-        errand = Errand(
-            ticket: ticket, worker: asked, step: step, life: rig.life(of: asked), payload: payload)
+        pendingRequest = PendingRequest(
+            ticket: ticket, worker: asked, step: step, restartCount: rig.restartCount(of: asked),
+            payload: payload)
     }
 
     private func begin(

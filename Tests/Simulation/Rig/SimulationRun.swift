@@ -90,7 +90,7 @@ package final class SimulationRun {
         }
         journal.allowsRefusals = options.stepsBetweenDeaths > 0
         journal.allowsFullQueues = options.hasSlowConsumers
-        journal.judgesOrderOfMembers =
+        journal.checksOrderOfMembers =
             options.cutPerMille + options.leavePerMille + options.takeoverPerMille == 0
             && options.stepsBetweenDeaths == 0 && !options.hasSlowConsumers
         faultInjector = FaultInjector(
@@ -174,12 +174,12 @@ package final class SimulationRun {
         // Let the deliveries in flight arrive.
         for _ in 0..<3_000 { advance(isQuiet: true) }
         drainSlowConsumers()
-        if left == 0 { journal.fail("work is still pending: \(openEnds)") }
+        if left == 0 { journal.fail("work is still pending: \(pendingWork)") }
         verify()
         if options.willClients > 0 { expiry.verify(&journal) }
-        if options.resubscribers > 0 { askAtTheEnd() }
-        lookAtTheEnd()
-        lookIntoStores()
+        if options.resubscribers > 0 { checkAdminViews() }
+        checkFinalRetained()
+        checkExpiredRemoved()
         return report()
     }
 
@@ -196,7 +196,7 @@ package final class SimulationRun {
 
     /// Checks what the admin API reports about sessions and their subscriptions at the end of the
     /// run.
-    private func askAtTheEnd() {
+    private func checkAdminViews() {
         var connected = 0
         for worker in rig.rigWorkers.indices {
             guard case .snapshot(let snapshot) = admin.ask(.snapshot, worker: worker) else {
@@ -218,7 +218,7 @@ package final class SimulationRun {
 
     /// Checks that a subscriber that connects at the end of the run receives exactly the last
     /// retained message of each topic.
-    private func lookAtTheEnd() {
+    private func checkFinalRetained() {
         let last = RetainedChecker(rig, "last", start: step)
         var wait = Self.quietStepsMax
         var left = 1_500
@@ -233,7 +233,7 @@ package final class SimulationRun {
     }
 
     /// Checks that no range still stores an expired retained message.
-    private func lookIntoStores() {
+    private func checkExpiredRemoved() {
         forEachLeader { range, machine in
             let left = (machine as? RetainMachine)?.expiringCount ?? 0
             if left > 0 { journal.fail("\(range) keeps \(left) messages that have expired") }
@@ -357,12 +357,12 @@ package final class SimulationRun {
             && fresh?.client.isConnected != false && faultInjector.isSettled && unfinished == 0
     }
 
-    private var openEnds: [String] {
+    private var pendingWork: [String] {
         actors.filter { !$0.isSettled }.map {
             "\($0.client.clientID): connected \($0.client.isConnected), "
                 + "sending \($0.client.sending.count)"
         } + rig.rigWorkers.map { "\($0.worker.load)" } + ["\(unfinished) pending in ranges"]
-            + faultInjector.openEnds
+            + faultInjector.pendingWork
     }
 
     // MARK: Checks
@@ -371,17 +371,17 @@ package final class SimulationRun {
         journal.repeated = Set(actors.flatMap(\.client.repeated))
         for actor in actors {
             for complaint in actor.client.complaints { journal.fail(complaint) }
-            journal.judgeReceived(actor)
+            journal.checkReceived(actor)
             if actor.kind == .publisher { journal.recordAcknowledged(actor) }
         }
-        let heir = actors.first { $0.filter == WillClient.topic }
-        let received = Set(heir?.client.received.map(\.payload) ?? [])
+        let willSubscriber = actors.first { $0.filter == WillClient.topic }
+        let received = Set(willSubscriber?.client.received.map(\.payload) ?? [])
         for willClient in willClients {
             willCount += willClient.verify(received: received, &journal)
         }
         for actor in actors where actor.isPlainSubscriber {
-            journal.judgeDelivered(actor)
-            journal.judgeGaps(actor)
+            journal.checkDelivered(actor)
+            journal.checkGaps(actor)
         }
         let repeated = journal.repeated
         for group in groups {
@@ -391,12 +391,12 @@ package final class SimulationRun {
         retained.repeated = repeated
         retained.areClocksApart = rig.areClocksApart
         for retainedChecker in retainedCheckers { retainedChecker.verify(&retained) }
-        checkThatItHappened()
+        checkFaultCoverage()
     }
 
     /// Fails the run if a configured fault or workload never occurred, because such a run does not
     /// test it.
-    private func checkThatItHappened() {
+    private func checkFaultCoverage() {
         let wanted = [
             ("cuts", options.cutPerMille, cuts), ("departures", options.leavePerMille, departures),
             ("takeovers", options.takeoverPerMille, takeovers),
@@ -472,7 +472,7 @@ package final class SimulationRun {
             ("subscriptions changed", subscriptionChanges),
             ("admin responses", manager.responses),
             ("wills", willCount), ("retained", retained.writeCount),
-            ("retained checked", retained.lookedFor),
+            ("retained checked", retained.checkedCount),
             ("refused for a full queue", journal.fullQueueCount),
             ("slow consumers disconnected", actors.reduce(0) { $0 + $1.client.quotaDisconnects }),
         ]

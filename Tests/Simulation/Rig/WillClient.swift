@@ -11,7 +11,7 @@ import Policy
 /// message.
 package final class WillClient {
     /// Whether a will must be published.
-    private enum Fate {
+    private enum WillExpectation {
         case comes
         case never
         /// Either outcome is allowed: the connection got no CONNACK, or a node crashed at about
@@ -30,7 +30,7 @@ package final class WillClient {
     }
 
     /// One connection attempt.
-    private struct Life {
+    private struct ConnectionAttempt {
         var payload: String
         /// The delay until the will is published unless the session is resumed, in milliseconds.
         var delay: UInt64
@@ -38,7 +38,7 @@ package final class WillClient {
         var isConfirmed = false
         var ending: Ending?
         var endedAt: UInt64 = 0
-        var fate = Fate.open
+        var expectation = WillExpectation.open
     }
 
     package static let topic = "last-will"
@@ -56,7 +56,7 @@ package final class WillClient {
     private let rig: Rig
     private let admin: RigAdminClient
     private let expirySeconds: UInt32
-    private var lives: [Life] = []
+    private var attempts: [ConnectionAttempt] = []
     /// The index of the last connection that got a CONNACK and has since closed.
     private var former: Int?
     private var cleanStart = false
@@ -76,7 +76,7 @@ package final class WillClient {
         client = RigClient(rig, name)
     }
 
-    package var isSettled: Bool { client.isConnected && lives.last?.isConfirmed == true }
+    package var isSettled: Bool { client.isConnected && attempts.last?.isConfirmed == true }
 
     package var isStored: Bool { expirySeconds > 0 }
 
@@ -95,16 +95,18 @@ package final class WillClient {
     ) {
         client.receive()
         if request != nil, !isAnswered() { return }
-        if client.isConnected, lives.last?.isConfirmed == false { confirm(&journal) }
+        if client.isConnected, attempts.last?.isConfirmed == false { confirm(&journal) }
         if client.link == nil {
-            if let last = lives.indices.last, lives[last].isConfirmed, lives[last].ending == nil {
+            if let last = attempts.indices.last, attempts[last].isConfirmed,
+                attempts[last].ending == nil
+            {
                 // The server closed the connection, because its node is shutting down or was
                 // fenced.
                 end(.breaks)
             }
             guard isQuiet || now >= comesBackAt else { return }
             connect(step, &random, &journal)
-        } else if !isQuiet, isSettled, lives.last?.ending == nil, random.below(1_000) < 15 {
+        } else if !isQuiet, isSettled, attempts.last?.ending == nil, random.below(1_000) < 15 {
             leave(step, &random, &journal)
         }
     }
@@ -112,10 +114,10 @@ package final class WillClient {
     private func connect(
         _ step: Int, _ random: inout SeededRandom, _ journal: inout Journal
     ) {
-        let payload = "\(client.clientID) \(lives.count) 0"
+        let payload = "\(client.clientID) \(attempts.count) 0"
         let delay = UInt32(random.below(3))
-        lives.append(
-            Life(
+        attempts.append(
+            ConnectionAttempt(
                 payload: payload, delay: UInt64(min(delay, expirySeconds)) * 1_000, beganAt: now))
         journal.recordSent(payload, topic: Self.topic, qos: .exactlyOnce, step: step, connection: 1)
         var will = WillMessage(
@@ -167,9 +169,9 @@ package final class WillClient {
     }
 
     private func end(_ ending: Ending) {
-        let last = lives.count - 1
-        lives[last].ending = ending
-        lives[last].endedAt = now
+        let last = attempts.count - 1
+        attempts[last].ending = ending
+        attempts[last].endedAt = now
         former = last
     }
 
@@ -178,47 +180,49 @@ package final class WillClient {
     /// Handles a CONNACK, which reveals what happened to the previous connection's will and
     /// session.
     private func confirm(_ journal: inout Journal) {
-        let last = lives.count - 1
-        lives[last].isConfirmed = true
+        let last = attempts.count - 1
+        attempts[last].isConfirmed = true
         if let former {
             // Attempts in between that got no CONNACK may have attached to the session.
-            let isKnown = former == last - 1 && !isDisturbed(since: lives[former].endedAt)
+            let isKnown = former == last - 1 && !isDisturbed(since: attempts[former].endedAt)
             settle(former, isKnown: isKnown)
-            judgeSession(lives[former], isKnown: isKnown, &journal)
+            checkSession(attempts[former], isKnown: isKnown, &journal)
         }
         former = nil
     }
 
     private func settle(_ index: Int, isKnown: Bool) {
-        let life = lives[index]
-        let isDisturbed = isDisturbed(since: life.endedAt)
-        if case .isEnded(let publishesWill) = life.ending {
+        let attempt = attempts[index]
+        let isDisturbed = isDisturbed(since: attempt.endedAt)
+        if case .isEnded(let publishesWill) = attempt.ending {
             // A node crash may have published the will before the admin request took effect.
             let isNever = isAgreed && !isDisturbed
-            lives[index].fate = publishesWill && isAgreed ? .comes : isNever ? .never : .open
-        } else if life.ending == .leaves {
-            lives[index].fate = isDisturbed ? .open : .never
-        } else if life.endedAt < mayEndUntil {
+            attempts[index].expectation =
+                publishesWill && isAgreed ? .comes : isNever ? .never : .open
+        } else if attempt.ending == .leaves {
+            attempts[index].expectation = isDisturbed ? .open : .never
+        } else if attempt.endedAt < mayEndUntil {
             // An admin request for an earlier connection may have closed this one, without a will.
-            lives[index].fate = .open
-        } else if life.delay == 0 || cleanStart {
+            attempts[index].expectation = .open
+        } else if attempt.delay == 0 || cleanStart {
             // A clean start ends the session, whichever connection performed it.
-            lives[index].fate = .comes
-        } else if isKnown, now < life.endedAt + life.delay {
-            lives[index].fate = .never
-        } else if isKnown, began > life.endedAt + life.delay + Self.slack {
-            lives[index].fate = .comes
+            attempts[index].expectation = .comes
+        } else if isKnown, now < attempt.endedAt + attempt.delay {
+            attempts[index].expectation = .never
+        } else if isKnown, began > attempt.endedAt + attempt.delay + Self.slack {
+            attempts[index].expectation = .comes
         }
     }
 
     /// The time at which the newest connection attempt started.
-    private var began: UInt64 { lives.last?.beganAt ?? 0 }
+    private var began: UInt64 { attempts.last?.beganAt ?? 0 }
 
-    private func judgeSession(_ life: Life, isKnown: Bool, _ journal: inout Journal) {
+    private func checkSession(_ attempt: ConnectionAttempt, isKnown: Bool, _ journal: inout Journal)
+    {
         let isPresent = client.connack?.sessionPresent == true
-        let passed = now - life.endedAt
+        let passed = now - attempt.endedAt
         let span = UInt64(expirySeconds) * 1_000
-        if case .isEnded = life.ending {
+        if case .isEnded = attempt.ending {
             if isAgreed, isKnown, isPresent {
                 journal.fail("\(client.clientID) resumed a session that was terminated")
             }
@@ -226,11 +230,11 @@ package final class WillClient {
             if isPresent { journal.fail("\(client.clientID) resumed a session that had ended") }
         } else if passed < span {
             // The cluster may have fenced the connection's node soon after the connection started.
-            let mayBeOver = isDisturbed(since: life.beganAt) && now >= life.beganAt + span
-            if !isPresent, !mayBeOver, life.endedAt >= mayEndUntil {
+            let mayBeOver = isDisturbed(since: attempt.beganAt) && now >= attempt.beganAt + span
+            if !isPresent, !mayBeOver, attempt.endedAt >= mayEndUntil {
                 journal.fail("\(client.clientID) lost its session after \(passed) ms")
             }
-        } else if began > life.endedAt + span + Self.slack, isPresent, isKnown {
+        } else if began > attempt.endedAt + span + Self.slack, isPresent, isKnown {
             journal.fail("\(client.clientID) had a session \(passed - span) ms after it expired")
         }
     }
@@ -240,17 +244,19 @@ package final class WillClient {
     package func verify(received: Set<String>, _ journal: inout Journal) -> Int {
         for complaint in client.complaints { journal.fail(complaint) }
         // The last connection is still open.
-        if let last = lives.indices.last, lives[last].ending == nil { lives[last].fate = .never }
-        for life in lives {
-            switch life.fate {
-            case .comes: journal.recordAcknowledged(life.payload)
-            case .never where received.contains(life.payload):
+        if let last = attempts.indices.last, attempts[last].ending == nil {
+            attempts[last].expectation = .never
+        }
+        for attempt in attempts {
+            switch attempt.expectation {
+            case .comes: journal.recordAcknowledged(attempt.payload)
+            case .never where received.contains(attempt.payload):
                 journal.fail(
-                    "the will \(life.payload) was wrongly published, connection: "
-                        + (life.ending.map { "\($0)" } ?? "still open"))
+                    "the will \(attempt.payload) was wrongly published, connection: "
+                        + (attempt.ending.map { "\($0)" } ?? "still open"))
             case .never, .open: break
             }
         }
-        return lives.count { $0.fate == .comes }
+        return attempts.count { $0.expectation == .comes }
     }
 }

@@ -47,7 +47,7 @@ package struct GossipMeasure: Sendable {
             Self.cost(of: net, span) {
                 for kill in 0..<kills { watch(net, dying: count - 1 - kill) }
             }.bytes
-        net.sightings = []
+        net.viewChanges = []
         net.lossPermille = lossPermille
         net.run(for: lossTime)
         falseSuspicions = Self.nodes(net, .suspect)
@@ -55,16 +55,16 @@ package struct GossipMeasure: Sendable {
     }
 
     private static func nodes(_ net: GossipNet, _ state: MemberState) -> Int {
-        Set(net.sightings.lazy.filter { $0.state == state }.map(\.node)).count
+        Set(net.viewChanges.lazy.filter { $0.state == state }.map(\.node)).count
     }
 
     private mutating func watch(_ net: GossipNet, dying index: Int) {
-        net.sightings = []
+        net.viewChanges = []
         let begin = net.now
         net.kill(index)
         net.run(for: .seconds(30))
         let node = net.members[index].node
-        let seen = net.sightings.filter { $0.node == node }
+        let seen = net.viewChanges.filter { $0.node == node }
         func first(_ state: MemberState) -> Duration? {
             seen.first { $0.state == state }.map { $0.at - begin }
         }

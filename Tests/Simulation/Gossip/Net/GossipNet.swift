@@ -8,15 +8,15 @@ import Cluster
 /// member's view (`members`) and the times at which views changed (`viewChanges`).
 package final class GossipNet {
     enum Event {
-        case tick(Int, life: Int)
+        case tick(Int, generation: Int)
         case datagram([UInt8], from: MemberAddress, to: MemberAddress)
         /// A message of a state exchange that `opener` started with `other`.
-        case exchange([UInt8], opener: Int, other: Int, toOpener: Bool, lives: (Int, Int))
+        case exchange([UInt8], opener: Int, other: Int, toOpener: Bool, generations: (Int, Int))
         case resume(Int)
     }
 
     /// A change in one member's view of another member.
-    package struct Sighting {
+    package struct ViewChange {
         package var at: Instant
         package var observer: Int
         package var node: NodeID
@@ -25,7 +25,7 @@ package final class GossipNet {
 
     package private(set) var now = Instant(nanoseconds: 1_000_000_000_000)
     package let members: [SimulatedMember]
-    package var sightings: [Sighting] = []
+    package var viewChanges: [ViewChange] = []
     package var warnings: [(observer: Int, warning: MembershipWarning)] = []
     /// The datagram loss rate, per thousand.
     package var lossPermille = 0
@@ -70,7 +70,7 @@ package final class GossipNet {
         nextAddress += 1
         addresses[member.address] = index
         member.epoch.rawValue += 1
-        member.life += 1
+        member.generation += 1
         member.pausedUntil = nil
         member.waiting = []
         var options = MembershipOptions(
@@ -85,12 +85,12 @@ package final class GossipNet {
         }
         member.machine = machine
         let phase = Duration.milliseconds(Int64(random.below(100)))
-        queue.insert(.tick(index, life: member.life), at: now + phase)
+        queue.insert(.tick(index, generation: member.generation), at: now + phase)
     }
 
     package func kill(_ index: Int) {
         members[index].machine = nil
-        members[index].life += 1
+        members[index].generation += 1
     }
 
     /// Suspends a process for `span`. The process can detect the pause only from its clock.
@@ -133,11 +133,11 @@ package final class GossipNet {
 
     private func handle(_ event: Event) {
         switch event {
-        case .tick(let index, let life):
+        case .tick(let index, let generation):
             let member = members[index]
-            guard member.life == life, member.isRunning else { return }
+            guard member.generation == generation, member.isRunning else { return }
             if let end = member.pausedUntil {
-                return queue.insert(.tick(index, life: life), at: end + .nanoseconds(1))
+                return queue.insert(.tick(index, generation: generation), at: end + .nanoseconds(1))
             }
             if now >= member.nextLookup {
                 member.machine?.setSeeds(member.seeds.map { members[$0].address })
@@ -145,12 +145,12 @@ package final class GossipNet {
             }
             member.machine?.tick(now)
             carryOut(index)
-            queue.insert(.tick(index, life: life), at: now + .milliseconds(100))
+            queue.insert(.tick(index, generation: generation), at: now + .milliseconds(100))
         case .datagram(let bytes, let from, let to):
             guard let index = addresses[to] else { return }
             deliver(bytes, from, to: index)
-        case .exchange(let bytes, let opener, let other, let toOpener, let lives):
-            deliver(bytes, opener, other, toOpener: toOpener, lives)
+        case .exchange(let bytes, let opener, let other, let toOpener, let generations):
+            deliver(bytes, opener, other, toOpener: toOpener, generations)
         case .resume(let index):
             let member = members[index]
             member.pausedUntil = nil
@@ -183,8 +183,8 @@ package final class GossipNet {
             case .send(let bytes, let address): send(bytes, from: index, to: address)
             case .exchange(let address): open(index, with: address)
             case .tell(.member(let member, _)):
-                sightings.append(
-                    Sighting(at: now, observer: index, node: member.node, state: member.state))
+                viewChanges.append(
+                    ViewChange(at: now, observer: index, node: member.node, state: member.state))
             case .tell(.warning(let warning)): warnings.append((index, warning))
             case .tell(.hasLeft): kill(index)
             case .tell: break
@@ -214,23 +214,27 @@ package final class GossipNet {
             !isCut(other, index), let message = members[index].machine?.openExchange()
         else { return }
         sentBytes += message.count
-        let lives = (members[index].life, members[other].life)
+        let generations = (members[index].generation, members[other].generation)
         queue.insert(
-            .exchange(message, opener: index, other: other, toOpener: false, lives: lives),
+            .exchange(
+                message, opener: index, other: other, toOpener: false, generations: generations),
             at: now + delay() + delay())
     }
 
     private func deliver(
-        _ bytes: [UInt8], _ opener: Int, _ other: Int, toOpener: Bool, _ lives: (Int, Int)
+        _ bytes: [UInt8], _ opener: Int, _ other: Int, toOpener: Bool, _ generations: (Int, Int)
     ) {
         let (to, from) = toOpener ? (opener, other) : (other, opener)
         let receiver = members[to]
-        guard members[opener].life == lives.0, members[other].life == lives.1,
+        guard members[opener].generation == generations.0,
+            members[other].generation == generations.1,
             receiver.isRunning, !isCut(from, to)
         else { return }
         if let end = receiver.pausedUntil {
             return queue.insert(
-                .exchange(bytes, opener: opener, other: other, toOpener: toOpener, lives: lives),
+                .exchange(
+                    bytes, opener: opener, other: other, toOpener: toOpener,
+                    generations: generations),
                 at: end + .nanoseconds(1))
         }
         let wallTime = wallTime(of: to)
@@ -242,7 +246,9 @@ package final class GossipNet {
         guard case .response(let response, _) = step else { return }
         sentBytes += response.count
         queue.insert(
-            .exchange(response, opener: opener, other: other, toOpener: !toOpener, lives: lives),
+            .exchange(
+                response, opener: opener, other: other, toOpener: !toOpener,
+                generations: generations),
             at: now + delay())
     }
 }

@@ -89,11 +89,11 @@ package struct GossipRun {
         let isOne = net.run(for: .seconds(300)) { net.firstDifference() == nil }
         healing = net.now - start
         if !isOne { failures.append("views did not converge: \(net.firstDifference() ?? "")") }
-        net.sightings = []
+        net.viewChanges = []
         net.run(for: .seconds(60))
         // Without faults, no member may be declared dead.
-        for sighting in net.sightings where sighting.state == .dead {
-            failures.append("node \(sighting.node.rawValue) was declared dead without any fault")
+        for viewChange in net.viewChanges where viewChange.state == .dead {
+            failures.append("node \(viewChange.node.rawValue) was declared dead without any fault")
         }
         if let difference = net.firstDifference() {
             failures.append("views diverged after healing: \(difference)")

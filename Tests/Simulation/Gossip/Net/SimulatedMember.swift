@@ -18,7 +18,7 @@ package final class SimulatedMember {
     static let waitingMax = 256
     /// Incremented at every start and kill, so that events scheduled for an earlier process are
     /// ignored.
-    var life = 0
+    var generation = 0
     /// The indices of the members that are this node's seeds. An index stands for a host name,
     /// which stays valid when the address changes.
     var seeds: [Int] = []

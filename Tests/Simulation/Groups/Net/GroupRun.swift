@@ -7,7 +7,7 @@ package struct GroupRun {
     private static let steps = 20_000
     private let seed: UInt64
     private let count: Int
-    private let keepsStory: Bool
+    private let keepsLog: Bool
 
     /// `count` is the number of replicas. The default is 3 or 5, depending on the seed. Every
     /// eighth seed runs with logging enabled from the start, to check that logging does not change
@@ -15,18 +15,18 @@ package struct GroupRun {
     package init(seed: UInt64, count: Int? = nil) {
         self.seed = seed
         self.count = count ?? (seed.isMultiple(of: 2) ? 3 : 5)
-        keepsStory = seed.isMultiple(of: 8)
+        keepsLog = seed.isMultiple(of: 8)
     }
 
     package func run() -> GroupReport {
-        let report = run(GroupStory(isKept: keepsStory))
-        if report.failures.isEmpty || keepsStory { return report }
+        let report = run(GroupLog(isKept: keepsLog))
+        if report.failures.isEmpty || keepsLog { return report }
         // Repeat the failed run with logging enabled.
-        return run(GroupStory(isKept: true))
+        return run(GroupLog(isKept: true))
     }
 
-    private func run(_ story: GroupStory) -> GroupReport {
-        var rig = SafetyRig(count: count, random: SeededRandom(seed: seed), lines: story.sink)
+    private func run(_ logTail: GroupLog) -> GroupReport {
+        var rig = SafetyRig(count: count, random: SeededRandom(seed: seed), lines: logTail.sink)
         for _ in 0..<Self.steps where rig.fault == nil { rig.step() }
         var report = GroupReport(seed: seed, count: count)
         // A run without commits, elections or crashes tests nothing, so it fails.
@@ -42,7 +42,7 @@ package struct GroupRun {
         report.crashes = rig.crashCount
         report.snapshots = rig.snapshotCount
         report.changes = rig.changeCount
-        if !report.failures.isEmpty { report.story = story.lines }
+        if !report.failures.isEmpty { report.logTail = logTail.lines }
         return report
     }
 }
@@ -58,19 +58,19 @@ package struct GroupReport: Sendable {
     package var changes = 0
     package var failures: [String] = []
     /// The last log lines of the replicas, if the run failed.
-    package var story: [String] = []
+    package var logTail: [String] = []
 
     package var text: String {
         let counts =
             "simulate-groups \(seed) 1 \(count): \(applied) entries applied, "
             + "\(elections) elections, \(crashes) crashes, \(snapshots) snapshots, "
             + "\(changes) membership changes"
-        return ([counts] + story + failures.map { "  FAILED: " + $0 }).joined(separator: "\n")
+        return ([counts] + logTail + failures.map { "  FAILED: " + $0 }).joined(separator: "\n")
     }
 }
 
 /// A ring buffer of the most recent log lines of all replicas.
-private final class GroupStory {
+private final class GroupLog {
     private static let linesMax = 60
     private let isKept: Bool
     private var ring: [String] = []

@@ -30,7 +30,7 @@ package final class ClusterNet {
         for node in nodes { start(node) }
     }
 
-    var alive: [SimulatedNode] { nodes.filter { $0.life != nil } }
+    var alive: [SimulatedNode] { nodes.filter { $0.process != nil } }
 
     func start(_ node: SimulatedNode) {
         if let fault = node.start() { faults.append(fault) }
@@ -41,7 +41,7 @@ package final class ClusterNet {
     /// has no leader misses the request.
     func fenceEndedEpochs() {
         for node in nodes where node.epoch > 1 {
-            for worker in alive.flatMap({ $0.life?.workers ?? [] }) {
+            for worker in alive.flatMap({ $0.process?.workers ?? [] }) {
                 worker.host.fence(node.id, through: LivenessEpoch(node.epoch - 1))
             }
         }
@@ -49,12 +49,12 @@ package final class ClusterNet {
 
     /// Sends the range map of one random node to another, as gossip does.
     private func gossip() {
-        guard let speaker = alive.randomElement(using: &random),
-            let listener = alive.randomElement(using: &random), speaker !== listener,
-            !network.isParted(listener.id, from: speaker.id)
+        guard let sender = alive.randomElement(using: &random),
+            let listener = alive.randomElement(using: &random), sender !== listener,
+            !network.isPartitioned(listener.id, from: sender.id)
         else { return }
-        let known = speaker.life?.workers.first?.host.map.all ?? []
-        listener.life?.hear(known)
+        let known = sender.process?.workers.first?.host.map.all ?? []
+        listener.process?.hear(known)
     }
 
     /// Advances every running event loop by one millisecond.
@@ -62,17 +62,17 @@ package final class ClusterNet {
         step += 1
         if step % 10 == 0 { gossip() }
         for flight in network.arrivals(at: step) {
-            nodes.first { $0.id == flight.to.node }?.life?.deliver(flight)
+            nodes.first { $0.id == flight.to.node }?.process?.deliver(flight)
         }
         for node in nodes {
             node.passStep()
-            guard node.pausedUntil <= step, let life = node.life else { continue }
-            life.turn(at: step, network, &random)
+            guard node.pausedUntil <= step, let process = node.process else { continue }
+            process.turn(at: step, network, &random)
             do throws(StoreError) {
-                try life.write(at: step)
+                try process.write(at: step)
             } catch {
                 // A simulated disk fails only on power loss.
-                node.stop(withPower: true)
+                node.stop(losesPower: true)
             }
         }
     }

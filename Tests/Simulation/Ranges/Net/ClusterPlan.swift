@@ -119,13 +119,13 @@ package struct ClusterReport: Sendable {
     /// A one-line summary that begins with the command to replay the run, followed by the first
     /// failures.
     package var text: String {
-        let befallen = plan.faults.map { "\($0.rawValue) \(counts[$0] ?? 0)" }
+        let injected = plan.faults.map { "\($0.rawValue) \(counts[$0] ?? 0)" }
         let head =
             "simulate-ranges \(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
             + "\(unknown) unknown, \(answered) answered, \(elections) elections, "
             + "\(checkpoints) checkpoints, \(tornWrites) torn writes, \(snapshots) snapshots, "
             + "\(retired) replicas retired, \(compared) comparisons, "
-            + "healed after \(healedAfter) ms; " + befallen.joined(separator: ", ") + momentsText
+            + "healed after \(healedAfter) ms; " + injected.joined(separator: ", ") + momentsText
         return ([head] + failures.prefix(8).map { "  FAILED: \($0)" }).joined(separator: "\n")
     }
 }

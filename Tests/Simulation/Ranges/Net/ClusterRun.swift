@@ -8,29 +8,29 @@ import KV
 package final class ClusterRun {
     private let plan: ClusterPlan
     private let net: ClusterNet
-    private let story: ClusterStory
+    private let workload: ClusterWorkload
     private var check = ReplicaCheck()
     private var random: SeededRandom
     private var report: ClusterReport
     /// The actions that heal faults, each with the step in which it runs.
-    private var remedies: [(step: Int, apply: (ClusterNet) -> Void)] = []
+    private var healActions: [(step: Int, apply: (ClusterNet) -> Void)] = []
     private var events: ArraySlice<(step: Int, fault: ClusterFault)>
     /// The step in which all faults are healed.
     private var end: Int
     /// The tokens of the commands that were proposed after healing.
     private var last: [UInt64] = []
     /// The snapshot phases in which a process is to be crashed.
-    private var traps: [SnapshotMoment] = []
+    private var crashPoints: [SnapshotMoment] = []
     private var members: MembersDriver
     /// The process of each node in the previous step, used to detect processes that have exited.
-    private var lives: [NodeID: NodeLife] = [:]
+    private var processes: [NodeID: NodeProcess] = [:]
 
-    private var diary: ClusterTrace?
+    private var trace: ClusterTrace?
 
     /// `tell` receives a trace line for every state change of a replica.
     package init(_ plan: ClusterPlan, tell: ((String) -> Void)? = nil) {
         self.plan = plan
-        diary = tell.map { ClusterTrace(write: $0) }
+        trace = tell.map { ClusterTrace(write: $0) }
         var random = SeededRandom(seed: plan.seed ^ 0xFA17)
         net = ClusterNet(
             nodes: plan.nodes, voters: plan.voters, workers: plan.workers, ranges: plan.ranges,
@@ -39,7 +39,7 @@ package final class ClusterRun {
         members = MembersDriver(
             nodes: net.nodes.map(\.id), voterCountMin: plan.faults.contains(.damage) ? 3 : 1,
             seed: random.next())
-        story = ClusterStory(keys: plan.keys, seed: random.next())
+        workload = ClusterWorkload(keys: plan.keys, seed: random.next())
         report = ClusterReport(plan: plan)
         events = plan.events[...]
         end = plan.steps
@@ -61,10 +61,10 @@ package final class ClusterRun {
         finish()
         if plan.nodes > 2, !hasFailed { endWithout(net.nodes[random.below(plan.nodes)]) }
         check(atEnd: last)
-        report.failures = net.faults + check.faults + story.faults + report.failures
-        report.acknowledged = story.done.count
-        report.unknown = story.unknownCount
-        report.answered = story.answeredCount
+        report.failures = net.faults + check.faults + workload.faults + report.failures
+        report.acknowledged = workload.done.count
+        report.unknown = workload.unknownCount
+        report.answered = workload.answeredCount
         report.elections = check.electionCount
         report.compared = check.comparedCount
         report.tornWrites = net.nodes.reduce(0) { $0 + $1.tornWrites }
@@ -79,51 +79,51 @@ package final class ClusterRun {
 
     private func turn() {
         net.turn()
-        diary?.look(at: net)
-        spring()
+        trace?.look(at: net)
+        crashAtSnapshotMoment()
         if net.step % 20 == 0 { members.drive(net) }
         for node in net.nodes {
-            if let ended = lives[node.id], ended !== node.life { bury(ended) }
-            lives[node.id] = node.life
-            for worker in node.life?.workers ?? [] { story.take(from: worker) }
+            if let ended = processes[node.id], ended !== node.process { recordExit(ended) }
+            processes[node.id] = node.process
+            for worker in node.process?.workers ?? [] { workload.take(from: worker) }
             if random.chance(percent: 5) { check.look(at: node) }
         }
     }
 
-    private func bury(_ life: NodeLife) {
-        story.forget(life)
-        count(life)
+    private func recordExit(_ process: NodeProcess) {
+        workload.forget(process)
+        count(process)
     }
 
-    private func count(_ life: NodeLife) {
-        for worker in life.workers {
+    private func count(_ process: NodeProcess) {
+        for worker in process.workers {
             report.checkpoints += Int(worker.host.metrics.checkpoints)
         }
-        report.counts[.split, default: 0] += Self.splits(of: life)
-        report.snapshots += Int(life.consensus.metrics.snapshotsInstalled)
-        report.retired += Int(life.consensus.replicasRetired)
-        if life.damagedFrames > 0 {
-            report.failures.append("\(life.damagedFrames) frames could not be parsed")
+        report.counts[.split, default: 0] += Self.splits(of: process)
+        report.snapshots += Int(process.consensus.metrics.snapshotsInstalled)
+        report.retired += Int(process.consensus.replicasRetired)
+        if process.damagedFrames > 0 {
+            report.failures.append("\(process.damagedFrames) frames could not be parsed")
         }
     }
 
-    private static func splits(of life: NodeLife) -> Int {
-        life.workers.reduce(0) { $0 + Int($1.host.metrics.splits) }
+    private static func splits(of process: NodeProcess) -> Int {
+        process.workers.reduce(0) { $0 + Int($1.host.metrics.splits) }
     }
 
     private var splitCount: Int {
         net.nodes.reduce(report.counts[.split] ?? 0) { sum, node in
-            sum + (node.life.map { Self.splits(of: $0) } ?? 0)
+            sum + (node.process.map { Self.splits(of: $0) } ?? 0)
         }
     }
 
     private func work() {
         for node in net.alive where node.pausedUntil <= net.step {
-            for worker in node.life?.workers ?? [] {
+            for worker in node.process?.workers ?? [] {
                 if random.below(100) < plan.load {
-                    for _ in 0...random.below(4) { story.propose(node, worker) }
+                    for _ in 0...random.below(4) { workload.propose(node, worker) }
                 }
-                if random.chance(percent: 3) { story.ask(node, worker) }
+                if random.chance(percent: 3) { workload.ask(node, worker) }
             }
         }
     }
@@ -131,9 +131,9 @@ package final class ClusterRun {
     // MARK: Faults
 
     private func disturb() {
-        let due = remedies.filter { $0.step <= net.step }
-        remedies.removeAll { $0.step <= net.step }
-        for remedy in due { remedy.apply(net) }
+        let due = healActions.filter { $0.step <= net.step }
+        healActions.removeAll { $0.step <= net.step }
+        for healAction in due { healAction.apply(net) }
         while let event = events.first, event.step <= net.step {
             events.removeFirst()
             if cause(event.fault) {
@@ -150,15 +150,15 @@ package final class ClusterRun {
 
     private func later(_ span: ClosedRange<Int>, _ apply: @escaping (ClusterNet) -> Void) {
         let wait = span.lowerBound + random.below(span.count)
-        remedies.append((net.step + wait, apply))
+        healActions.append((net.step + wait, apply))
     }
 
     /// Injects the fault. Returns false if it has no possible target at the moment.
     private func cause(_ fault: ClusterFault) -> Bool {
         guard let node = net.alive.randomElement(using: &random) else { return false }
-        diary?.note(net.step, "\(fault.rawValue) \(node.id.rawValue)")
+        trace?.note(net.step, "\(fault.rawValue) \(node.id.rawValue)")
         switch fault {
-        case .crash: stop(node, withPower: false)
+        case .crash: stop(node, losesPower: false)
         case .powerCut: cutPower(of: node)
         case .restarts: restartOften()
         case .partition: part()
@@ -180,12 +180,12 @@ package final class ClusterRun {
         case .split: return split()
         case .bitFlip: return flip(node)
         case .absence:
-            node.stop(withPower: random.chance(percent: 30))
+            node.stop(losesPower: random.chance(percent: 30))
             // The amount of traffic in this time is random, but it is substantial.
-            later(1_000...2_500) { net in if node.life == nil { net.start(node) } }
+            later(1_000...2_500) { net in if node.process == nil { net.start(node) } }
             end = max(end, net.step + 3_000)
         case .snapshotCrash:
-            traps.append(SnapshotMoment.allCases[random.below(SnapshotMoment.allCases.count)])
+            crashPoints.append(SnapshotMoment.allCases[random.below(SnapshotMoment.allCases.count)])
         case .members: return members.change(net)
         case .damage: return damage(node)
         }
@@ -193,31 +193,31 @@ package final class ClusterRun {
     }
 
     /// Crashes a process that has reached the first snapshot phase in `crashPoints`.
-    private func spring() {
-        guard let trap = traps.first else { return }
-        for node in net.alive where node.life?.snapshotMoments.contains(trap) == true {
-            traps.removeFirst()
-            report.moments[trap, default: 0] += 1
-            return stop(node, withPower: random.chance(percent: 50))
+    private func crashAtSnapshotMoment() {
+        guard let crashPoint = crashPoints.first else { return }
+        for node in net.alive where node.process?.snapshotMoments.contains(crashPoint) == true {
+            crashPoints.removeFirst()
+            report.moments[crashPoint, default: 0] += 1
+            return stop(node, losesPower: random.chance(percent: 50))
         }
     }
 
-    private func stop(_ node: SimulatedNode, withPower: Bool) {
-        node.stop(withPower: withPower)
-        later(20...900) { net in if node.life == nil { net.start(node) } }
+    private func stop(_ node: SimulatedNode, losesPower: Bool) {
+        node.stop(losesPower: losesPower)
+        later(20...900) { net in if node.process == nil { net.start(node) } }
     }
 
     private func cutPower(of node: SimulatedNode) {
         // Cut the power of all nodes now, of this node now, or of this node during one of its next
         // disk operations.
         switch random.below(4) {
-        case 0: for node in net.alive { stop(node, withPower: true) }
-        case 1: stop(node, withPower: true)
+        case 0: for node in net.alive { stop(node, losesPower: true) }
+        case 1: stop(node, losesPower: true)
         default:
             node.disk.operationsUntilCrash = 1 + random.below(6)
             later(300...900) { net in
                 node.disk.operationsUntilCrash = nil
-                if node.life == nil { net.start(node) }
+                if node.process == nil { net.start(node) }
             }
         }
     }
@@ -225,13 +225,13 @@ package final class ClusterRun {
     private func restartOften() {
         for turn in 1...10 + random.below(20) {
             guard let node = net.nodes.randomElement(using: &random) else { return }
-            let withPower = random.chance(percent: 50)
-            remedies.append(
+            let losesPower = random.chance(percent: 50)
+            healActions.append(
                 (
                     net.step + turn * (5 + random.below(25)),
                     { net in
-                        guard node.life != nil else { return }
-                        node.stop(withPower: withPower)
+                        guard node.process != nil else { return }
+                        node.stop(losesPower: losesPower)
                         net.start(node)
                     }
                 ))
@@ -255,7 +255,7 @@ package final class ClusterRun {
     /// Proposes a split. The split is counted when it is applied.
     private func split() -> Bool {
         for node in net.alive {
-            for worker in node.life?.workers ?? [] {
+            for worker in node.process?.workers ?? [] {
                 let led = worker.host.ranges.filter { $0.leader == worker.address }
                 if let range = led.randomElement(using: &random),
                     worker.host.splitInMiddle(range.id)
@@ -269,10 +269,10 @@ package final class ClusterRun {
 
     private func flip(_ node: SimulatedNode) -> Bool {
         // Reopen the log first, so that a torn final write is truncated.
-        node.stop(withPower: false)
+        node.stop(losesPower: false)
         net.start(node)
-        guard node.life != nil else { return false }
-        node.stop(withPower: false)
+        guard node.process != nil else { return false }
+        node.stop(losesPower: false)
         if !node.noticesFlippedBit(&random) {
             report.failures.append("a flipped bit in the log of \(node.id) was not detected")
         }
@@ -283,7 +283,7 @@ package final class ClusterRun {
     /// Corrupts a node's log permanently, but only if the other nodes form a quorum without it.
     private func damage(_ node: SimulatedNode) -> Bool {
         guard net.alive.count == plan.nodes, members.canSpare(node, net) else { return false }
-        node.stop(withPower: false)
+        node.stop(losesPower: false)
         let isDone = node.damageLog(&random)
         net.start(node)
         return isDone
@@ -292,8 +292,8 @@ package final class ClusterRun {
     // MARK: Healing and final checks
 
     private func heal() {
-        remedies = []
-        traps = []
+        healActions = []
+        crashPoints = []
         net.network.joinAll()
         net.calm()
         for node in net.nodes {
@@ -301,7 +301,7 @@ package final class ClusterRun {
             node.syncLatency = 1
             node.disk.operationsUntilCrash = nil
             node.layerBytesMax = 256
-            if node.life == nil { net.start(node) }
+            if node.process == nil { net.start(node) }
         }
         // Only now are all ranges visible: a range's only replica may have been on a node that was
         // down.
@@ -323,13 +323,13 @@ package final class ClusterRun {
                 _ = split()
                 continue
             }
-            if isFenced, story.open.isEmpty, story.openQueryCount == 0, isSettled { break }
+            if isFenced, workload.open.isEmpty, workload.openQueryCount == 0, isSettled { break }
         }
         report.healedAfter = net.step - begin
         if net.step >= limit {
             report.failures.append(
-                "after \(report.healedAfter) ms without faults: \(story.open.count) commands and "
-                    + "\(story.openQueryCount) queries are pending, "
+                "after \(report.healedAfter) ms without faults: \(workload.open.count) commands and "
+                    + "\(workload.openQueryCount) queries are pending, "
                     + (isSettled ? "replicas are equal" : "replicas differ")
                     + (isFenced ? "" : ", fenced epochs still have lanes"))
             report.failures += members.differences(net)
@@ -340,44 +340,45 @@ package final class ClusterRun {
     /// progress.
     private func endWithout(_ node: SimulatedNode) {
         for _ in 0..<300 { turn() }
-        node.stop(withPower: false)
+        node.stop(losesPower: false)
         proposeLast()
         let limit = net.step + 15_000
-        while net.step < limit, !(story.open.isEmpty && isSettled) { for _ in 0..<50 { turn() } }
+        while net.step < limit, !(workload.open.isEmpty && isSettled) { for _ in 0..<50 { turn() } }
     }
 
     private var hasFailed: Bool {
-        !(net.faults.isEmpty && check.faults.isEmpty && story.faults.isEmpty
+        !(net.faults.isEmpty && check.faults.isEmpty && workload.faults.isEmpty
             && report.failures.isEmpty)
     }
 
     /// Proposes commands that must succeed, because no fault is active.
     private func proposeLast() {
         for node in net.alive {
-            for worker in node.life?.workers ?? [] {
+            for worker in node.process?.workers ?? [] {
                 for key in 0..<8 {
-                    if let token = story.propose(node, worker, key: key) { last.append(token) }
+                    if let token = workload.propose(node, worker, key: key) { last.append(token) }
                 }
             }
         }
     }
 
     private func check(atEnd last: [UInt64]) {
-        for token in last where story.done[token] == nil {
+        for token in last where workload.done[token] == nil {
             report.failures.append(
-                "command \(token) of the healed cluster was not applied: \(story.fate(of: token))")
+                "command \(token) of the healed cluster was not applied: \(workload.outcome(of: token))"
+            )
         }
         for node in net.alive {
             check.look(at: node)
-            if let life = node.life { count(life) }
+            if let process = node.process { count(process) }
         }
-        if !hasFailed { story.check(lists) }
+        if !hasFailed { workload.check(lists) }
     }
 
     /// Whether no range keeps a lane of an earlier node epoch.
     private var isFenced: Bool {
         net.nodes.allSatisfy { node in
-            (node.life?.workers ?? []).allSatisfy { worker in
+            (node.process?.workers ?? []).allSatisfy { worker in
                 worker.host.states.allSatisfy { $0.lanes.count <= plan.nodes * plan.workers }
             }
         }
@@ -389,7 +390,7 @@ package final class ClusterRun {
 
     private var lists: [[UInt8]: [UInt64]] {
         var all: [[UInt8]: [UInt64]] = [:]
-        for worker in net.alive.flatMap({ $0.life?.workers ?? [] }) {
+        for worker in net.alive.flatMap({ $0.process?.workers ?? [] }) {
             for (_, machine) in ReplicaCheck.replicas(of: worker.host) {
                 all.merge(machine.lists) { first, _ in first }
             }

@@ -25,7 +25,7 @@ struct ClusterTrace {
     mutating func look(at net: ClusterNet) {
         var found: [Replica: Entry] = [:]
         for node in net.alive {
-            for worker in node.life?.workers ?? [] {
+            for worker in node.process?.workers ?? [] {
                 for state in worker.host.states {
                     let entry = Entry(
                         bounds: state.descriptor.bounds, members: state.members,

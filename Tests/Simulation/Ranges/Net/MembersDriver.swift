@@ -33,7 +33,7 @@ struct MembersDriver {
     private func replicas(_ net: ClusterNet) -> [RangeID: [Replica]] {
         var found: [RangeID: [Replica]] = [:]
         for node in net.alive {
-            for worker in node.life?.workers ?? [] {
+            for worker in node.process?.workers ?? [] {
                 for (state, machine) in ReplicaCheck.replicas(of: worker.host) {
                     found[state.descriptor.id, default: []].append(
                         Replica(node: node.id, state: state, hasTimers: !machine.timers.isEmpty))
@@ -73,7 +73,7 @@ struct MembersDriver {
     }
 
     mutating func drive(_ net: ClusterNet) {
-        for worker in net.alive.flatMap({ $0.life?.workers ?? [] }) {
+        for worker in net.alive.flatMap({ $0.process?.workers ?? [] }) {
             for range in worker.host.ranges where range.leader == worker.address {
                 // The range was split off after `settle`, possibly during a membership change.
                 if isSettling, requests[range.id] == nil {

@@ -9,21 +9,21 @@ struct ReplicaCheck {
         var index: UInt64
     }
 
-    private struct Reign: Hashable {
+    private struct RangeTerm: Hashable {
         var range: RangeID
         var term: UInt64
     }
 
     /// A replica in one node epoch at one log index. Each is compared only once.
-    private struct Sight: Hashable {
+    private struct Observation: Hashable {
         var position: Position
         var node: NodeID
         var epoch: UInt64
     }
 
     private var digests: [Position: (node: NodeID, digest: UInt64)] = [:]
-    private var sights: Set<Sight> = []
-    private var leaders: [Reign: NodeID] = [:]
+    private var observations: Set<Observation> = []
+    private var leaders: [RangeTerm: NodeID] = [:]
     private(set) var faults: [String] = []
     /// The number of comparisons with another replica, or with the same replica before a restart.
     private(set) var comparedCount = 0
@@ -31,12 +31,16 @@ struct ReplicaCheck {
     var electionCount: Int { leaders.count }
 
     mutating func look(at node: SimulatedNode) {
-        for worker in node.life?.workers ?? [] {
+        for worker in node.process?.workers ?? [] {
             for (state, machine) in Self.replicas(of: worker.host) {
                 let position = Position(range: state.descriptor.id, index: state.logIndex)
-                let sight = Sight(position: position, node: node.id, epoch: node.epoch)
-                if sights.insert(sight).inserted { compare(state, machine, position, node.id) }
-                if state.descriptor.leader == worker.address { crown(state.descriptor, node.id) }
+                let observation = Observation(position: position, node: node.id, epoch: node.epoch)
+                if observations.insert(observation).inserted {
+                    compare(state, machine, position, node.id)
+                }
+                if state.descriptor.leader == worker.address {
+                    recordLeader(state.descriptor, node.id)
+                }
             }
         }
     }
@@ -65,10 +69,10 @@ struct ReplicaCheck {
         }
     }
 
-    private mutating func crown(_ range: RangeDescriptor, _ node: NodeID) {
-        let reign = Reign(range: range.id, term: range.leaderTerm)
-        let leader = leaders[reign] ?? node
-        leaders[reign] = leader
+    private mutating func recordLeader(_ range: RangeDescriptor, _ node: NodeID) {
+        let rangeTerm = RangeTerm(range: range.id, term: range.leaderTerm)
+        let leader = leaders[rangeTerm] ?? node
+        leaders[rangeTerm] = leader
         if leader != node {
             faults.append("\(range.id) had two leaders in term \(range.leaderTerm)")
         }

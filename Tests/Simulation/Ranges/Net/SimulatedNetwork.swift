@@ -24,7 +24,7 @@ final class SimulatedNetwork {
     /// The step in which the last frame of each stream arrives.
     private var lastArrival: [Pair: Int] = [:]
     /// The blocked directions, as (receiver, sender) pairs.
-    private var parted: Set<[NodeID]> = []
+    private var partitions: Set<[NodeID]> = []
     private var random: SeededRandom
     /// The loss and duplication rates of Raft messages, in percent.
     var lossPercent = 0
@@ -37,16 +37,16 @@ final class SimulatedNetwork {
 
     init(seed: UInt64) { random = SeededRandom(seed: seed) }
 
-    func part(_ deaf: NodeID, from speaker: NodeID) { parted.insert([deaf, speaker]) }
-    func join(_ deaf: NodeID, with speaker: NodeID) { parted.remove([deaf, speaker]) }
-    func joinAll() { parted = [] }
+    func part(_ receiver: NodeID, from sender: NodeID) { partitions.insert([receiver, sender]) }
+    func join(_ receiver: NodeID, with sender: NodeID) { partitions.remove([receiver, sender]) }
+    func joinAll() { partitions = [] }
 
-    func isParted(_ deaf: NodeID, from speaker: NodeID) -> Bool {
-        parted.contains([deaf, speaker])
+    func isPartitioned(_ receiver: NodeID, from sender: NodeID) -> Bool {
+        partitions.contains([receiver, sender])
     }
 
     private func isCut(_ from: WorkerAddress, _ to: WorkerAddress) -> Bool {
-        isParted(to.node, from: from.node)
+        isPartitioned(to.node, from: from.node)
     }
 
     /// Sends a loop's block of frames to a worker address on another node.

@@ -14,7 +14,7 @@ package final class SimulatedNode {
     private let seed: UInt64
     /// The liveness epoch of the running process, or of the last one.
     package private(set) var epoch: UInt64 = 0
-    package private(set) var life: NodeLife?
+    package private(set) var process: NodeProcess?
     /// The step until which the process is suspended.
     var pausedUntil = 0
     /// The size of in-memory changes, in bytes, above which a checkpoint starts.
@@ -71,7 +71,7 @@ package final class SimulatedNode {
                 }
             }
             if recovery.cut != nil { tornWrites += 1 }
-            life = NodeLife(
+            process = NodeProcess(
                 node: self, log: log, recovery: recovery, states: states(),
                 workers: workerCount, seed: seed &+ epoch &* 0x9E37)
             return nil
@@ -87,9 +87,9 @@ package final class SimulatedNode {
 
     /// Stops the process immediately. If `losesPower` is true, the power fails too, and unsynced
     /// data may be lost.
-    func stop(withPower: Bool) {
-        life = nil
-        if withPower { disk.restart() }
+    func stop(losesPower: Bool) {
+        process = nil
+        if losesPower { disk.restart() }
     }
 
     /// Flips one bit of the log permanently. Returns false if it found no bit whose change is
@@ -111,7 +111,7 @@ package final class SimulatedNode {
     /// Flips one bit of the log, and returns whether opening the log detects the corruption.
     /// Restores the bit afterwards.
     func noticesFlippedBit(_ random: inout SeededRandom) -> Bool {
-        guard life == nil, let segment = disk.segments().randomElement(using: &random),
+        guard process == nil, let segment = disk.segments().randomElement(using: &random),
             let size = try? disk.read(segment).count
         else { return true }
         let bit = random.below(size * 8)

@@ -105,12 +105,12 @@ package final class SimulatedStateStorePort: StateStorePort {
                 store.ingest(checkpoint)
                 add(.tell { $0.completeCheckpoint() })
             case .install(let range, let bounds):
-                let state = sure { () throws(StoreError) in
+                let state = mustSucceed { () throws(StoreError) in
                     try stage.install(range, replacing: bounds)
                 }
                 add(.tell { $0.completeInstall(range, state) })
             case .remove(let range, let bounds):
-                sure { () throws(StoreError) in try stage.remove(range, bounds) }
+                mustSucceed { () throws(StoreError) in try stage.remove(range, bounds) }
                 add(.tell { $0.completeRemoval(range) })
             case .load(let bounds):
                 host.completeLoad(
@@ -139,7 +139,7 @@ package final class SimulatedSnapshotPort: SnapshotPort {
         add { stage, consensus in
             consensus.completeRead(
                 number,
-                sure { () throws(StoreError) in
+                mustSucceed { () throws(StoreError) in
                     try stage.read(range, number: number, at: offset)
                 })
         }
@@ -149,7 +149,7 @@ package final class SimulatedSnapshotPort: SnapshotPort {
 
     package func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {
         add { stage, consensus in
-            let verdict = sure { () throws(StoreError) in
+            let verdict = mustSucceed { () throws(StoreError) in
                 try stage.take(part, of: range, number: number)
             }
             consensus.completeTake(range, number: number, end: part.end, verdict)
@@ -173,7 +173,7 @@ package final class SimulatedSnapshotPort: SnapshotPort {
 }
 
 /// The simulated store never fails.
-private func sure<R>(_ body: () throws(StoreError) -> R) -> R {
+private func mustSucceed<R>(_ body: () throws(StoreError) -> R) -> R {
     do throws(StoreError) {
         return try body()
     } catch {

@@ -8,7 +8,7 @@ import Testing
 /// Tests rejections caused by unresponsive ranges. From some point on, every proposal and query to
 /// the rig's range hosts is lost, rejected or late.
 @Suite("Rejections when a range does not respond")
-struct OutOfReachTests {
+struct UnreachableRangeTests {
     private func stored(_ packet: inout ConnectPacket) {
         packet.cleanStart = false
         packet.properties.sessionExpiryInterval = 600
@@ -21,8 +21,8 @@ struct OutOfReachTests {
             as [(ProtocolVersion, UInt8)]
         {
             let wire = try #require(RigWire(rig, version))
-            wire.send(ConnectOutcome.connect(version, "client"))
-            wire.hears(.connack(code), .closed)
+            wire.send(ClientPackets.connect(version, "client"))
+            wire.expectResponses(.connack(code), .closed)
         }
     }
 
@@ -32,14 +32,14 @@ struct OutOfReachTests {
         let newer = try node.open("newer")
         let older = try node.open("older", .v311)
         node.rig.setHostFaults(percent: 100)
-        newer.send(ConnectOutcome.publish("x/1"))
-        newer.send(ConnectOutcome.publish("x/2", qos: .atLeastOnce, packetID: 7))
-        older.send(ConnectOutcome.publish("x/3", qos: .atLeastOnce, version: .v311, packetID: 7))
-        newer.hears(.puback(0x83))
-        older.hears(.closed)
+        newer.send(ClientPackets.publish("x/1"))
+        newer.send(ClientPackets.publish("x/2", qos: .atLeastOnce, packetID: 7))
+        older.send(ClientPackets.publish("x/3", qos: .atLeastOnce, version: .v311, packetID: 7))
+        newer.expectResponses(.puback(0x83))
+        older.expectResponses(.closed)
         #expect(node.drops(.storeError) == 3)
         newer.send([0xC0, 0])
-        newer.hears(.pingresp)
+        newer.expectResponses(.pingresp)
     }
 
     @Test(
@@ -50,10 +50,10 @@ struct OutOfReachTests {
         let newer = try node.open("newer") { $0.properties.sessionExpiryInterval = expiry }
         let older = try node.open("older", .v311) { $0.cleanStart = expiry == 0 }
         node.rig.setHostFaults(percent: 100)
-        newer.send(ConnectOutcome.subscribe("x"))
-        older.send(ConnectOutcome.subscribe("x", version: .v311))
-        newer.hears(.suback([0x83]))
-        older.hears(.suback([0x80]))
+        newer.send(ClientPackets.subscribe("x"))
+        older.send(ClientPackets.subscribe("x", version: .v311))
+        newer.expectResponses(.suback([0x83]))
+        older.expectResponses(.suback([0x80]))
     }
 
     @Test("a rejected subscription receives nothing through another client's route")
@@ -62,12 +62,12 @@ struct OutOfReachTests {
         let publisher = try node.open("publisher")
         let refused = try node.open("refused")
         node.rig.setHostFaults(percent: 100)
-        refused.send(ConnectOutcome.subscribe("a"))
-        refused.hears(.suback([0x83]))
+        refused.send(ClientPackets.subscribe("a"))
+        refused.expectResponses(.suback([0x83]))
         node.rig.setHostFaults(percent: 0)
         let granted = try node.subscriber("granted")
-        publisher.send(ConnectOutcome.publish("a", [1], qos: .atLeastOnce))
-        publisher.hears(.puback(0))
+        publisher.send(ClientPackets.publish("a", [1], qos: .atLeastOnce))
+        publisher.expectResponses(.puback(0))
         #expect(granted.delivery()?.payload == [1])
         refused.send([0xC0, 0])
         #expect(refused.next()?.first == 0xD0)
@@ -79,10 +79,10 @@ struct OutOfReachTests {
         let newer = try node.subscriber("newer", change: stored)
         let older = try node.subscriber("older", .v311) { $0.cleanStart = false }
         node.rig.setHostFaults(percent: 100)
-        newer.send(ConnectOutcome.packet(0xA2, [0, 1, 0] + ConnectOutcome.text("a")))
-        older.send(ConnectOutcome.packet(0xA2, [0, 1] + ConnectOutcome.text("a")))
-        newer.hears(.unsuback([0x83]))
-        older.hears(.closed)
+        newer.send(ClientPackets.packet(0xA2, [0, 1, 0] + ClientPackets.text("a")))
+        older.send(ClientPackets.packet(0xA2, [0, 1] + ClientPackets.text("a")))
+        newer.expectResponses(.unsuback([0x83]))
+        older.expectResponses(.closed)
     }
 
     @Test(
@@ -98,12 +98,12 @@ struct OutOfReachTests {
             if version == .v5 { $0.properties.sessionExpiryInterval = 600 }
         }
         let publisher = try node.open("publisher")
-        publisher.send(ConnectOutcome.publish("a", [1], qos: .exactlyOnce))
+        publisher.send(ClientPackets.publish("a", [1], qos: .exactlyOnce))
         let delivery = try #require(wire.delivery())
         node.rig.setHostFaults(percent: 100)
         wire.send([0x50, 2] + delivery.packetID)
-        if version == .v5 { wire.hears(.disconnect(0x89)) }
-        wire.hears(.closed)
+        if version == .v5 { wire.expectResponses(.disconnect(0x89)) }
+        wire.expectResponses(.closed)
     }
 
     @Test(
@@ -114,13 +114,13 @@ struct OutOfReachTests {
         let receiver = try node.subscriber("receiver", change: stored)
         let publisher = try node.open("publisher", version)
         publisher.send(
-            ConnectOutcome.publish("a", [1], qos: .atLeastOnce, version: version, packetID: 1))
-        publisher.hears(.puback(0))
+            ClientPackets.publish("a", [1], qos: .atLeastOnce, version: version, packetID: 1))
+        publisher.expectResponses(.puback(0))
         #expect(receiver.delivery()?.payload == [1])
         node.rig.setHostFaults(percent: 100)
         publisher.send(
-            ConnectOutcome.publish("a", [2], qos: .atLeastOnce, version: version, packetID: 2))
-        if version == .v5 { publisher.hears(.disconnect(0x89)) }
-        publisher.hears(.closed)
+            ClientPackets.publish("a", [2], qos: .atLeastOnce, version: version, packetID: 2))
+        if version == .v5 { publisher.expectResponses(.disconnect(0x89)) }
+        publisher.expectResponses(.closed)
     }
 }

@@ -6,13 +6,13 @@ import Testing
 
 /// Attacks that take more than one packet or more than one connection.
 @Suite("Bad behaviour over time", .serialized)
-struct AttackStoryTests {
+struct AttackScenarioTests {
     private func connect(
         _ node: ServingNode, _ clientID: String, _ version: ProtocolVersion = .v5,
         change: (inout ConnectPacket) -> Void = { _ in }
     ) -> (client: WireClient, connack: HostileRow.Response?) {
         let client = WireClient(port: node.port)
-        client.send(ConnectOutcome.connect(version, clientID, change: change))
+        client.send(ClientPackets.connect(version, clientID, change: change))
         return (client, HostileRow.respond(client, version))
     }
 
@@ -28,7 +28,7 @@ struct AttackStoryTests {
         let node = try ServingNode()
         let silent = (0..<200).map { _ in WireClient(port: node.port) }
         for client in silent {
-            client.send([0x10, 0x80, 0x80, 0x02] + ConnectOutcome.text("MQTT") + [5, 2, 0, 0])
+            client.send([0x10, 0x80, 0x80, 0x02] + ClientPackets.text("MQTT") + [5, 2, 0, 0])
         }
         node.checkThatOthersAreServed()
         for client in silent { client.close() }
@@ -56,13 +56,13 @@ struct AttackStoryTests {
     func aliasAfterReconnect() throws {
         let node = try ServingNode()
         let (first, _) = connect(node, "hostile")
-        first.send(ConnectOutcome.publish("a/b", qos: .atLeastOnce, alias: 3))
-        first.send(ConnectOutcome.publish("", qos: .atLeastOnce, packetID: 3, alias: 3))
+        first.send(ClientPackets.publish("a/b", qos: .atLeastOnce, alias: 3))
+        first.send(ClientPackets.publish("", qos: .atLeastOnce, packetID: 3, alias: 3))
         #expect(next(first) == .puback(0x10))
         #expect(next(first) == .puback(0x10))
         first.close()
         let (second, _) = connect(node, "hostile")
-        second.send(ConnectOutcome.publish("", qos: .atLeastOnce, alias: 3))
+        second.send(ClientPackets.publish("", qos: .atLeastOnce, alias: 3))
         #expect(next(second) == .disconnect(0x82))
         #expect(next(second) == .closed)
         second.close()
@@ -76,11 +76,11 @@ struct AttackStoryTests {
         let (client, _) = connect(node, "hostile")
         for number in 0..<25 {
             let filter = (0..<15).map { $0 % 2 == 0 ? "+" : "\(number)" }.joined(separator: "/")
-            client.send(ConnectOutcome.subscribe(filter + "/#", packetID: UInt16(number + 1)))
+            client.send(ClientPackets.subscribe(filter + "/#", packetID: UInt16(number + 1)))
             #expect(next(client) == .suback([number < 20 ? 0 : 0x97]))
         }
         let topic = (0..<16).map { "\($0 % 25)" }.joined(separator: "/")
-        client.send(ConnectOutcome.publish(topic, qos: .atLeastOnce))
+        client.send(ClientPackets.publish(topic, qos: .atLeastOnce))
         #expect(next(client) == .puback(0x10))
         node.checkThatOthersAreServed()
         client.close()
@@ -105,10 +105,10 @@ struct AttackStoryTests {
         for (number, filter) in ["$share/g/secret/#", "$oshare/g/secret/a", "secret/+"]
             .enumerated()
         {
-            client.send(ConnectOutcome.subscribe(filter, packetID: UInt16(number + 1)))
+            client.send(ClientPackets.subscribe(filter, packetID: UInt16(number + 1)))
             #expect(next(client) == .suback([0x87]), "\(filter)")
         }
-        client.send(ConnectOutcome.subscribe("$share/g/open/#", packetID: 9))
+        client.send(ClientPackets.subscribe("$share/g/open/#", packetID: 9))
         #expect(next(client) == .suback([0]))
         client.close()
         node.checkThatOthersAreServed()
@@ -119,13 +119,13 @@ struct AttackStoryTests {
     func broadFilter() throws {
         let node = try guarded()
         let (spy, _) = connect(node, "spy")
-        spy.send(ConnectOutcome.subscribe("#", qos: .atLeastOnce))
+        spy.send(ClientPackets.subscribe("#", qos: .atLeastOnce))
         #expect(next(spy) == .suback([1]))
         let (boss, connack) = connect(node, "boss") { $0.username = Array("boss".utf8) }
         #expect(connack == .connack(0))
-        boss.send(ConnectOutcome.publish("secret/plan", [1], qos: .atLeastOnce))
+        boss.send(ClientPackets.publish("secret/plan", [1], qos: .atLeastOnce))
         #expect(next(boss) == .puback(0))
-        boss.send(ConnectOutcome.publish("open/plan", [2], qos: .atLeastOnce))
+        boss.send(ClientPackets.publish("open/plan", [2], qos: .atLeastOnce))
         #expect(next(boss) == .puback(0))
         let delivery = spy.next()
         #expect(delivery?[0] == 0x32)
@@ -171,7 +171,7 @@ struct AttackStoryTests {
         var taken = 0
         for number in 0..<100 {
             client.send(
-                ConnectOutcome.publish("kept/\(number)", [1], qos: .atLeastOnce, retain: true))
+                ClientPackets.publish("kept/\(number)", [1], qos: .atLeastOnce, retain: true))
             let response = next(client)
             if response != .puback(0x97) { taken += 1 }
             #expect([.puback(0x10), .puback(0x97)].contains(response))
@@ -186,9 +186,9 @@ struct AttackStoryTests {
     func correlationData() throws {
         let node = try ServingNode()
         let (client, _) = connect(node, "hostile")
-        let data = [9] + ConnectOutcome.text16([UInt8](repeating: 1, count: 60_000))
+        let data = [9] + ClientPackets.text16([UInt8](repeating: 1, count: 60_000))
         for _ in 0..<50 {
-            client.send(ConnectOutcome.publish("a", qos: .atLeastOnce, forwarded: data))
+            client.send(ClientPackets.publish("a", qos: .atLeastOnce, forwarded: data))
             #expect(next(client) == .puback(0x10))
         }
         client.close()
@@ -209,7 +209,7 @@ struct AttackStoryTests {
         for number in 0..<12 {
             let client = WireClient(port: node.port)
             client.send(
-                ConnectOutcome.connect(.v5, "eternal-\(number)") {
+                ClientPackets.connect(.v5, "eternal-\(number)") {
                     $0.properties.sessionExpiryInterval = .max
                 })
             let connack = client.next() ?? []
@@ -254,14 +254,14 @@ struct AttackStoryTests {
         let node = try ServingNode()
         for round in 0..<200 {
             let client = WireClient(port: node.port)
-            let hello = ConnectOutcome.connect(.v5, "burst-\(round % 7)") {
+            let hello = ClientPackets.connect(.v5, "burst-\(round % 7)") {
                 $0.cleanStart = round % 3 != 0
                 $0.properties.sessionExpiryInterval = round % 2 == 0 ? 0 : 60
             }
             // Some CONNECTs are truncated, and some are followed by more packets.
             client.send(Array(hello.prefix(round % 4 == 0 ? hello.count / 2 : hello.count)))
-            if round % 5 == 0 { client.send(ConnectOutcome.subscribe("x/#", qos: .exactlyOnce)) }
-            if round % 6 == 0 { client.send(ConnectOutcome.publish("x/y", [1], qos: .exactlyOnce)) }
+            if round % 5 == 0 { client.send(ClientPackets.subscribe("x/#", qos: .exactlyOnce)) }
+            if round % 6 == 0 { client.send(ClientPackets.publish("x/y", [1], qos: .exactlyOnce)) }
             client.close()
         }
         node.checkThatOthersAreServed()

@@ -5,7 +5,7 @@ import KV
 /// range host, connected by mail.
 ///
 /// In a turn, each loop performs the same steps in the same order as its real shell.
-package final class NodeLife {
+package final class NodeProcess {
     package final class Worker {
         package let address: WorkerAddress
         package let client: RangeClient

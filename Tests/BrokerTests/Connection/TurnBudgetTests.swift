@@ -8,7 +8,7 @@ import Testing
 
 /// Tests how much of a loop's turn one client or one tenant may use.
 @Suite("Per-turn budgets")
-struct TurnShareTests {
+struct TurnBudgetTests {
     @Test("a heavy publisher yields until the next turn, and another client is served in between")
     func yields() throws {
         let rig = try SettingRig(workers: 1) { $0.fanOut.turnDeliveries = 8 }
@@ -109,7 +109,7 @@ struct TurnShareTests {
     }
 
     /// A throttler that denies one resource while `isRefusing` is set.
-    private final class OneRefusal: Throttler {
+    private final class SingleResourceThrottler: Throttler {
         let resource: ResourceType
         let isRefusing = Atomic(true)
         let asked = Atomic(0)
@@ -123,13 +123,13 @@ struct TurnShareTests {
         }
     }
 
-    private func rig(_ throttler: OneRefusal) throws -> SettingRig {
+    private func rig(_ throttler: SingleResourceThrottler) throws -> SettingRig {
         try SettingRig { $0.throttler = throttler }
     }
 
     @Test("a connection that the throttler rejects does not count as used")
     func refusedConnection() throws {
-        let throttler = OneRefusal(.totalConnections)
+        let throttler = SingleResourceThrottler(.totalConnections)
         let rig = try rig(throttler)
         #expect(rig.outcome(ofConnect: rig.connect("first")) == "0x97")
         #expect(rig.used(.totalConnections) == 0)
@@ -141,7 +141,7 @@ struct TurnShareTests {
 
     @Test("a throttler that denies bytes pauses publishers until it allows them again")
     func refusedBytes() throws {
-        let throttler = OneRefusal(.totalInboundBytesPerSecond)
+        let throttler = SingleResourceThrottler(.totalInboundBytesPerSecond)
         throttler.isRefusing.store(false, ordering: .relaxed)
         let rig = try rig(throttler)
         let publisher = rig.connect("publisher")

@@ -7,7 +7,7 @@ import Testing
 
 /// Tests the limits on the fan-out of one message and on bytes per second.
 @Suite("Fan-out and bandwidth settings")
-struct SpreadSettingTests {
+struct FanOutSettingTests {
     private func text(_ count: Int) -> String { String(repeating: "x", count: count) }
 
     // MARK: Fan-out

@@ -4,7 +4,7 @@ import TestKit
 import Testing
 
 @Suite("Simulated gossip")
-struct StoryTests {
+struct GossipSimulationTests {
     @Test(
         "after any scenario, each running node's member list is exactly the running nodes",
         arguments: Seed.series(20))

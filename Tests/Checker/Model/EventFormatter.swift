@@ -1,7 +1,7 @@
 /// Formats events for a human reader: time, client and action.
 ///
 /// It must see every event in order, to learn which client each connection number belongs to.
-package struct Narrator {
+package struct EventFormatter {
     private var clients: [Int: String] = [:]
 
     package init() {}

@@ -4,7 +4,7 @@ import RangeSimulation
 import Testing
 
 @Suite("Messages to a range that has moved")
-struct PassingOnTests {
+struct MessageForwardingTests {
     /// Simulates a host that has no replica of the range. Returns the message that the host
     /// forwards.
     private func pass(

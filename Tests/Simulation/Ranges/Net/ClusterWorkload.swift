@@ -7,7 +7,7 @@ import KV
 /// The value of a key is an append-only list, so its length orders all operations. An acknowledged
 /// element must stay at its acknowledged position, and a later query must return a list that is at
 /// least as long.
-final class ClusterStory {
+final class ClusterWorkload {
     /// A worker in one epoch of its node.
     private struct Proposer: Hashable {
         var address: WorkerAddress
@@ -26,7 +26,7 @@ final class ClusterStory {
         var key: Int
         /// The greatest list length that any client had observed before the query was sent.
         var least: Int
-        var life: ObjectIdentifier
+        var process: ObjectIdentifier
         var isByRows: Bool
     }
 
@@ -60,8 +60,8 @@ final class ClusterStory {
 
     /// Proposes an append. Returns its token, or nil if the proposal was rejected.
     @discardableResult
-    func propose(_ node: SimulatedNode, _ worker: NodeLife.Worker, key: Int? = nil) -> UInt64? {
-        guard let life = node.life else { return nil }
+    func propose(_ node: SimulatedNode, _ worker: NodeProcess.Worker, key: Int? = nil) -> UInt64? {
+        guard let process = node.process else { return nil }
         let number = key ?? random.below(keyCount)
         lastToken += 1
         let token = lastToken
@@ -77,13 +77,13 @@ final class ClusterStory {
         proposals[token] = Proposal(
             key: number, proposer: Proposer(address: worker.address, epoch: node.epoch),
             isTimed: isTimed)
-        open[token] = ObjectIdentifier(life)
+        open[token] = ObjectIdentifier(process)
         return token
     }
 
     /// Queries a list, either from the state machine's memory or from its stored row.
-    func ask(_ node: SimulatedNode, _ worker: NodeLife.Worker) {
-        guard let life = node.life else { return }
+    func ask(_ node: SimulatedNode, _ worker: NodeProcess.Worker) {
+        guard let process = node.process else { return }
         let number = random.below(keyCount)
         lastToken += 1
         let bytes = ClusterNet.key(number)
@@ -96,13 +96,13 @@ final class ClusterStory {
         }
         guard refusal == nil else { return }
         queries[lastToken] = OpenQuery(
-            key: number, least: lengths[number], life: ObjectIdentifier(life),
+            key: number, least: lengths[number], process: ObjectIdentifier(process),
             isByRows: kind == 2)
     }
 
     // MARK: Responses
 
-    func take(from worker: NodeLife.Worker) {
+    func take(from worker: NodeProcess.Worker) {
         worker.completions.forEach { completion, bytes in
             if let query = queries.removeValue(forKey: completion.token) {
                 if completion.status == .done { check(bytes, query) }
@@ -115,10 +115,10 @@ final class ClusterStory {
 
     /// Forgets the pending requests of a process that has exited. Its clients never learn the
     /// results.
-    func forget(_ life: NodeLife) {
-        let id = ObjectIdentifier(life)
+    func forget(_ process: NodeProcess) {
+        let id = ObjectIdentifier(process)
         open = open.filter { $0.value != id }
-        queries = queries.filter { $0.value.life != id }
+        queries = queries.filter { $0.value.process != id }
     }
 
     private func end(_ completion: Completion, _ bytes: RawSpan) {
@@ -138,7 +138,7 @@ final class ClusterStory {
     }
 
     /// Describes the outcome of a command, for a failure message.
-    func fate(of token: UInt64) -> String {
+    func outcome(of token: UInt64) -> String {
         guard let proposal = proposals[token] else { return "never proposed" }
         let end = open[token] != nil ? "open" : unavailable.contains(token) ? "refused" : "unknown"
         return "\(end), key \(proposal.key), proposed by \(proposal.proposer.address) "

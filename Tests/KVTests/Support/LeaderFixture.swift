@@ -5,7 +5,7 @@ import RangeSimulation
 /// A host that leads one range replicated on three nodes. The fixture acts as the log, which
 /// commits every entry immediately. The test acts as the other nodes by writing and reading their
 /// messages.
-final class LeaderStage {
+final class LeaderFixture {
     let address = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     let range: RangeDescriptor
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
@@ -17,9 +17,9 @@ final class LeaderStage {
     /// Frames sent to other nodes or to this node's clients that `take` has not yet returned.
     private var sent: [(to: WorkerAddress, kind: MessageKind, body: [UInt8])] = []
     /// While true, the other nodes delay confirming this node's leadership, so reads wait.
-    var areOthersSlow = false {
+    var delaysReadPermits = false {
         didSet {
-            if areOthersSlow { return }
+            if delaysReadPermits { return }
             permitReads()
             settle()
         }
@@ -81,7 +81,7 @@ final class LeaderStage {
     }
 
     /// Gives the node an earlier epoch that the range has not yet fenced.
-    func endLife(_ epoch: UInt64) { host.endedEpoch = LivenessEpoch(epoch) }
+    func setEndedEpoch(_ epoch: UInt64) { host.endedEpoch = LivenessEpoch(epoch) }
 
     var leadsForOthers: Bool { host.leadsForOthers }
 
@@ -147,7 +147,7 @@ final class LeaderStage {
         } else if kind == .readRequest, let number = try? reader.readUInt64(body.span.bytes) {
             ReadPermit(range: range, number: number, index: index).encode(into: &response)
             permits.append(response.array)
-            if !areOthersSlow { permitReads() }
+            if !delaysReadPermits { permitReads() }
         }
     }
 }

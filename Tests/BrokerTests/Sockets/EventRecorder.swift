@@ -2,7 +2,7 @@ import Base
 import Policy
 
 /// Records every event that a node reports, so that tests can inspect them.
-final class EventNotes: EventSink {
+final class EventRecorder: EventSink {
     let wanted = EventMask(atLeast: .debug)
     private let records = Guarded<[EventRecord]>([])
 

@@ -4,7 +4,7 @@ import RangeSimulation
 import Testing
 
 /// A node's log whose writes complete immediately unless `isHanging` is set.
-final class PromptLog: LogPort {
+final class SynchronousLog: LogPort {
     let recovery: LogRecovery
     private let log: EntryLog
     private var written: [LogBatch] = []

@@ -7,7 +7,7 @@ import Testing
 
 /// Tests which clients may connect, by authenticator and client ID, over real sockets.
 @Suite("Connection authentication", .serialized)
-struct EntryTests {
+struct ConnectAuthenticationTests {
     private func gate() throws -> ServingNode {
         try ServingNode { $0.authenticator = GateAuthenticator() }
     }
@@ -26,8 +26,8 @@ struct EntryTests {
     private func auth(
         _ code: UInt8, _ word: String, method: String = GateAuthenticator.method
     ) -> [UInt8] {
-        let properties = [0x15] + ConnectOutcome.text(method) + [0x16] + ConnectOutcome.text(word)
-        return ConnectOutcome.packet(0xF0, [code] + ConnectOutcome.measured(properties))
+        let properties = [0x15] + ClientPackets.text(method) + [0x16] + ClientPackets.text(word)
+        return ClientPackets.packet(0xF0, [code] + ClientPackets.measured(properties))
     }
 
     @Test(
@@ -41,10 +41,10 @@ struct EntryTests {
         for (user, newer, older) in rows {
             let first = node.open(.v5, "client", change: named(user))
             #expect(first.connack == .connack(newer))
-            first.client.mustHear(.closed)
+            first.client.expectServerResponses(.closed)
             let second = node.open(.v311, "client", change: named(user))
             #expect(second.connack == .connack(older))
-            second.client.mustHear(.closed, version: .v311)
+            second.client.expectServerResponses(.closed, version: .v311)
         }
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()
@@ -61,7 +61,7 @@ struct EntryTests {
         // A client that does not send its next authentication step is closed without a response.
         let (slow, challenge) = node.open(.v5, "c", change: stepping("go on"))
         #expect(challenge == .auth(0x18))
-        slow.mustHear(.closed)
+        slow.expectServerResponses(.closed)
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()
     }
@@ -75,19 +75,19 @@ struct EntryTests {
         let node = try gate()
         let (refused, response) = node.open(.v5, "client", change: stepping("no"))
         #expect(response == .connack(0x87))
-        refused.mustHear(.closed)
+        refused.expectServerResponses(.closed)
         let (late, challenge) = node.open(.v5, "client", change: stepping("go on"))
         #expect(challenge == .auth(0x18))
         late.send(auth(0x18, "no"))
-        late.mustHear(.connack(0x87), .closed)
-        for packet in [[0xC0, 0], ConnectOutcome.publish("a"), ConnectOutcome.subscribe("a")] {
+        late.expectServerResponses(.connack(0x87), .closed)
+        for packet in [[0xC0, 0], ClientPackets.publish("a"), ClientPackets.subscribe("a")] {
             let (client, _) = node.open(.v5, "client", change: stepping("go on"))
             client.send(packet)
-            client.mustHear(.connack(0x82), .closed)
+            client.expectServerResponses(.connack(0x82), .closed)
         }
         let (client, _) = node.open(.v5, "client", change: stepping("go on"))
         client.send(auth(0x18, "yes"))
-        client.mustHear(.connack(0))
+        client.expectServerResponses(.connack(0))
         node.checkThatOthersAreServed()
     }
 
@@ -106,9 +106,9 @@ struct EntryTests {
             let (client, connack) = node.open(.v5, "client", change: stepping("yes"))
             #expect(connack == .connack(0))
             client.send(auth(0x19, "yes"))
-            client.mustHear(.auth(0))
+            client.expectServerResponses(.auth(0))
             client.send(packet)
-            client.mustHear(.disconnect(code), .closed)
+            client.expectServerResponses(.disconnect(code), .closed)
         }
         node.checkThatOthersAreServed()
         node.checkThatDescriptorsReturn()

@@ -10,10 +10,10 @@ import KV
 /// - Every range accepts commands again.
 /// - A rejected request, or one that does not accept data loss, changes nothing.
 /// - Ranges that still have a quorum are not changed.
-package final class RecoveryStory {
+package final class RecoverySimulation {
     private static let keyCount = 24
     private let net: ClusterNet
-    private let story: ClusterStory
+    private let workload: ClusterWorkload
     private var random: SeededRandom
     private var check = ReplicaCheck()
     private let lost: Set<NodeID>
@@ -31,7 +31,7 @@ package final class RecoveryStory {
         net = ClusterNet(
             nodes: nodes, voters: nodes == 2 ? 1 : 3, workers: 1 + random.below(2), ranges: 3,
             seed: random.next())
-        story = ClusterStory(keys: Self.keyCount, seed: random.next())
+        workload = ClusterWorkload(keys: Self.keyCount, seed: random.next())
         lost = Set(net.nodes.map(\.id).shuffled(using: &random).prefix(count))
     }
 
@@ -41,11 +41,11 @@ package final class RecoveryStory {
         destroy()
         let before = replicas.map(\.machine.lists)
         let ranges = Set(replicas.map(\.state.descriptor.id))
-        let sound = ranges.filter(isSound)
-        askInVain(sparing: sound)
+        let sound = ranges.filter(isHealthy)
+        checkRejectedRequests(sparing: sound)
         recover()
         expect(sound.isDisjoint(with: recovered), "a range with a quorum was recovered")
-        goOn()
+        checkProgress()
         let after = replicas.map(\.machine.lists).reduce(into: [[UInt8]: [UInt64]]()) {
             $0.merge($1) { $0.count > $1.count ? $0 : $1 }
         }
@@ -75,8 +75,10 @@ package final class RecoveryStory {
         let steps = 150 + random.below(200)
         for step in 0..<steps {
             let node = net.nodes[random.below(net.nodes.count)]
-            guard let worker = node.life?.workers.randomElement(using: &random) else { continue }
-            if random.chance(percent: 40) { story.propose(node, worker, key: step % Self.keyCount) }
+            guard let worker = node.process?.workers.randomElement(using: &random) else { continue }
+            if random.chance(percent: 40) {
+                workload.propose(node, worker, key: step % Self.keyCount)
+            }
             if let range = worker.host.ranges.randomElement(using: &random) {
                 if random.chance(percent: 15) { move(range.id, worker) }
                 if random.chance(percent: 2) { _ = worker.host.splitInMiddle(range.id) }
@@ -90,7 +92,7 @@ package final class RecoveryStory {
     }
 
     /// Gives a range new voters. In a five-node cluster, one node has no replica of some ranges.
-    private func move(_ range: RangeID, _ worker: NodeLife.Worker) {
+    private func move(_ range: RangeID, _ worker: NodeProcess.Worker) {
         if strands, range.number == 2 {
             _ = worker.host.replicate(range, on: lost.sorted())
             return
@@ -102,7 +104,7 @@ package final class RecoveryStory {
     }
 
     private func destroy() {
-        for node in net.nodes where lost.contains(node.id) { node.stop(withPower: true) }
+        for node in net.nodes where lost.contains(node.id) { node.stop(losesPower: true) }
         pass(10)
         net.network.joinAll()
         net.calm()
@@ -112,7 +114,7 @@ package final class RecoveryStory {
 
     // MARK: The operator
 
-    private func askInVain(sparing sound: Set<RangeID>) {
+    private func checkRejectedRequests(sparing sound: Set<RangeID>) {
         let few = Set(lost.sorted().dropFirst())
         expect(ask(few, accepts: true)?.verdict == .silent, "an unreachable node was missed")
         let many = lost.union([NodeID(99)])
@@ -137,27 +139,27 @@ package final class RecoveryStory {
         }
         net.network.lossPercent = 0
         // An earlier request may still restart the node that receives this one.
-        for _ in 0..<3 where response?.verdict != .possible || !isWell {
+        for _ in 0..<3 where response?.verdict != .possible || !isRecovered {
             _ = ask(lost, accepts: true)
-            for _ in 0..<60 where !isWell { pass(100) }
+            for _ in 0..<60 where !isRecovered { pass(100) }
         }
         pass(1_300)
-        for _ in 0..<30 where !isWell { pass(100) }
+        for _ in 0..<30 where !isRecovered { pass(100) }
         let states = replicas.map(\.state).map {
             "\($0.descriptor.id.number) at \($0.logIndex) \($0.members.configuration)"
         }
-        expect(isWell, "not recovered: \(states)")
+        expect(isRecovered, "not recovered: \(states)")
     }
 
-    private func goOn() {
+    private func checkProgress() {
         var tokens: [UInt64] = []
         for node in net.alive {
             for key in 0..<Self.keyCount {
-                guard let worker = node.life?.workers.last else { continue }
-                tokens.append(story.propose(node, worker, key: key) ?? 0)
+                guard let worker = node.process?.workers.last else { continue }
+                tokens.append(workload.propose(node, worker, key: key) ?? 0)
             }
         }
-        var isDone: Bool { tokens.allSatisfy { story.done[$0] != nil } && isWell }
+        var isDone: Bool { tokens.allSatisfy { workload.done[$0] != nil } && isRecovered }
         for _ in 0..<150 where !isDone { pass(100) }
         expect(isDone, "commands do not complete after the recovery")
         for node in net.alive { check.look(at: node) }
@@ -165,10 +167,10 @@ package final class RecoveryStory {
 
     private func ask(_ nodes: Set<NodeID>, accepts: Bool) -> RecoveryResponse? {
         let asked = net.alive.filter { !lost.contains($0.id) }.randomElement(using: &random)
-        guard let life = asked?.life, let worker = life.workers.first else { return nil }
+        guard let process = asked?.process, let worker = process.workers.first else { return nil }
         let request = RecoveryRequest(lost: nodes, acceptsDataLoss: accepts)
-        sendNodeRegistry(life, worker)
-        worker.sendBuffer.send(.recovery, to: life.consensus.address) {
+        sendNodeRegistry(process, worker)
+        worker.sendBuffer.send(.recovery, to: process.consensus.address) {
             RecoveryMessage.request(1, request).encode(into: &$0)
         }
         response = nil
@@ -177,10 +179,10 @@ package final class RecoveryStory {
     }
 
     /// Sends the node registry in place of the `system` range, which these nodes do not have.
-    private func sendNodeRegistry(_ life: NodeLife, _ worker: NodeLife.Worker) {
+    private func sendNodeRegistry(_ process: NodeProcess, _ worker: NodeProcess.Worker) {
         var nodeRegistry = NodeRegistry()
         for node in net.nodes { nodeRegistry.restore(node.id, NodeRegistry.Node()) }
-        worker.sendBuffer.send(.nodeRegistry, to: life.consensus.address) {
+        worker.sendBuffer.send(.nodeRegistry, to: process.consensus.address) {
             nodeRegistry.encode(into: &$0)
         }
     }
@@ -192,8 +194,8 @@ package final class RecoveryStory {
             net.turn()
             for node in net.alive {
                 if net.step % 25 == 0, !lost.contains(node.id) { check.look(at: node) }
-                for worker in node.life?.workers ?? [] {
-                    story.take(from: worker)
+                for worker in node.process?.workers ?? [] {
+                    workload.take(from: worker)
                     for update in worker.recoveryUpdate { take(update, node) }
                     worker.recoveryUpdate = []
                 }
@@ -208,12 +210,12 @@ package final class RecoveryStory {
     }
 
     private func restart(_ node: SimulatedNode) {
-        expect(node.life?.damagedFrames == 0, "frames could not be parsed")
-        node.stop(withPower: random.chance(percent: 50))
+        expect(node.process?.damagedFrames == 0, "frames could not be parsed")
+        node.stop(losesPower: random.chance(percent: 50))
         net.start(node)
     }
 
-    private var workers: [NodeLife.Worker] { net.alive.flatMap { $0.life?.workers ?? [] } }
+    private var workers: [NodeProcess.Worker] { net.alive.flatMap { $0.process?.workers ?? [] } }
 
     private var replicas: [(state: AppliedState, machine: JournalMachine)] {
         workers.flatMap { ReplicaCheck.replicas(of: $0.host) }
@@ -223,13 +225,13 @@ package final class RecoveryStory {
         workers.contains { $0.host.ranges.contains { $0.bounds.contains(key) } }
     }
 
-    private var isWell: Bool {
-        Set(replicas.map(\.state.descriptor.id)).allSatisfy(isSound)
+    private var isRecovered: Bool {
+        Set(replicas.map(\.state.descriptor.id)).allSatisfy(isHealthy)
             && (0..<Self.keyCount).allSatisfy { holds(ClusterNet.key($0)) }
     }
 
     /// Whether the range has a leader and a quorum, and all its surviving members are up to date.
-    private func isSound(_ range: RangeID) -> Bool {
+    private func isHealthy(_ range: RangeID) -> Bool {
         let states = workers.flatMap { worker in
             worker.host.states.filter { $0.descriptor.id == range }.map { (worker.address, $0) }
         }

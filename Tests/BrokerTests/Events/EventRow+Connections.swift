@@ -80,20 +80,20 @@ extension EventRow {
             .channel(.malformedClientIdentifier), clientID: "",
             play: { stage in
                 try stage.raw(
-                    ConnectOutcome.packet(
+                    ClientPackets.packet(
                         0x10,
-                        ConnectOutcome.text("MQTT") + [5, 2, 0, 0, 0]
-                            + ConnectOutcome.text16([0xFF])))
+                        ClientPackets.text("MQTT") + [5, 2, 0, 0, 0]
+                            + ClientPackets.text16([0xFF])))
             }),
         EventRow(
             "[event malformedUsername] a user name that is not UTF-8",
             .channel(.malformedUsername), clientID: "",
             play: { stage in
                 try stage.raw(
-                    ConnectOutcome.packet(
+                    ClientPackets.packet(
                         0x10,
-                        ConnectOutcome.text("MQTT") + [4, 0x82, 0, 0] + ConnectOutcome.text("c")
-                            + ConnectOutcome.text16([0xFF])))
+                        ClientPackets.text("MQTT") + [4, 0x82, 0, 0] + ClientPackets.text("c")
+                            + ClientPackets.text16([0xFF])))
             }),
         EventRow(
             "[event malformedWillTopic] a will topic with a wildcard",
@@ -106,16 +106,16 @@ extension EventRow {
             "[event protocolError] a truncated CONNECT",
             .channel(.protocolError(statement: "packet ends inside a field ")), clientID: "",
             play: { stage in
-                try stage.raw(ConnectOutcome.packet(0x10, ConnectOutcome.text("MQTT") + [5, 2, 0]))
+                try stage.raw(ClientPackets.packet(0x10, ClientPackets.text("MQTT") + [5, 2, 0]))
             }),
         EventRow(
             "[event unacceptedProtocolVer] version 9", .channel(.unacceptedProtocolVer),
             clientID: "",
             play: { stage in
                 try stage.raw(
-                    ConnectOutcome.packet(
+                    ClientPackets.packet(
                         0x10,
-                        ConnectOutcome.text("MQTT") + [9, 2, 0, 0, 0] + ConnectOutcome.text("c")))
+                        ClientPackets.text("MQTT") + [9, 2, 0, 0, 0] + ClientPackets.text("c")))
             }),
         EventRow(
             "[event clientConnected] CONNACK with success",
@@ -144,14 +144,14 @@ extension EventRow {
 
     private static func filters(_ first: UInt8, _ count: Int) -> [UInt8] {
         let options: [UInt8] = first == 0x82 ? [0] : []
-        return ConnectOutcome.packet(
-            first, [0, 1, 0] + (0..<count).flatMap { ConnectOutcome.text("f/\($0)") + options })
+        return ClientPackets.packet(
+            first, [0, 1, 0] + (0..<count).flatMap { ClientPackets.text("f/\($0)") + options })
     }
 
     static let disconnects: [EventRow] = [
         sends(
             "[event badPacket] QoS 3", .badPacket(cause: "QoS 3 MQTT-3.3.1-4"),
-            ConnectOutcome.packet(0x36, ConnectOutcome.text("a") + [0, 1, 0])),
+            ClientPackets.packet(0x36, ClientPackets.text("a") + [0, 1, 0])),
         sends("[event byClient] DISCONNECT", .byClient(withoutDisconnect: false), [0xE0, 0]),
         EventRow(
             "[event byServer] the node stops", .disconnect(.byServer),
@@ -198,23 +198,23 @@ extension EventRow {
             }),
         sends(
             "[event invalidTopic] more levels than allowed", .invalidTopic(topic: "a/b/c"),
-            settings: ["MaxTopicLevels": "2"], ConnectOutcome.publish("a/b/c")),
+            settings: ["MaxTopicLevels": "2"], ClientPackets.publish("a/b/c")),
         sends(
             "[event invalidTopic] a wildcard", .invalidTopic(topic: "a/#"),
-            ConnectOutcome.packet(0x30, ConnectOutcome.text("a/#") + [0])),
+            ClientPackets.packet(0x30, ClientPackets.text("a/#") + [0])),
         sends(
             "[event malformedTopic] a topic that is not UTF-8", .malformedTopic(topic: "a\u{FFFD}"),
-            ConnectOutcome.packet(0x30, ConnectOutcome.text16([0x61, 0xFF]) + [0])),
+            ClientPackets.packet(0x30, ClientPackets.text16([0x61, 0xFF]) + [0])),
         sends(
             "[event invalidTopicFilter] a wildcard where CONNACK said there are none",
             .invalidTopicFilter(filter: "a/+"),
-            settings: ["WildcardSubscriptionEnabled": "false"], ConnectOutcome.subscribe("a/+")),
+            settings: ["WildcardSubscriptionEnabled": "false"], ClientPackets.subscribe("a/+")),
         sends(
             "[event malformedTopicFilter] a filter that is not UTF-8",
             .malformedTopicFilter(filter: "\u{FFFD}"),
-            ConnectOutcome.packet(
+            ClientPackets.packet(
                 0x82,
-                [0, 1, 0] + ConnectOutcome.text("a") + [0] + ConnectOutcome.text16([0xFF]) + [0])),
+                [0, 1, 0] + ClientPackets.text("a") + [0] + ClientPackets.text16([0xFF]) + [0])),
         EventRow(
             "[event kicked] the client id connects elsewhere",
             .disconnect(.kicked(kicker: "another connection")),
@@ -238,29 +238,29 @@ extension EventRow {
                     $0.properties.authenticationData = [1]
                 }
                 client.sendRaw(
-                    ConnectOutcome.packet(
-                        0xF0, [0x19] + ConnectOutcome.measured([0x15] + ConnectOutcome.text("M"))))
+                    ClientPackets.packet(
+                        0xF0, [0x19] + ClientPackets.measured([0x15] + ClientPackets.text("M"))))
             }),
         sends(
             "[event noPubPermission] QoS 0 to a forbidden topic",
             .noPubPermission(topic: "closed", qos: 0, retain: true),
             rules: "deny publish closed\ndefault allow\n",
-            ConnectOutcome.publish("closed", retain: true)),
+            ClientPackets.publish("closed", retain: true)),
         sends(
             "[event protocolViolation] a second CONNECT",
             .protocolViolation(
                 statement: "packet type not allowed in this version or direction "),
-            ConnectOutcome.connect(.v5, "client")),
+            ClientPackets.connect(.v5, "client")),
         sends(
             "[event exceedReceivingLimit] more open publishes than announced",
             .exceedReceivingLimit(limit: 2), settings: ["ReceivingMaximum": "2"],
             (1...3 as ClosedRange<UInt16>).flatMap {
-                ConnectOutcome.publish("a", qos: .exactlyOnce, packetID: $0)
+                ClientPackets.publish("a", qos: .exactlyOnce, packetID: $0)
             }),
         sends(
             "[event exceedPubRate] two publishes where one a second is allowed",
             .exceedPubRate(limit: 1), settings: ["MsgPubPerSec": "1"],
-            ConnectOutcome.publish("a") + ConnectOutcome.publish("a")),
+            ClientPackets.publish("a") + ClientPackets.publish("a")),
         sends(
             "[event tooLargeSubscription] more filters than allowed",
             .tooLargeSubscription(max: 3, actual: 4), settings: ["MaxTopicFiltersPerSub": "3"],
