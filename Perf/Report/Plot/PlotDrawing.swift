@@ -50,11 +50,11 @@ struct PlotDrawing {
                 """
         }
         for tick in plot.x.ticks {
-            let x = x(tick.value)
+            let tickX = x(tick.value)
             result += """
-                <line class="short" x1="\(x)" y1="\(height - bottom)" x2="\(position)" \
+                <line class="short" x1="\(tickX)" y1="\(height - bottom)" x2="\(position)" \
                 y2="\(height - bottom + 5)"/>\
-                <text class="middle" x="\(x)" y="\(height - bottom + 20)">\(tick.label)</text>
+                <text class="middle" x="\(tickX)" y="\(height - bottom + 20)">\(tick.label)</text>
                 """
         }
         result += """
