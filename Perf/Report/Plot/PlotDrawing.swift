@@ -52,7 +52,7 @@ struct PlotDrawing {
         for tick in plot.x.ticks {
             let tickX = x(tick.value)
             result += """
-                <line class="short" x1="\(tickX)" y1="\(height - bottom)" x2="\(position)" \
+                <line class="short" x1="\(tickX)" y1="\(height - bottom)" x2="\(tickX)" \
                 y2="\(height - bottom + 5)"/>\
                 <text class="middle" x="\(tickX)" y="\(height - bottom + 20)">\(tick.label)</text>
                 """
