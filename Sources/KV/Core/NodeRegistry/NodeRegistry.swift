@@ -31,6 +31,8 @@ package struct NodeRegistry: Equatable, Sendable {
         /// and leads only ranges that no other node can lead. It keeps its votes. The flag persists
         /// across restarts.
         package var isDrained = false
+        /// The node's failure domain (`cluster.zone`), or empty if it has named none.
+        package var zone = ""
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
@@ -49,7 +51,8 @@ package struct NodeRegistry: Equatable, Sendable {
     }
 
     package private(set) var nodes: [NodeID: Node] = [:]
-    /// The desired number of voters per range. 0 until the cluster has been bootstrapped.
+    /// The number of voters per range with which the cluster was bootstrapped, or 0 until then.
+    /// `voters(of:)` gives the number in force.
     package private(set) var votersMax = 0
     /// The desired number of replicas of each range of routes or retained messages.
     package private(set) var copiesMax = NodeRegistry.defaultCopies
@@ -58,8 +61,26 @@ package struct NodeRegistry: Equatable, Sendable {
     package static let defaultCopies = 7
     /// The log position of the last change. A registry with a higher version is newer.
     package private(set) var version: UInt64 = 0
+    private(set) var settings = ClusterSettings()
+    /// The longest name of a zone, in bytes.
+    package static let zoneBytesMax = 63
 
     package init() {}
+
+    /// The desired number of voters of each range of a store. 0 until the cluster has been
+    /// bootstrapped.
+    package func voters(of store: StoreKind) -> Int { settings.voters(of: store) ?? votersMax }
+
+    /// Whether an operator has suspended automatic splits and the spreading of leaders and homes.
+    package var isBalancerPaused: Bool { settings.isBalancerPaused }
+
+    /// Why `setVoters` would refuse `count` now, or nil if it would accept it.
+    package func refusal(ofVoters count: Int) -> VotersRefusal? {
+        guard ClusterSettings.voterCounts.contains(count) else { return .outOfRange }
+        guard count % 2 == 1 else { return .even }
+        let available = nodes.values.count { $0.standing == .stays && !$0.isOver }
+        return count <= available ? nil : .tooFewNodes(available: available)
+    }
 
     package subscript(node: NodeID) -> Node? { nodes[node] }
 
@@ -152,7 +173,29 @@ package struct NodeRegistry: Equatable, Sendable {
             guard let known = nodes[node], known.standing != .gone else { return .unknown }
             guard known.isOver else { return .alive }
             change(node, at: position) { $0.standing = .gone }
+        case .setZone(let node, let zone):
+            guard let known = nodes[node], known.standing != .gone else { return .unknown }
+            if known.zone != zone { change(node, at: position) { $0.zone = zone } }
+        case .setVoters(let store, let count): return setVoters(of: store, to: count, at: position)
+        case .setBalancerPaused(let isPaused):
+            guard isPaused != isBalancerPaused else { return .done }
+            settings.setBalancerPaused(isPaused, at: position)
+            version = max(version, position)
         }
+        return .done
+    }
+
+    private mutating func setVoters(of store: StoreKind, to count: Int, at position: UInt64)
+        -> NodeRegistryResponse
+    {
+        switch refusal(ofVoters: count) {
+        case .outOfRange, .even: return .malformed
+        case .tooFewNodes: return .last
+        case nil: break
+        }
+        guard count != voters(of: store) else { return .done }
+        settings.setVoters(of: store, to: count, at: position)
+        version = max(version, position)
         return .done
     }
 
@@ -199,6 +242,11 @@ package struct NodeRegistry: Equatable, Sendable {
         self.votersMax = votersMax
         self.copiesMax = copiesMax
     }
+
+    mutating func restore(_ settings: ClusterSettings) {
+        self.settings = settings
+        version = max(version, settings.changedAt)
+    }
 }
 
 /// The wire format (`nodeRegistry`). The replica of `system` sends it to every loop of its node. It
@@ -206,9 +254,10 @@ package struct NodeRegistry: Equatable, Sendable {
 ///
 /// ```
 ///   version u8 = 1 | position u64 | voters u8 | count u16, each: node u64 | node's record
-///   copies u8
+///   copies u8 | settings, if any have been changed: see `ClusterSettings`
 ///   node's record: epoch u64 | flags u8 | status u8 | position u64 | address: length u16, text
-///   flags:         1 is fenced, 2 is drained
+///                  zone, if flag 4 is set: length u16, text
+///   flags:         1 is fenced, 2 is drained, 4 has a zone
 /// ```
 extension NodeRegistry {
     package static let formatVersion: UInt8 = 1
@@ -223,6 +272,7 @@ extension NodeRegistry {
             known.encode(into: &writer)
         }
         writer.append(UInt8(clamping: copiesMax))
+        if settings.changedAt > 0 { settings.encode(into: &writer) }
     }
 
     package init(_ bytes: RawSpan) throws(ByteShortage) {
@@ -235,16 +285,20 @@ extension NodeRegistry {
             nodes[node] = try Node(bytes, reader: &reader)
         }
         copiesMax = reader.readCopies(bytes)
+        if reader.offset < bytes.byteCount {
+            settings = try ClusterSettings(bytes, reader: &reader)
+        }
     }
 }
 
 extension NodeRegistry.Node {
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: epoch.rawValue)
-        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0))
+        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | (zone.isEmpty ? 0 : 4))
         writer.append(standing.rawValue)
         writer.append(bigEndian: changedAt)
         writer.append(address: address)
+        if !zone.isEmpty { writer.append(lengthPrefixed16: Array(zone.utf8)) }
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -258,6 +312,7 @@ extension NodeRegistry.Node {
         self.standing = standing
         changedAt = try reader.readUInt64(bytes)
         address = try reader.readAddress(bytes)
+        if flags & 4 != 0 { zone = try reader.readZone(bytes) }
     }
 }
 
@@ -273,6 +328,12 @@ extension ByteReader {
     /// Reads the trailing byte with the number of copies. Earlier releases did not write it.
     mutating func readCopies(_ bytes: RawSpan) -> Int {
         (try? readUInt8(bytes)).map(Int.init) ?? NodeRegistry.defaultCopies
+    }
+
+    mutating func readZone(_ bytes: RawSpan) throws(ByteShortage) -> String {
+        let zone = String(decoding: bytes.array(try takeLengthPrefixed16(bytes)), as: UTF8.self)
+        guard zone.utf8.count <= NodeRegistry.zoneBytesMax else { throw ByteShortage() }
+        return zone
     }
 
     package mutating func readAddress(_ bytes: RawSpan) throws(ByteShortage) -> ListenAddress? {

@@ -1,10 +1,13 @@
 import Base
 
-/// A command of the `system` range that changes cluster membership.
+/// A command of the `system` range that changes cluster membership or settings.
 ///
 /// ```
 ///   version u8 = 1 | kind u8 | node u64 | address (admit) or is drained u8 (drain)
 ///   bootstrap:  ... kind u8 | voters u8 | count u16, node u64 and address each | copies u8
+///   set zone:   ... kind u8 | node u64 | zone: length u16, text
+///   set voters: ... kind u8 | store u8 | voters u8
+///   set paused: ... kind u8 | is paused u8
 /// ```
 package enum NodeRegistryCommand: Equatable, Sendable {
     /// Bootstraps the cluster with its initial members and the numbers of voters and replicas per
@@ -22,13 +25,20 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     case left(NodeID)
     /// Takes a node out of service, or puts it back.
     case drain(NodeID, isDrained: Bool)
+    /// Records a node's zone. Each node proposes its own.
+    case setZone(NodeID, String)
+    /// Changes the number of voters of each range of a store. `NodeRegistry.refusal(ofVoters:)`
+    /// gives the reason for a refusal; the response is then `malformed` or `last`.
+    case setVoters(StoreKind, Int)
+    /// Suspends or resumes the balancer on all nodes.
+    case setBalancerPaused(Bool)
 
     package static let formatVersion: UInt8 = 1
     /// The routing key. Any key would do, because the range is never split.
     package static let key: [UInt8] = [1]
 
     private enum Kind: UInt8 {
-        case found = 1, admit, leave, remove, left, drain
+        case found = 1, admit, leave, remove, left, drain, setZone, setVoters, setBalancerPaused
     }
 
     package static func == (left: NodeRegistryCommand, right: NodeRegistryCommand) -> Bool {
@@ -70,6 +80,17 @@ package enum NodeRegistryCommand: Equatable, Sendable {
         case .left(let node):
             writer.append(Kind.left.rawValue)
             writer.append(bigEndian: node.rawValue)
+        case .setZone(let node, let zone):
+            writer.append(Kind.setZone.rawValue)
+            writer.append(bigEndian: node.rawValue)
+            writer.append(lengthPrefixed16: Array(zone.utf8))
+        case .setVoters(let store, let count):
+            writer.append(Kind.setVoters.rawValue)
+            writer.append(store.rawValue)
+            writer.append(UInt8(clamping: count))
+        case .setBalancerPaused(let isPaused):
+            writer.append(Kind.setBalancerPaused.rawValue)
+            writer.append(isPaused ? 1 : 0)
         }
     }
 
@@ -95,6 +116,15 @@ package enum NodeRegistryCommand: Equatable, Sendable {
             let node = NodeID(try reader.readUInt64(bytes))
             self = .drain(node, isDrained: try reader.readUInt8(bytes) != 0)
         case .left: self = .left(NodeID(try reader.readUInt64(bytes)))
+        case .setZone:
+            let node = NodeID(try reader.readUInt64(bytes))
+            self = .setZone(node, try reader.readZone(bytes))
+        case .setVoters:
+            guard let store = StoreKind(rawValue: try reader.readUInt8(bytes)) else {
+                throw ByteShortage()
+            }
+            self = .setVoters(store, Int(try reader.readUInt8(bytes)))
+        case .setBalancerPaused: self = .setBalancerPaused(try reader.readUInt8(bytes) != 0)
         }
     }
 
@@ -118,7 +148,7 @@ package enum NodeRegistryResponse: UInt8, Sendable, CaseIterable {
     case alive = 3
     /// The node is down. It can be removed, but cannot leave.
     case dead = 4
-    /// No other node would remain in service.
+    /// No other node would remain in service, or there are fewer nodes than requested voters.
     case last = 5
     /// The cluster has reached its maximum number of nodes.
     case full = 6

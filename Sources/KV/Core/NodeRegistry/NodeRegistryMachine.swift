@@ -7,12 +7,14 @@ import Base
 /// `RangeHost+Liveness`. Every replica sends the node registry to the loops of its node.
 ///
 /// ```
-///  key:    1 | node u64            value:  version u8 = 2 | node's record (see Roster)
+///  key:    1 | node u64            value:  version u8 = 2 | node's record (see NodeRegistry)
 ///          2                               version u8 = 2 | voters of each range u8 | copies u8
+///          3                               version u8 = 2 | settings (see ClusterSettings)
 /// ```
 package final class NodeRegistryMachine: RangeMachine {
     private static let nodes: UInt8 = 1
     private static let bootstrap: UInt8 = 2
+    private static let settings: UInt8 = 3
     private static let formatVersion: UInt8 = 2
 
     package private(set) var nodeRegistry = NodeRegistry()
@@ -76,6 +78,12 @@ package final class NodeRegistryMachine: RangeMachine {
                     UInt8(nodeRegistry.copiesMax),
                 ])
         }
+        if nodeRegistry.settings != old.settings {
+            var value = ByteWriter(capacity: 32)
+            value.append(Self.formatVersion)
+            nodeRegistry.settings.encode(into: &value)
+            output.writes.put(key: [Self.settings], value: value.array)
+        }
     }
 
     private static func key(_ node: NodeID) -> [UInt8] {
@@ -106,6 +114,8 @@ package final class NodeRegistryMachine: RangeMachine {
             nodeRegistry.restore(NodeID(node), known)
         } else if area == Self.bootstrap, let votersMax = try? fields.readUInt8(value) {
             nodeRegistry.restore(votersMax: Int(votersMax), copiesMax: fields.readCopies(value))
+        } else if area == Self.settings, let stored = try? ClusterSettings(value, reader: &fields) {
+            nodeRegistry.restore(stored)
         }
     }
 

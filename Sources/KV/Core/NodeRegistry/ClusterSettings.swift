@@ -1,0 +1,66 @@
+import Base
+
+/// The cluster-wide settings that an operator changes at run time. Part of the `NodeRegistry`.
+///
+/// Invariant: each store has at most one number of voters, which is odd and within `voterCounts`.
+/// ```
+///   position u64 | flags u8 | count u8, each: store u8 | voters u8
+///   flags: 1 the balancer is paused
+/// ```
+package struct ClusterSettings: Equatable, Sendable {
+    /// The bounds on the number of voters of a range.
+    package static let voterCounts = 1...7
+
+    /// A store without an entry uses the number with which the cluster was bootstrapped.
+    private var voters: [StoreKind: Int] = [:]
+    private(set) var isBalancerPaused = false
+    /// The log position of the last change, or 0 if there has been none.
+    private(set) var changedAt: UInt64 = 0
+
+    init() {}
+
+    func voters(of store: StoreKind) -> Int? { voters[store] }
+
+    mutating func setVoters(of store: StoreKind, to count: Int, at position: UInt64) {
+        voters[store] = count
+        changedAt = position
+    }
+
+    mutating func setBalancerPaused(_ isPaused: Bool, at position: UInt64) {
+        isBalancerPaused = isPaused
+        changedAt = position
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: changedAt)
+        writer.append(isBalancerPaused ? 1 : 0)
+        writer.append(UInt8(voters.count))
+        for (store, count) in voters.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
+            writer.append(store.rawValue)
+            writer.append(UInt8(count))
+        }
+    }
+
+    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+        changedAt = try reader.readUInt64(bytes)
+        isBalancerPaused = try reader.readUInt8(bytes) & 1 != 0
+        for _ in 0..<(try reader.readUInt8(bytes)) {
+            let store = StoreKind(rawValue: try reader.readUInt8(bytes))
+            let count = Int(try reader.readUInt8(bytes))
+            guard let store, Self.voterCounts.contains(count), count % 2 == 1 else {
+                throw ByteShortage()
+            }
+            voters[store] = count
+        }
+    }
+}
+
+/// Why the number of voters of a store cannot be changed to the requested one.
+package enum VotersRefusal: Equatable, Sendable {
+    /// The number is outside `ClusterSettings.voterCounts`.
+    case outOfRange
+    /// An even number of voters tolerates no more failures than one voter fewer.
+    case even
+    /// Only `available` nodes are alive and not leaving.
+    case tooFewNodes(available: Int)
+}
