@@ -205,9 +205,11 @@ extension RangeHost {
         var position = replica.position
         position.epoch = envelope.lane.epoch
         var hold: UInt64 = 0
-        if results.count > RangeLimits.keptBytesMax { results = ByteWriter(capacity: 4096) }
-        results.removeAll()
-        results.append(bigEndian: UInt32(truncatingIfNeeded: envelope.count))
+        if responses.results.count > RangeLimits.keptBytesMax {
+            responses.results = ByteWriter(capacity: 4096)
+        }
+        responses.results.removeAll()
+        responses.results.append(bigEndian: UInt32(truncatingIfNeeded: envelope.count))
         for ordinal in 0..<envelope.count {
             position.ordinal = UInt32(truncatingIfNeeded: ordinal)
             _ = try reader.takeLengthPrefixed32(bytes)
@@ -216,15 +218,15 @@ extension RangeHost {
                 bytes.extracting(command.range), at: position, output: output)
             let size = output.result.count
             invariant(size <= RangeLimits.resultBytesMax, "result too large: \(size) bytes")
-            results.append(bigEndian: UInt32(truncatingIfNeeded: size))
-            results.append(output.result.bytes)
+            responses.results.append(bigEndian: UInt32(truncatingIfNeeded: size))
+            responses.results.append(output.result.bytes)
             hold = max(hold, output.holdResponseUntil ?? 0)
             output.result.removeAll()
             output.holdResponseUntil = nil
         }
         metrics.commands += UInt64(envelope.count)
         replica.lanes.record(
-            envelope.number, of: envelope.lane, result: results.bytes, hold: hold)
+            envelope.number, of: envelope.lane, result: responses.results.bytes, hold: hold)
         let changes = output.writes.count
         processOutput(replica)
         if hold > replica.releasedThrough, usesReadLeases(replica) {
@@ -237,7 +239,7 @@ extension RangeHost {
         respond(.proposalResponse, to: sender) { writer in
             ProposalResponse(.applied, to: envelope, nextNumber: envelope.number + 1)
                 .encode(into: &writer)
-            writer.append(results.bytes)
+            writer.append(responses.results.bytes)
         }
         return changes
     }

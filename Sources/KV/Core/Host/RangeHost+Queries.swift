@@ -44,11 +44,11 @@ extension RangeHost {
                     query, usesReadLeases(replica) ? .busy : .notLeader, to: sender, replica)
             } else if query.boundaryVersion != replica.descriptor.boundaryVersion {
                 refuse(query, .staleBoundary, to: sender, replica)
-            } else if tickets.isFull || !canServeQuery(query, from: sender, replica) {
+            } else if responses.tickets.isFull || !canServeQuery(query, from: sender, replica) {
                 refuse(query, .busy, to: sender, replica)
             } else {
                 metrics.queries += 1
-                let ticket = tickets.insert(query, from: sender)
+                let ticket = responses.tickets.insert(query, from: sender)
                 replica.machine.query(
                     bytes.extracting(reader.offset..<reader.end), ticket: ticket, output: output)
                 processOutput(replica)
@@ -120,7 +120,7 @@ extension RangeHost {
                 refuse(query, status, to: item.from, replica)
             }
         }
-        for open in tickets.removeAll(of: replica.descriptor.id) {
+        for open in responses.tickets.removeAll(of: replica.descriptor.id) {
             refuse(open.query, status, to: open.address, replica)
         }
     }

@@ -21,7 +21,7 @@ extension RangeHost {
     }
 
     private func give(_ ticket: QueryTicket, _ part: ByteRange, _ replica: RangeReplica) {
-        guard let open = tickets.remove(ticket) else { return }
+        guard let open = responses.tickets.remove(ticket) else { return }
         // The range was split while the query was pending. The response may lack data that moved to
         // the other half.
         guard open.query.boundaryVersion == replica.descriptor.boundaryVersion else {

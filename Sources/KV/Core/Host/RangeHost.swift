@@ -52,9 +52,9 @@ package final class RangeHost {
     /// Increases whenever the result of `homes(of:)` may have changed.
     package internal(set) var homeChanges: UInt64 = 0
     private var lastReplica: UInt32 = 0
-    var tickets = TicketTable()
-    /// Results of the batch that is being applied.
-    var results = ByteWriter(capacity: 4096)
+    var responses = OpenResponses()
+    /// Measures load, and decides on splits and moves; see `RangeHost+Balancing`.
+    let balancer = Balancer()
     var wallTime = WallTime.zero
     /// The time of the last frame or turn.
     var now = Instant.zero

@@ -1,0 +1,6 @@
+import Base
+
+/// The balancer of one loop.
+final class Balancer {
+    private(set) var cluster = ClusterLoad()
+}

@@ -1,0 +1,39 @@
+import Base
+
+/// The load of one loop and of the replicas homed on it, as that loop last measured it.
+package struct LoopReport: Equatable, Sendable {
+    /// One replica. Other nodes are told only about leaders.
+    package struct Replica: Equatable, Sendable {
+        package var range: RangeID
+        /// The leader's term. If two loops claim to lead a range, the higher term is right.
+        package var term: UInt64 = 0
+        package var isLeader = false
+        /// Whether the loop would now transfer the leadership, and move the replica's home.
+        package var canTransfer = false
+        package var canMoveHome = false
+        /// Operations per second over the sliding window.
+        package var load = 0
+        package var bytes = 0
+        package var keys = 0
+        /// Empty unless the replica is the leader.
+        package var voters: [NodeID] = []
+
+        package init(range: RangeID) { self.range = range }
+    }
+
+    package var loop: WorkerAddress
+    package var epoch: LivenessEpoch
+    /// The share of the last interval that the loop spent working, in thousandths.
+    package var utilization = 0
+    /// Whether the loop is waiting for a change that its balancer has started.
+    package var isChanging = false
+    package var replicas: [Replica] = []
+
+    package init(loop: WorkerAddress, epoch: LivenessEpoch) {
+        self.loop = loop
+        self.epoch = epoch
+    }
+
+    /// The load of the ranges that the loop leads.
+    package var ledLoad: Int { replicas.reduce(0) { $0 + ($1.isLeader ? $1.load : 0) } }
+}

@@ -1,0 +1,9 @@
+import Base
+
+/// The responses that a host has not sent yet. Stored inline in a `RangeHost`.
+struct OpenResponses: ~Copyable {
+    /// The queries that machines have not responded to.
+    var tickets = TicketTable()
+    /// Results of the batch that is being applied.
+    var results = ByteWriter(capacity: 4096)
+}
