@@ -101,6 +101,8 @@ extension DistMachine {
 
     package func splitKey(near key: [UInt8]) -> [UInt8]? { DistKeys.normalised(key) }
 
+    package var size: RangeSize { RangeSize(bytes: UInt64(liveBytes), keys: UInt64(routeCount)) }
+
     package var middleKey: [UInt8]? {
         let step = max(1, filterCount / DistLimits.middleSamples)
         var samples: [[UInt8]] = []

@@ -81,8 +81,11 @@ package protocol RangeMachine: AnyObject {
     /// replica.
     var holdings: [UsageLedger.Holding] { get }
 
-    /// A valid split key in the middle of this machine's load, or nil if the machine cannot be
-    /// split.
+    /// The amount of replicated state. Takes constant time.
+    var size: RangeSize { get }
+
+    /// A valid split key near the middle of this machine's data, or nil if the machine cannot be
+    /// split. A large machine estimates it from a bounded sample.
     var middleKey: [UInt8]? { get }
 
     /// False while the replica is still finishing, outside the log, work that an entry started
@@ -98,6 +101,30 @@ package protocol RangeMachine: AnyObject {
     /// before the split, the response is turned into `stale boundary` and the client retries. Held
     /// responses stay with this machine and its release numbers.
     func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine
+
+    /// Starts the work of `splitOff`, and returns the new machine, which may still be empty.
+    ///
+    /// `isWhole` is false until `continueSplit` has returned true. In between, neither machine gets
+    /// a command, query or message. This machine may get `completeRead`. Before the first slice,
+    /// both get `rangeChanged`, and the new one may be told that it is not the leader.
+    func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine
+
+    /// Examines about `steps` more items, and moves those that belong to the new machine. Returns
+    /// whether all have been moved. The final state does not depend on the size of the slices.
+    func continueSplit(steps: Int, output: MachineOutput) -> Bool
+}
+
+/// The amount of state in a range.
+package struct RangeSize: Equatable, Sendable {
+    /// The approximate size of the index in memory plus the stored messages.
+    package var bytes: UInt64
+    /// The number of sessions and shared groups, routes, or retained topics.
+    package var keys: UInt64
+
+    package init(bytes: UInt64 = 0, keys: UInt64 = 0) {
+        self.bytes = bytes
+        self.keys = keys
+    }
 }
 
 extension RangeMachine {
@@ -106,6 +133,13 @@ extension RangeMachine {
     package func releaseUsage() {}
     package var holdings: [UsageLedger.Holding] { [] }
     package var isWhole: Bool { true }
+    /// Zero by default, for machines that are never split by size.
+    package var size: RangeSize { RangeSize() }
+    /// Splits in one step by default, for machines that are always small.
+    package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
+        splitOff(at: key, output: output)
+    }
+    package func continueSplit(steps: Int, output: MachineOutput) -> Bool { true }
     package var summary: [UInt8] { [] }
     package func load(summary: RawSpan) {}
     package func begin(

@@ -439,6 +439,10 @@ package final class RetainMachine: RangeMachine {
     /// Every topic has exactly one key, so any key is a valid split point.
     package func splitKey(near key: [UInt8]) -> [UInt8]? { key }
 
+    package var size: RangeSize {
+        RangeSize(bytes: UInt64(liveBytes) + index.recordBytesTotal, keys: UInt64(index.count))
+    }
+
     package var middleKey: [UInt8]? {
         let step = max(1, index.count / RetainLimits.middleSamples)
         var samples: [[UInt8]] = []

@@ -57,6 +57,8 @@ struct TopicIndex: ~Copyable {
     private var numbers: [[UInt8]: Int] = [:]
     private(set) var heap: [UInt32] = []
     private(set) var count = 0
+    /// The total size of the records of all topics, in bytes.
+    private(set) var recordBytesTotal: UInt64 = 0
     /// The number of topics removed so far. Handles remain valid as long as this count does not
     /// change.
     private(set) var removals = 0
@@ -175,6 +177,7 @@ struct TopicIndex: ~Copyable {
         let before = UInt64(self.recordBytes(entry))
         tenants[number]?.bytes += UInt64(recordBytes)
         tenants[number]?.bytes -= before
+        recordBytesTotal = recordBytesTotal + UInt64(recordBytes) - before
         if ReservedTopics.isBrokerStatistic(topic) {
             tenants[number]?.systemTopics += known == nil ? 1 : 0
             tenants[number]?.systemBytes += Int(recordBytes) - Int(before)
@@ -243,6 +246,7 @@ struct TopicIndex: ~Copyable {
         leaveHeap(entry)
         let bytes = UInt64(recordBytes(entry))
         tenants[number]?.bytes -= bytes
+        recordBytesTotal -= bytes
         tenants[number]?.topics -= 1
         if ReservedTopics.isBrokerStatistic(topic) {
             tenants[number]?.systemTopics -= 1

@@ -21,6 +21,14 @@ extension InboxMachine {
         return cut == 0 || cut > 0xFFFF ? nil : InboxKeys.bucketStart(UInt16(cut))
     }
 
+    /// A shared body counts once for each queue that refers to it.
+    package var size: RangeSize {
+        let records = UInt64(sessions.count * MemoryLayout<Session>.stride)
+        let entries = queueTotals.messages * UInt64(MemoryLayout<SessionQueue.Entry>.stride)
+        return RangeSize(
+            bytes: records + entries + queueTotals.bytes, keys: UInt64(sessions.count))
+    }
+
     package var middleKey: [UInt8]? {
         var weights: [(bucket: Int, weight: Int)] = []
         var total = 0

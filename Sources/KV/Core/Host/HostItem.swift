@@ -6,7 +6,8 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
     case commands = 1
     /// Runs the work that is due by range time. No payload.
     case due = 2
-    /// Splits the range: new range's number u64, key length u32, key.
+    /// Splits the range: new range's number u64, key length u32, key, and optionally the
+    /// boundary version u64 that the range must have.
     case split = 3
     /// Fences a node's epochs up to the given one: node u64, epoch u64.
     case fence = 4

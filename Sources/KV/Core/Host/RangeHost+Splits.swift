@@ -1,34 +1,38 @@
 import Base
 
 /// Splits and fences. Both are proposed like any command and applied from the log.
+///
+/// Applying a split changes the boundaries and opens the upper half's Raft group at once. The
+/// machine then moves its state in slices, one per turn, while both halves are paused and the
+/// worker's other ranges keep running: see `SplitProgress`.
 extension RangeHost {
-    /// Proposes to split a range near a key. Returns false if the range is not hosted here or
-    /// cannot be split there.
+    /// The work that a split does in one turn. Tests lower it.
+    package var splitStepsPerTurn: Int {
+        get { splits.stepsPerTurn }
+        set { splits.stepsPerTurn = newValue }
+    }
+
+    /// Proposes a split without the checks of `requestSplit`, so that tests can put several in the
+    /// log at once. Returns false if the range is not hosted here or cannot be split there.
     package func split(_ range: RangeID, near key: [UInt8]) -> Bool {
-        guard let replica = replicaByID[range], let cut = replica.machine.splitKey(near: key)
+        guard let replica = replicaByID[range], let cut = replica.machine.splitKey(near: key),
+            replica.descriptor.bounds.canBeSplit(at: cut), !replica.queue.isFull
         else { return false }
-        return propose(cut: cut, of: replica)
+        _ = proposeSplit(of: replica, at: cut, expectedVersion: nil)
+        return true
     }
 
-    /// Proposes to split a range in the middle of its machine's load.
-    package func splitInMiddle(_ range: RangeID) -> Bool {
-        guard let replica = replicaByID[range], let cut = replica.machine.middleKey else {
-            return false
-        }
-        return propose(cut: cut, of: replica)
-    }
-
-    private func propose(cut key: [UInt8], of replica: RangeReplica) -> Bool {
-        guard replica.descriptor.bounds.canBeSplit(at: key), !replica.queue.isFull else {
-            return false
-        }
-        // Initial ranges have small numbers. A split range has the top bit set and 63 random bits.
-        let number = random.next() | 1 << 63
+    /// Returns the ID that the upper half will have.
+    func proposeSplit(
+        of replica: RangeReplica, at key: [UInt8], expectedVersion: UInt64?
+    ) -> RangeID {
+        let number = SplitLimits.rangeNumber(from: random.next())
         enqueue(.split, from: address, replica) { writer in
             writer.append(bigEndian: number)
             writer.append(lengthPrefixed32: key.span.bytes)
+            if let expectedVersion { writer.append(bigEndian: expectedVersion) }
         }
-        return true
+        return RangeID(store: replica.descriptor.id.store, number: number)
     }
 
     func injectSplit() {
@@ -36,11 +40,12 @@ extension RangeHost {
         if splitInMiddle(replicas[index].descriptor.id) { fault?.splitsMax -= 1 }
     }
 
-    /// Whether an entry is a split that must wait because a replica on this worker is still copying
-    /// data after its last split. Otherwise the copy's source or destination could be split in the
-    /// meantime.
+    /// Whether an item must wait for the worker's last split. Every item of a paused half does. So
+    /// does another split, because the source or destination of a copy must not be split.
     func mustWait(_ item: HostItem, of replica: RangeReplica) -> Bool {
-        item.kind == .committed && isStillCopying()
+        if splits.isPaused(replica) { return true }
+        if item.kind == .split { return consensus == nil && isStillCopying() }
+        return item.kind == .committed && isStillCopying()
             && LogEntry.isSplit(RawSpan(_unsafeBytes: payload(of: item, replica)))
     }
 
@@ -50,8 +55,11 @@ extension RangeHost {
         isCopying && replica.machine.isWhole && isStillCopying()
     }
 
+    /// Whether a local replica may still be moving or copying data after its last split.
+    var isCopying: Bool { splits.isIncomplete }
+
     func isStillCopying() -> Bool {
-        isCopying = !replicas.allSatisfy(\.machine.isWhole)
+        splits.update(isCopying: !replicas.allSatisfy(\.machine.isWhole))
         return isCopying
     }
 
@@ -60,13 +68,34 @@ extension RangeHost {
     ) throws(ByteShortage) {
         let number = try reader.readUInt64(bytes)
         let key = bytes.array(try reader.takeLengthPrefixed32(bytes))
-        let id = RangeID(store: replica.descriptor.id.store, number: number)
+        let (range, version) = (replica.descriptor.id, replica.descriptor.boundaryVersion)
+        let expectedVersion = reader.isAtEnd ? version : try reader.readUInt64(bytes)
+        let id = RangeID(store: range.store, number: number)
         // An earlier entry may already have split the range elsewhere.
-        guard replica.descriptor.bounds.canBeSplit(at: key), replicaByID[id] == nil else { return }
+        guard expectedVersion == version, replica.descriptor.bounds.canBeSplit(at: key),
+            replicaByID[id] == nil
+        else { return finishSplitRequest(of: range, upper: id, .staleVersion(current: version)) }
         // Start the pending reads before the split, so that values in memory reach the unsplit
         // machine.
         while !replica.reads.isEmpty { startReads(of: replica) }
-        let machine = replica.machine.splitOff(at: key, output: output)
+        let half = makeUpperHalf(id, of: replica, at: key)
+        if consensus != nil { beginFollowing(half, behind: replica) }
+        take(half)
+        replica.machine.rangeChanged(replica.descriptor)
+        half.machine.rangeChanged(half.descriptor)
+        metrics.splits += 1
+        reportSoon()
+        announce([replica.descriptor, half.descriptor])
+        finishSplitRequest(of: range, upper: id, .split(upper: id, key: key))
+        splits.beginMoving(.init(lower: replica, upper: half))
+        continueSplit(of: replica)
+    }
+
+    /// Divides the boundaries of a replica at `key`, and returns the replica of the upper half.
+    private func makeUpperHalf(
+        _ id: RangeID, of replica: RangeReplica, at key: [UInt8]
+    ) -> RangeReplica {
+        let machine = replica.machine.beginSplit(at: key, output: output)
         var upper = replica.descriptor
         upper.id = id
         upper.bounds.start = key
@@ -81,17 +110,25 @@ extension RangeHost {
         half.clock = replica.clock
         half.newest = replica.newest
         half.isStored = false
-        if consensus != nil { beginFollowing(half, behind: replica) }
-        take(half)
-        replica.machine.rangeChanged(replica.descriptor)
-        half.machine.rangeChanged(half.descriptor)
-        metrics.splits += 1
-        reportSoon()
-        announce([replica.descriptor, half.descriptor])
+        return half
+    }
+
+    /// Moves the next slice of state if `replica` is the lower half of the split in progress.
+    /// Resumes both halves after the last slice.
+    func continueSplit(of replica: RangeReplica) {
+        guard let halves = splits.moving, halves.lower === replica else { return }
+        let wasMuted = sendBuffer.isMuted
+        sendBuffer.isMuted = !replica.isLeading
+        defer { sendBuffer.isMuted = wasMuted }
+        let isMoved = replica.machine.continueSplit(steps: splits.stepsPerTurn, output: output)
         processOutput(replica)
-        processOutput(half)
+        guard isMoved else { return activate(replica) }
+        splits.endMoving()
+        homeChanges += 1
+        processOutput(halves.upper)
         startReads(of: replica)
-        isCopying = isCopying || !replica.machine.isWhole
+        _ = isStillCopying()
+        for half in [replica, halves.upper] where half.hasWork { activate(half) }
     }
 
     /// Gives the upper half its own log and leader election. Its terms continue from the term of
@@ -159,6 +196,7 @@ extension RangeHost {
         let leader = update.leader.map { WorkerAddress(node: $0, worker: WorkerIndex(0)) }
         replica.descriptor.leader = update.isHere ? address : leader
         if replica.descriptor.leader != nil { announce([replica.descriptor]) }
+        reviewChangeRequest(of: replica, after: update)
         if usesReadLeases(replica) {
             replica.lease.renewAt = .zero
             leasesDue = .zero

@@ -71,10 +71,9 @@ package final class RangeHost {
     var placement = PlacementScheduler()
     /// When the periodic work is next due; see `RangeHost+Leases`.
     var leasesDue = Instant.distantFuture
-    /// Whether a local replica may still be copying data after its last split.
-    var isCopying = false
-    /// Whether a committed split is waiting for the copying to finish.
-    private var isSplitPending = false
+    /// The unfinished work of the last split, and the requests for splits and transfers.
+    var splits = SplitProgress()
+    var changes = RangeChangeTable()
     var turnNumber: UInt64 = 0
     var random: SeededRandom
     /// Nil outside tests.
@@ -234,12 +233,13 @@ package final class RangeHost {
         self.wallTime = wallTime
         delayed.send(through: turnNumber, sendBuffer)
         injectSplit()
+        if changes.nextDue <= now { reviewChangeRequests() }
         if !active.isEmpty { work() }
         if earliestDue <= wallTime { proposeDue() }
         runPeriodicTasks()
         if checkpointer.hasReplacements { replaceIfPossible() }
         if checkpointer.isCheckpointDue { checkpointer.beginCheckpoint(of: replicas) }
-        if isSplitPending, !isStillCopying() { resumeAfterCopying() }
+        if splits.isAwaited, !isStillCopying() { resumeAfterCopying() }
         return !delayed.isEmpty || !active.isEmpty
     }
 
@@ -252,6 +252,10 @@ package final class RangeHost {
         for replica in work {
             replica.isActive = false
             if replica.isFrozen { continue }
+            if isCopying, splits.isPaused(replica) {
+                continueSplit(of: replica)
+                continue
+            }
             let isServed = budget > 0
             startReads(of: replica)
             replica.queue.beginTurn()
@@ -266,7 +270,7 @@ package final class RangeHost {
             }
             propose(replica)
             requestRead(replica)
-            isSplitPending = isSplitPending || isHeldUp
+            if isHeldUp { splits.isAwaited = true }
             guard isHeldUp ? !replica.reads.isEmpty : replica.hasWork else { continue }
             if isServed, budget <= 0 { last = replica } else { activate(replica) }
         }
@@ -277,15 +281,16 @@ package final class RangeHost {
     /// late.
     package func nextDeadline(now: Instant, wallTime: WallTime) -> Instant {
         if !delayed.isEmpty || !active.isEmpty { return now }
-        if earliestDue == .distantFuture { return leasesDue }
+        let due = min(leasesDue, changes.nextDue)
+        if earliestDue == .distantFuture { return due }
         let wait =
             earliestDue > wallTime ? earliestDue.milliseconds - wallTime.milliseconds : 0
-        return min(leasesDue, now + .milliseconds(Int64(clamping: wait)))
+        return min(due, now + .milliseconds(Int64(clamping: wait)))
     }
 
     /// Reactivates every replica that a pending split has blocked.
     private func resumeAfterCopying() {
-        isSplitPending = false
+        splits.isAwaited = false
         for replica in replicas where replica.hasWork { activate(replica) }
     }
 
@@ -328,7 +333,9 @@ package final class RangeHost {
                 reportVisibleIndex(replica)
             }
             return count
-        case .refused: handleRefusedEntry(item, of: replica)
+        case .refused:
+            reviewChangeRequest(of: replica, refused: item)
+            handleRefusedEntry(item, of: replica)
         case .leadership: changeLeadership(item, of: replica)
         case .permit: takePermit(item, of: replica)
         case .ownerResync: takeOwnerResync(item, of: replica)

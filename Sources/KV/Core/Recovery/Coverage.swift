@@ -79,7 +79,8 @@ package struct LostSpan: Equatable, Sendable {
         }
         let leap = highest + RecoveryLimits.termLeap
         return RangeDescriptor(
-            id: RangeID(store: store, number: number | 1 << 63), bounds: bounds,
+            id: RangeID(store: store, number: SplitLimits.rangeNumber(from: number)),
+            bounds: bounds,
             boundaryVersion: leap, leaderTerm: leap, leader: nil, voters: [node])
     }
 }

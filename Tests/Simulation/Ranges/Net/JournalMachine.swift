@@ -213,6 +213,11 @@ package final class JournalMachine: RangeMachine {
             .min { KeyOrder.compare($0, $1) < 0 }
     }
 
+    package var size: RangeSize {
+        RangeSize(
+            bytes: UInt64(lists.values.reduce(0) { $0 + 8 * $1.count }), keys: UInt64(lists.count))
+    }
+
     package var middleKey: [UInt8]? {
         let keys = lists.keys.sorted { KeyOrder.compare($0, $1) < 0 }
         return keys.count < 2 ? nil : keys[keys.count / 2]
