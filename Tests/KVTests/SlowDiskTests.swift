@@ -5,6 +5,7 @@ import Testing
 
 /// A state store that accepts a checkpoint and never completes it.
 private final class StalledLogPort: StateStorePort {
+    let isDiskFull = false
     var checkpoints = 0
     var tickets: [UInt64] = []
     var installs = 0

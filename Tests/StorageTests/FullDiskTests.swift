@@ -7,6 +7,7 @@ import Testing
 /// A single-threaded node with one range, whose log and state store share a small disk. The first
 /// failed write stops the node, just as it would stop the process.
 private final class SmallNode: LogPort, StateStorePort {
+    let isDiskFull = false
     static let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
     static let consensusAddress = WorkerAddress(node: NodeID(1), worker: .consensus)
 

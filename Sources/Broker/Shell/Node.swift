@@ -156,6 +156,7 @@ package final class Node {
         if options.isClustered { options.sysTopics?.node = options.node }
         options.sysPublisher = options.sysTopics.map { SysTopicPublisher($0) }
         options.loops.hasClusterLoop = options.store != nil
+        options.consensus.workers = options.loops.workers
         options.loops.opensLater = options.store != nil
         let readiness = Readiness(workers: options.loops.workers)
         options.readiness = readiness
@@ -255,15 +256,13 @@ extension NodeOptions {
         ).map { AppliedState($0) }
     }
 
-    /// The stored state of each range, with homes assigned round-robin to the current workers.
-    private func storedStates(_ source: (any RangeSource)?) -> [AppliedState]? {
-        guard var states = source?.states ?? bootstrapStates else { return nil }
-        states.sort { $0.descriptor.id < $1.descriptor.id }
-        for number in states.indices {
-            let worker = WorkerIndex(UInt16(number % loops.workers))
-            states[number].descriptor.leader = WorkerAddress(node: node, worker: worker)
-        }
-        return states
+    /// The stored state of each range, or its initial state in memory mode, with its home.
+    private func startingStates(_ source: (any RangeSource)?) -> [AppliedState] {
+        let states =
+            source?.states ?? bootstrapStates
+            ?? Self.initialRanges(perStore: rangesPerStore, node: node, workers: loops.workers)
+            .map { AppliedState($0) }
+        return HomeAssignment.spread(states, on: node, workers: loops.workers)
     }
 
     /// Creates a worker with the replicas homed on it. Called on the worker's loop thread. `source`
@@ -275,17 +274,13 @@ extension NodeOptions {
     ) -> Worker<Port> {
         let address = WorkerAddress(node: node, worker: index)
         let seed = workerSeed(index)
-        let states = storedStates(source)
-        let map = RangeMap(
-            homes: states?.map(\.descriptor)
-                ?? Self.initialRanges(
-                    perStore: rangesPerStore, node: node, workers: loops.workers))
+        let states = startingStates(source)
+        let map = RangeMap(homes: states.map(\.descriptor))
         let sendBuffer = SendBuffer()
         let host = makeHost(address, map, sendBuffer, seed, storePort)
         let usage = UsageLedger()
         host.makeMachine = { makeMachine(AppliedState($0), address, seed, usage) }
-        for state in states ?? map.all.map({ AppliedState($0) })
-        where state.descriptor.leader == address {
+        for state in states where state.descriptor.leader == address {
             // No node can join an in-memory standalone node, so it needs no node registry.
             if state.descriptor.id == .system, !isClustered, !host.isReplicated { continue }
             let machine = makeMachine(state, address, seed, usage)
@@ -293,7 +288,7 @@ extension NodeOptions {
                 source?.load(state, into: machine)
                 host.open(state, machine: machine)
             } else {
-                host.add(state.descriptor, machine: machine)
+                host.add(map.descriptor(state.descriptor.id) ?? state.descriptor, machine: machine)
             }
         }
         var options = WorkerOptions(

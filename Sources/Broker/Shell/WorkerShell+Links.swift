@@ -115,7 +115,9 @@ extension WorkerShell: LinkOwner {
     /// If the node is leaving, notifies the cluster once none of its loops has a range that needs
     /// its vote.
     func leaveIfPossible() {
-        guard isLeaving, !hasLeft, worker.host.isReady, worker.host.isVoterInNoRange else { return }
+        guard isLeaving, !hasLeft, worker.host.isReady, worker.host.isVoterInNoRange,
+            !worker.host.isMovingHome
+        else { return }
         hasLeft = true
         guard options.departure?.pass() == true else { return }
         worker.proposeNodeLeft()

@@ -518,6 +518,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let free = space.available
         options.load.recordDiskSpace(space)
         worker.recordFreeDisk(free: free)
+        store.isDiskFull = options.load.isOwnDiskFull
         guard options.load.isOwnDiskFull, loop.now >= nextDiskReclaim else { return }
         // Do this rarely, because each checkpoint is one more for the store to merge, which itself
         // needs space.

@@ -142,6 +142,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Recovery of ranges that have lost their majority: see `RecoveryMessage`.
     case recovery = 69
 
+    /// Between the loops of one node: see `HomeMoveMessage`.
+    case homeMove = 125
+
     /// Whether only the leader handles this kind. Any other replica forwards it.
     package var isForLeader: Bool {
         self == .inboxCredit || self == .groupCredit || self == .ownerReleased

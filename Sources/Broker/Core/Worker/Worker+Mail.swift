@@ -38,6 +38,7 @@ extension Worker {
             receiveRouteLease(body)
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .nodeMoved: receiveMove(body)
+        case .homeMove: receiveHomeMove(body, from: sender)
         case .recovery: receiveRecovery(body, from: sender)
         case .ownerResyncRequest: announceOwners(body)
         case .bootstrap:

@@ -208,7 +208,7 @@ package final class InboxMachine: RangeMachine {
                 .entriesCovered, .replicaOpened, .raft, .nodeAlive, .readRequest, .readPermit,
                 .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone, .reconfigureRequest,
                 .checkpointRequest, .snapshotReady, .snapshotUnused, .replicaRemoved,
-                .replicaStopped, .replicaForgotten, .nodeSilent, .recovery,
+                .replicaStopped, .replicaForgotten, .nodeSilent, .recovery, .homeMove,
                 .routePatch, .routePatchApplied, .inboxPush, .outboxReady, .ownerEvict,
                 .groupPush, .delivery, .deliveryDone, .deliveryReturned,
                 .deliveryDeferred, .deliveryFinished, .linked, .bootstrap, .nodeMoved, .intentReady,

@@ -42,7 +42,7 @@ extension ConsensusMachine {
 
     /// Whether a replica is reachable and keeping up with the log. The leader's progress state
     /// alone is not enough, because it does not change when the replica's node dies.
-    private func isReached(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
+    func isReached(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
         guard replica.state == .replicate, !replica.isPaused,
             let node = group.members.node(of: replica.id)
         else { return false }

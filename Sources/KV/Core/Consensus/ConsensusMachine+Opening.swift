@@ -77,10 +77,13 @@ extension ConsensusMachine {
 
     /// Persists the commit indexes of the groups on a home worker. A new range may have been split
     /// off one of them, and its log must not survive a crash without the record that the split was
-    /// committed. Until its first checkpoint, only replaying the split can recreate the range.
+    /// committed. Until its first checkpoint, only replaying the split can recreate the range. A
+    /// group that is moving away counts too, because its old home applies the earlier entries.
     private func persistCommitIndexes(of home: WorkerAddress) {
         for group in groups.values.sorted(by: { $0.range < $1.range })
-        where group.home == home && group.node.appliedIndex > group.stored.commit {
+        where (group.home == home || group.move?.source == home)
+            && group.node.appliedIndex > group.stored.commit
+        {
             group.stored.commit = group.node.appliedIndex
             batch(for: group.range).setVote(
                 StoredVote(

@@ -70,7 +70,9 @@ extension ConsensusMachine {
             }
             resendStatus(slot)
             let position = traffic.receiving[slot].position
-            sendBuffer.send(.snapshotReady, to: home(of: range)) { writer in
+            let home = home(of: range)
+            traffic.receiving[slot].home = home
+            sendBuffer.send(.snapshotReady, to: home) { writer in
                 CoveredEntries(range: range, index: position.index, term: position.term)
                     .encode(into: &writer)
             }
@@ -85,12 +87,18 @@ extension ConsensusMachine {
         }
     }
 
-    /// The home worker of a range. New replicas are spread over the workers in the same way as at
-    /// startup.
+    /// The home worker of a range. `HomeAssignment` chooses one for a new replica, counting the
+    /// replicas that are open or being installed.
     private func home(of range: RangeID) -> WorkerAddress {
         if let home = groups[range]?.home ?? former[range]?.home { return home }
-        let worker = range.number % UInt64(max(options.workers, 1))
-        return WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+        var assignment = HomeAssignment(workers: options.workers)
+        for group in groups.values { assignment.record(group.range.store, on: group.home.worker) }
+        for receiving in traffic.receiving where groups[receiving.range] == nil {
+            if let home = receiving.home {
+                assignment.record(receiving.range.store, on: home.worker)
+            }
+        }
+        return WorkerAddress(node: address.node, worker: assignment.assign(range.store))
     }
 
     /// Ends the transfer because the range is now open up to an entry, either from the snapshot or

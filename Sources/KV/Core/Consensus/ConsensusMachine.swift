@@ -173,6 +173,8 @@ package final class ConsensusMachine {
             receive(try ReconfigureRequest(body, reader: &reader))
         } else if kind == .snapshotUnused {
             endReceiving(try reader.readRangeID(body), .refused)
+        } else if kind == .homeMove {
+            try receive(try HomeMoveMessage(body), from: home)
         } else if kind == .replicaStopped {
             forget(try reader.readRangeID(body))
         } else if kind == .nodeRegistry {
@@ -445,7 +447,9 @@ package final class ConsensusMachine {
     /// Reports leadership changes to the home worker. It becomes leader only after it has been sent
     /// every entry of earlier terms.
     private func reportLeadership(of group: RangeGroup) {
-        let leads = group.node.role == .leader && group.appliedTerm == group.node.term
+        let leads =
+            group.node.role == .leader && group.appliedTerm == group.node.term
+            && group.move?.ledTerm != group.node.term
         let isSettled = leads || group.node.role != .leader
         var update = Leadership(
             range: group.range, term: group.node.term, isHere: leads,

@@ -7,7 +7,9 @@ import Raft
 final class RangeGroup {
     let range: RangeID
     /// The worker that applies the committed entries.
-    let home: WorkerAddress
+    var home: WorkerAddress
+    /// Set while the replica is moving to `home` from another worker.
+    var move: GroupMove?
     /// The entries that are on this node's disk and that may still be requested.
     let log: MemoryLog
     var node: RaftNode

@@ -66,6 +66,8 @@ struct SnapshotReceiving {
     let number: UInt64
     /// The last entry that the snapshot contains.
     let position: LogPosition
+    /// The worker that installs the snapshot. Set when the step becomes `installs`.
+    var home: WorkerAddress?
     var step = Step.writes
     var offset: UInt64 = 0
     var silentTicks = 0

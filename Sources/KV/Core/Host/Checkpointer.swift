@@ -12,8 +12,19 @@ struct OpenRead {
     let missing: [Int]
 }
 
-/// A pending replacement of a range's local state by a snapshot, or its removal.
+/// A pending change of a whole replica.
 private struct Replacement {
+    enum Kind: Equatable {
+        /// Its state is replaced by a snapshot that ends with this entry.
+        case snapshot(CoveredEntries)
+        /// It was removed from its group.
+        case removal
+        /// It moves to another worker, and its rows stay in the store.
+        case departure
+        /// It comes from another worker, which has stored its rows.
+        case arrival
+    }
+
     enum Step {
         /// Waiting until all of this worker's replicas are on disk. A range that was split off may
         /// still be stored in the rows to be replaced.
@@ -25,10 +36,9 @@ private struct Replacement {
     }
 
     let range: RangeID
-    /// The last entry in the snapshot, or nil if the replica was removed from its group.
-    let covered: CoveredEntries?
+    let kind: Kind
     var step = Step.waits
-    /// The snapshot's state, once it is in the store.
+    /// The state to load, once it is in the store.
     var state: AppliedState?
     var machine: (any RangeMachine)?
 }
@@ -45,7 +55,9 @@ private struct Replacement {
 /// - At most one checkpoint is being written, and the layers are frozen exactly while it is.
 /// - Replacements run one at a time, in the order in which they were added.
 /// - A replacement starts only when no checkpoint is being written and every replica is in the
-///   store. No checkpoint starts until the replacement has finished changing the store's rows.
+///   store. No checkpoint starts until the replacement has finished changing the store's rows. An
+///   arrival only reads rows, so it does not wait.
+/// - A replica departs only when the store has its whole state and the layers have none of it.
 /// - Without a store there are no layers, and no checkpoint, read or replacement ever starts.
 struct Checkpointer: ~Copyable {
     /// The result of trying to start the next replacement.
@@ -58,10 +70,16 @@ struct Checkpointer: ~Copyable {
         case snapshotUnused(RangeID)
         /// The replica of this range is frozen. Call `beginRemoval` once the log has dropped it.
         case stopped(RangeID)
+        /// The replica is frozen and fully stored. The host must close it.
+        case departed(RangeReplica)
+        /// The rows of a replica from another worker are being loaded.
+        case loading
     }
 
     /// A checkpoint is due when the layers use more memory than this.
     var layerBytesMax = RangeLimits.layerBytesMax
+    /// The replicas that are moving from and to this worker.
+    var moves = HomeMoves()
     /// The interface to the state store, or nil if state is kept only in memory.
     private let storePort: (any StateStorePort)?
     /// The engines layered over the state store, indexed by the store's raw value minus one.
@@ -206,7 +224,7 @@ struct Checkpointer: ~Copyable {
     /// discarded too, so a message that arrives now is for the next replica.
     func isBeingRemoved(_ range: RangeID) -> Bool {
         guard let next = replacements.first, next.range == range else { return false }
-        return next.covered == nil && next.step == .writes
+        return next.kind == .removal && next.step == .writes
     }
 
     /// Whether rows on disk are about to be replaced. No checkpoint may overwrite them with the
@@ -226,9 +244,29 @@ struct Checkpointer: ~Copyable {
         }
     }
 
-    /// Queues the replacement of a range by a snapshot, or its removal if `snapshot` is nil.
-    mutating func addReplacement(of range: RangeID, by snapshot: CoveredEntries?) {
-        replacements.append(Replacement(range: range, covered: snapshot))
+    mutating func addReplacement(of range: RangeID, by snapshot: CoveredEntries) {
+        replacements.append(Replacement(range: range, kind: .snapshot(snapshot)))
+    }
+
+    mutating func addRemoval(of range: RangeID) {
+        replacements.append(Replacement(range: range, kind: .removal))
+    }
+
+    /// Whether a replica may start moving to another worker. A move needs checkpoints, and a
+    /// checkpoint that does not fit on the disk stops the process.
+    var canBeginDeparture: Bool {
+        storePort?.isDiskFull == false && replacements.isEmpty && moves.departure == nil
+    }
+
+    /// Queues the closing of a replica that has applied its last entry on this worker.
+    mutating func addDeparture(of range: RangeID) {
+        replacements.append(Replacement(range: range, kind: .departure))
+    }
+
+    /// Queues the loading of a replica that another worker has stored and closed.
+    mutating func addArrival(of state: AppliedState, into machine: any RangeMachine) {
+        replacements.append(
+            Replacement(range: state.descriptor.id, kind: .arrival, state: state, machine: machine))
     }
 
     /// Starts the next replacement, or requests the checkpoint that must precede it. `canInstall`
@@ -239,12 +277,17 @@ struct Checkpointer: ~Copyable {
         guard let next = replacements.first, next.step == .waits, let storePort else {
             return .notStarted
         }
+        if next.kind == .arrival, let state = next.state, let machine = next.machine {
+            beginLoad(of: state, into: machine)
+            return .loading
+        }
         guard checkpoint == nil, replicas.allSatisfy(\.isStored) else {
             isCheckpointWanted = true
             return .notStarted
         }
         let old = replicas.first { $0.descriptor.id == next.range }
-        guard let covered = next.covered else {
+        if next.kind == .departure { return depart(old) }
+        guard case .snapshot(let covered) = next.kind else {
             replacements[0].step = .stopped
             old?.isFrozen = true
             return .stopped(next.range)
@@ -261,6 +304,17 @@ struct Checkpointer: ~Copyable {
         return .installing
     }
 
+    /// Ends the current replacement, a departure, once the replica is stored and has no work left.
+    private mutating func depart(_ replica: RangeReplica?) -> ReplacementStart {
+        guard let replica else { invariantFailed("a departing replica is no longer hosted") }
+        if replica.isChanged { isCheckpointWanted = true }
+        guard !replica.isChanged, !replica.hasWork else { return .notStarted }
+        replacements.removeFirst()
+        replica.isFrozen = true
+        forget(replica.descriptor.bounds, of: replica.descriptor.id.store)
+        return .departed(replica)
+    }
+
     /// Drops the current replacement after its snapshot could not be installed, and requests a
     /// checkpoint, which may allow the next attempt to succeed.
     mutating func abandonInstall() {
@@ -273,7 +327,7 @@ struct Checkpointer: ~Copyable {
         layers[Int(store.rawValue) - 1].forget(bounds)
     }
 
-    /// Starts loading the installed snapshot of the current replacement into a new machine.
+    /// Starts loading the stored rows of the current replacement into a new machine.
     mutating func beginLoad(of state: AppliedState, into machine: any RangeMachine) {
         state.summary.withRawSpan { machine.load(summary: $0) }
         replacements[0].state = state
@@ -283,8 +337,11 @@ struct Checkpointer: ~Copyable {
     }
 
     /// Loads a slice of rows into the new machine and requests the next slice. After the last
-    /// slice, ends the replacement and returns the machine with its state.
-    mutating func load(_ rows: StateRows) -> (state: AppliedState, machine: any RangeMachine)? {
+    /// slice, ends the replacement and returns the machine with its state. `hasMoved` is true if
+    /// the replica comes from another worker.
+    mutating func load(
+        _ rows: StateRows
+    ) -> (state: AppliedState, machine: any RangeMachine, hasMoved: Bool)? {
         guard let next = replacements.first, let state = next.state, let machine = next.machine
         else { return nil }
         rows.forEach { key, value in
@@ -295,7 +352,7 @@ struct Checkpointer: ~Copyable {
             return nil
         }
         replacements.removeFirst()
-        return (state, machine)
+        return (state, machine, next.kind == .arrival)
     }
 
     /// Starts deleting the rows of a stopped replica. `bounds` is nil if the host has no replica of

@@ -32,6 +32,20 @@ package struct RangeClock {
 
     package init() {}
 
+    /// Layout: lead i64, time of the last slew u64, flags u8. Valid only within one process.
+    func encode(into writer: inout ByteWriter) {
+        writer.append(bigEndian: UInt64(bitPattern: lead))
+        writer.append(bigEndian: slewedAt.nanoseconds)
+        writer.append((isInformed ? 1 : 0) | (hasLed ? 2 : 0))
+    }
+
+    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+        lead = Int64(bitPattern: try reader.readUInt64(bytes))
+        slewedAt = Instant(nanoseconds: try reader.readUInt64(bytes))
+        let flags = try reader.readUInt8(bytes)
+        (isInformed, hasLed) = (flags & 1 != 0, flags & 2 != 0)
+    }
+
     /// The current range time, for a replica that is the leader.
     package mutating func time(at now: Instant, _ hostTime: WallTime) -> WallTime {
         slew(to: 0, now)

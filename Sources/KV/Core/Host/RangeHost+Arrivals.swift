@@ -34,6 +34,8 @@ extension RangeHost {
                 try receiveSilence(body)
             } else if kind == .recovery {
                 try receiveRecovery(body)
+            } else if kind == .homeMove {
+                try receiveHomeMove(body, from: sender)
             } else if kind == .replicaForgotten {
                 try removeForgotten(body)
             } else if kind == .snapshotReady || kind == .replicaRemoved {
@@ -72,11 +74,14 @@ extension RangeHost {
     ) throws(ByteShortage) {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
+        let start = kind == .refused ? reader.offset : 0
         guard let replica = replicaByID[range] else {
-            droppedMessages += 1
+            let isHeld = holdForArrival(kind, of: range, from: sender) {
+                $0.append(body.extracting(start..<reader.end))
+            }
+            if !isHeld { droppedMessages += 1 }
             return
         }
-        let start = kind == .refused ? reader.offset : 0
         enqueue(kind, from: sender, replica) { $0.append(body.extracting(start..<reader.end)) }
     }
 
@@ -142,6 +147,8 @@ extension RangeHost {
     func passOn(
         _ kind: MessageKind, _ message: MachineMessage, _ body: RawSpan, by author: WorkerAddress
     ) {
+        // Patch numbers belong to one machine. After a move, the range's new machine has its own.
+        if kind == .routePatchApplied { return }
         let key = body.array(message.key)
         guard message.hops < RangeLimits.messageHopsMax,
             let transferee = map.descriptor(message.range.store, at: key),

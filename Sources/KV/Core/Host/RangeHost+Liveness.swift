@@ -103,7 +103,7 @@ extension RangeHost {
     func canServeQuery(_ query: Query, from sender: WorkerAddress, _ replica: RangeReplica) -> Bool
     {
         guard hasFencedEarlierEpochs(replica) else { return false }
-        guard isShared(replica) else { return true }
+        guard isShared(replica) else { return replica.ownerResync == nil }
         let hasFencedSenderEpochs =
             replica.lanes.floor(of: sender.node).rawValue + 1 >= query.epoch.rawValue
         switch replica.descriptor.id.store {

@@ -9,7 +9,8 @@ import Base
 ///   replicaRemoved -> checkpoint, if needed -> replicaStopped ... replicaForgotten -> remove
 /// ```
 /// The old replica is frozen in the meantime. Items that arrive for it are queued and passed to the
-/// new replica, which skips the entries that the snapshot contains.
+/// new replica, which skips the entries that the snapshot contains. Closing and loading a replica
+/// that moves between workers take their turns in the same queue: see `RangeHost+HomeMoves`.
 extension RangeHost {
     func receiveReplacement(
         _ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress
@@ -17,7 +18,12 @@ extension RangeHost {
         var reader = ByteReader(body)
         let range = try reader.readRangeID(body)
         guard let replica = replicaByID[range], !checkpointer.isBeingRemoved(range) else {
-            return try replace(kind, body)
+            let isHeld = holdForArrival(.replacement, of: range, from: sender) { writer in
+                writer.append(kind.rawValue)
+                writer.append(body)
+            }
+            if !isHeld { try replace(kind, body) }
+            return
         }
         // Queue it after the earlier entries, because one of them may split off another range.
         enqueue(.replacement, from: sender, replica) { writer in
@@ -29,6 +35,9 @@ extension RangeHost {
     func takeReplacement(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))
         let kind = bytes.unsafeLoad(fromByteOffset: 0, as: UInt8.self)
+        if kind == MessageKind.homeMove.rawValue {
+            return checkpointer.addDeparture(of: replica.descriptor.id)
+        }
         do throws(ByteShortage) {
             try replace(
                 kind == MessageKind.snapshotReady.rawValue ? .snapshotReady : .replicaRemoved,
@@ -42,9 +51,16 @@ extension RangeHost {
         var reader = ByteReader(body)
         if kind == .snapshotReady {
             let covered = try CoveredEntries(body, reader: &reader)
+            // Consensus may already be sending the range's entries to another worker.
+            if checkpointer.moves.cancelIfPreparing(covered.range) {
+                return cancelReplacement(covered.range)
+            }
             checkpointer.addReplacement(of: covered.range, by: covered)
         } else {
-            checkpointer.addReplacement(of: try reader.readRangeID(body), by: nil)
+            // Consensus has closed the group, so it refuses a move that was already requested.
+            let range = try reader.readRangeID(body)
+            _ = checkpointer.moves.cancelIfPreparing(range)
+            checkpointer.addRemoval(of: range)
         }
     }
 
@@ -53,7 +69,8 @@ extension RangeHost {
     /// Starts the next replacement if its preconditions are met.
     func replaceIfPossible() {
         switch checkpointer.beginReplacement(among: replicas, canInstall: makeMachine != nil) {
-        case .notStarted, .installing: break
+        case .notStarted, .installing, .loading: break
+        case .departed(let replica): closeDeparting(replica)
         case .snapshotUnused(let range): cancelReplacement(range)
         case .stopped(let range):
             guard let consensus else { return }
@@ -97,9 +114,10 @@ extension RangeHost {
 
     /// Loads the next slice of rows into the machine of the range being installed.
     package func completeLoad(_ rows: StateRows) {
-        guard let (state, machine) = checkpointer.load(rows) else { return }
+        guard let (state, machine, hasMoved) = checkpointer.load(rows) else { return }
         let replica = makeReplica(state, machine)
         replica.installedIndex = state.logIndex
+        if hasMoved { return openArrived(replica) }
         if let old = replicaByID[state.descriptor.id] {
             detach(old)
             swap(&replica.queue, &old.queue)
@@ -126,7 +144,7 @@ extension RangeHost {
 
     /// Removes a replica from this host. Its pending queries are rejected, so that clients retry
     /// elsewhere.
-    private func detach(_ old: RangeReplica) {
+    func detach(_ old: RangeReplica) {
         let range = old.descriptor.id
         refuseWaiting(old)
         checkpointer.cancelReads(of: range)

@@ -83,6 +83,7 @@ extension RangeHost {
         metrics.checkpoints += 1
         checkpointer.release(done)
         respondToCheckpointRequests()
+        requestMoveIfPrepared()
     }
 
     /// Requests a checkpoint in the next turn, for example before shutdown or because an idle range

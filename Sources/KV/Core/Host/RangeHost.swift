@@ -336,9 +336,13 @@ package final class RangeHost {
         case .refused:
             reviewChangeRequest(of: replica, refused: item)
             handleRefusedEntry(item, of: replica)
-        case .leadership: changeLeadership(item, of: replica)
+        case .leadership:
+            changeLeadership(item, of: replica)
+            beginResyncAfterMove(replica)
         case .permit: takePermit(item, of: replica)
-        case .ownerResync: takeOwnerResync(item, of: replica)
+        case .ownerResync:
+            takeOwnerResync(item, of: replica)
+            endResyncIfStandalone(replica)
         case .checkpointRequest: takeCheckpointRequest(of: replica)
         case .replacement: takeReplacement(item, of: replica)
         }
@@ -365,6 +369,8 @@ package struct RangeHostMetrics: Sendable {
     /// Replicas created or replaced by a snapshot from another node, and replicas removed.
     package var installs: UInt64 = 0
     package var removals: UInt64 = 0
+    /// Replicas that have moved here from another worker.
+    package var homeMoves: UInt64 = 0
     /// QoS 0 messages dropped because a newer message from the same sender arrived first.
     package var overtaken: UInt64 = 0
 }

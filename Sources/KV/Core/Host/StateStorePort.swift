@@ -17,6 +17,8 @@ package protocol StateStorePort: AnyObject {
     func load(_ bounds: KeyBounds)
     /// Removes a range; `completeRemoval` follows.
     func remove(_ range: RangeID, _ bounds: KeyBounds)
+    /// Whether the disk is so full that no optional checkpoint should be written.
+    var isDiskFull: Bool { get }
 }
 
 /// The changes to one worker's ranges since their last checkpoint, and the applied position of each

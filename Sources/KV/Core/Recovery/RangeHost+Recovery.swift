@@ -31,7 +31,8 @@ extension RangeHost {
         }
         let highest = (held + map.all).map { max($0.boundaryVersion, $0.leaderTerm) }.max()
         return Coverage(
-            replicas: held, highest: highest ?? 0, isChanging: checkpointer.hasReplacements)
+            replicas: held, highest: highest ?? 0,
+            isChanging: checkpointer.hasReplacements || isMovingHome)
     }
 
     /// Creates an empty range. No log could recreate it, so consensus is told only once it is on

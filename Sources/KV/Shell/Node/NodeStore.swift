@@ -60,6 +60,8 @@ package final class NodeStore: RangeSource, Sendable {
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
     /// Counts the calls of `makeRoom` that requested a checkpoint.
     private let requests = AtomicCells(count: 1)
+    /// 1 while the node considers its disk full, and otherwise 0.
+    private let diskFull = AtomicCells(count: 1)
 
     /// `loops` is the number of loops on the node, including the cluster loop, which is the last.
     /// `initial` provides the ranges that a new node starts with. They are on disk before this
@@ -231,6 +233,12 @@ package final class NodeStore: RangeSource, Sendable {
         guard free > UInt64(RangeLimits.layerBytesMax) else { return }
         let worker = requests.add(0, 1) % UInt64(workerCount)
         responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
+    }
+
+    /// Whether the node considers its disk full. Any thread may read or set this.
+    package var isDiskFull: Bool {
+        get { diskFull.load(0) != 0 }
+        set { diskFull.publish(0, newValue ? 1 : 0) }
     }
 
     /// The log's status if it is larger than `logBytesMax`, or else nil. Any thread may read this.

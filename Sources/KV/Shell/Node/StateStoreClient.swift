@@ -43,6 +43,8 @@ package final class StateStoreClient: StateStorePort {
         }
     }
 
+    package var isDiskFull: Bool { store.isDiskFull }
+
     package func write(_ checkpoint: Checkpoint) { store.write(checkpoint, for: worker) }
 
     package func release(_ checkpoint: Checkpoint) { store.release(checkpoint) }

@@ -124,13 +124,7 @@ package final class SimulatedNode {
 
     /// The stored range states, with home workers assigned round-robin as in the node's shell.
     private func states() -> [AppliedState] {
-        var found = store.states
-        found.sort { $0.descriptor.id < $1.descriptor.id }
-        for number in found.indices {
-            found[number].descriptor.leader = WorkerAddress(
-                node: id, worker: WorkerIndex(UInt16(number % workerCount)))
-        }
-        return found
+        HomeAssignment.spread(store.states, on: id, workers: workerCount)
     }
 
     func load(_ state: AppliedState, into machine: JournalMachine) {

@@ -68,6 +68,7 @@ package final class SimulatedStateStorePort: StateStorePort {
     /// The step of the worker's last turn.
     private var step = 0
     var delayMax = 20
+    package var isDiskFull = false
 
     package var isIdle: Bool { jobs.isEmpty }
 
