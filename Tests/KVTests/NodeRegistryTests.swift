@@ -212,16 +212,78 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry == before)
     }
 
+    // MARK: Settings
+
+    @Test("zones, voters and the pause survive a restart and reach other nodes")
+    func settings() {
+        let rig = Rig.bootstrapped(5)
+        let commands: [NodeRegistryCommand] = [
+            .setZone(NodeID(2), "west"), .setVoters(.inbox, 5), .setBalancerPaused(true),
+        ]
+        for command in commands {
+            let version = rig.machine.nodeRegistry.version
+            #expect(rig.apply(command) == .done)
+            let changed = rig.machine.nodeRegistry
+            #expect(changed.version > version)
+            #expect(rig.apply(command) == .done && rig.machine.nodeRegistry == changed)
+        }
+        let registry = rig.machine.nodeRegistry
+        #expect(registry.voters(of: .inbox) == 5 && registry.voters(of: .dist) == 3)
+        #expect(registry.isBalancerPaused && registry[NodeID(2)]?.zone == "west")
+        rig.reload()
+        #expect(rig.machine.nodeRegistry == registry)
+        var writer = ByteWriter(capacity: 256)
+        registry.encode(into: &writer)
+        #expect(writer.array.withRawSpan { try? NodeRegistry($0) } == registry)
+        #expect(rig.apply(.setZone(NodeID(9), "east")) == .unknown)
+        #expect(rig.apply(.setZone(NodeID(1), String(repeating: "z", count: 64))) == .malformed)
+    }
+
+    @Test("a number of voters that is even, out of range or above the live nodes is refused")
+    func refusedVoters() {
+        let rig = Rig.bootstrapped(6)
+        rig.end(6, 1)
+        #expect(rig.apply(.leave(NodeID(5))) == .done)
+        let before = rig.machine.nodeRegistry
+        #expect(
+            [0, 9, 4, 5, 3].map(before.refusal)
+                == [.outOfRange, .outOfRange, .even, .tooFewNodes(available: 4), nil])
+        #expect(
+            [0, 9, 4, 5].map { rig.apply(.setVoters(.inbox, $0)) }
+                == [.malformed, .malformed, .malformed, .last])
+        #expect(rig.machine.nodeRegistry == before)
+    }
+
+    @Test("ranges are still reported after a rise in voters gives every node a replica")
+    func reportsAfterRise() {
+        let rig = Rig.bootstrapped(5)
+        #expect(rig.apply(.setVoters(.inbox, 5)) == .done)
+        #expect(Placement.isPartial(.inbox, rig.machine.nodeRegistry))
+        #expect(!Placement.isPartial(.dist, rig.machine.nodeRegistry))
+    }
+
     // MARK: Placement
 
     private static func address(
         _ rig: Rig, _ number: UInt64, away: Set<NodeID> = [], voting: [NodeID] = [],
         store: StoreKind = .retain
     ) -> (voters: [NodeID], learners: [NodeID]) {
-        Placement.members(
-            of: RangeID(store: store, number: number), nodeRegistry: rig.machine.nodeRegistry,
-            away: away,
-            voting: voting, following: [])
+        let range = RangeID(store: store, number: number)
+        let planned = plan(
+            rig, store, away: away, [.init(range: range, voters: voting, learners: [])])
+        return (planned[0].voters, planned[0].learners)
+    }
+
+    private static func plan(
+        _ rig: Rig, _ store: StoreKind, away: Set<NodeID> = [], _ ranges: [Placement.Members]
+    ) -> [Placement.Members] {
+        Placement(of: store, in: rig.machine.nodeRegistry, away: away, settled: []).plan(ranges)
+    }
+
+    private static func ranges(_ count: UInt64, voting: [NodeID] = []) -> [Placement.Members] {
+        (0..<count).map {
+            .init(range: RangeID(store: .retain, number: $0), voters: voting, learners: [])
+        }
     }
 
     @Test("in a small cluster each node has a replica, and odd-sized voter sets are spread evenly")
@@ -229,8 +291,8 @@ struct NodeRegistryTests {
         for count in 1...7 as ClosedRange<UInt64> {
             let rig = Rig.bootstrapped(count)
             var votes: [NodeID: Int] = [:]
-            for number in 0..<count * 10 {
-                let (voters, learners) = Self.address(rig, number)
+            for range in Self.plan(rig, .retain, Self.ranges(count * 10)) {
+                let (voters, learners) = (range.voters, range.learners)
                 #expect(Set(voters + learners).count == Int(count))
                 #expect(voters.count == [1, 1, 3][min(Int(count), 3) - 1])
                 for node in voters { votes[node, default: 0] += 1 }
@@ -256,8 +318,8 @@ struct NodeRegistryTests {
         #expect(holders(.system).allSatisfy { $0.count == 10 })
         #expect(Set(holders(.dist)) == [Set((1...7).map { NodeID($0) })])
         #expect(Set(holders(.dist, away: [NodeID(1)])) == [Set((2...8).map { NodeID($0) })])
-        #expect(Set(holders(.retain)).map(\.count) == Array(repeating: 7, count: 10))
-        #expect(Set(holders(.inbox)).map(\.count) == Array(repeating: 3, count: 10))
+        #expect(holders(.retain).map(\.count) == Array(repeating: 7, count: 10))
+        #expect(holders(.inbox).map(\.count) == Array(repeating: 3, count: 10))
     }
 
     @Test("the number of copies survives a restart, and is seven if bootstrap did not set it")
@@ -282,7 +344,9 @@ struct NodeRegistryTests {
                 let (voters, learners) = Self.address(rig, number, voting: [node])
                 #expect(voters == [node] && learners.count == 1)
             }
-            votes.formUnion(Self.address(rig, number, voting: all).voters)
+        }
+        for range in Self.plan(rig, .retain, Self.ranges(8, voting: all)) {
+            votes.formUnion(range.voters)
         }
         #expect(votes.count == 2)
     }
@@ -297,16 +361,15 @@ struct NodeRegistryTests {
         #expect(voters.isEmpty && learners == [NodeID(1)])
     }
 
-    @Test("leaders are spread over the voters, and the next voter replaces a dead leader")
+    @Test("a drained leader is replaced only by a voter that is alive and not drained")
     func leaders() {
-        let rig = Rig.bootstrapped(3)
-        func leader(_ number: UInt64) -> NodeID? {
-            Placement.leader(among: Self.address(rig, number).voters, rig.machine.nodeRegistry)
-        }
-        #expect(Set((0..<3).map(leader)).count == 3)
-        let (dead, other) = (leader(0), leader(1))
-        rig.end(dead?.rawValue ?? 0, 1)
-        #expect(leader(0) == other && leader(1) == other)
+        let rig = Rig.bootstrapped(4)
+        let voters = [NodeID(1), NodeID(2), NodeID(3)]
+        #expect(rig.apply(.drain(NodeID(1), isDrained: true)) == .done)
+        rig.end(2, 1)
+        #expect(Placement.leader(among: voters, rig.machine.nodeRegistry) == NodeID(3))
+        #expect(rig.apply(.drain(NodeID(3), isDrained: true)) == .done)
+        #expect(Placement.leader(among: voters, rig.machine.nodeRegistry) == nil)
     }
 
     @Test("a leaving node is a learner, and a node that is gone has no replica")

@@ -118,4 +118,5 @@ let eventSamples: [(name: String, event: Event)] = [
     ("SUBSCRIBE_REFUSED", .packet(.subscribeRefused(packetType: "x", filter: "x", code: "x"))),
     ("STORED_DROPPED", .session(.storedDropped(reason: .expired))),
     ("TENANT_DERIVED", .session(.tenantDerived(username: "x"))),
+    ("CLUSTER_CONFIGURATION_DIFFERS", .node(.clusterConfigurationDiffers(differences: ["x"]))),
 ]

@@ -52,7 +52,7 @@ package struct NodeOptions: Sendable {
     /// A random seed from the operating system. It keys the hash tables and generates random IDs.
     package var seed: UInt64 = 1
     /// The number of ranges per store at the first start.
-    package var rangesPerStore = 4
+    package var rangeCounts = RangeCounts(each: 4)
     package var fanOut = FanOutLimits()
     /// An additional check on tenants' resource use, on top of the limits in their settings.
     package var throttler: any Throttler = OpenThrottler()
@@ -91,6 +91,8 @@ package struct NodeOptions: Sendable {
     /// The number of nodes that replicate the cluster's routes and retained messages. The other
     /// nodes query them.
     package var copiesMax = NodeRegistry.defaultCopies
+    /// This node's failure domain, or empty.
+    package var zone = ""
     /// Fault injection in the range hosts, for tests. The rate is in percent.
     package var faults: (percent: Int, splitsMax: Int)?
     /// The number of trie nodes that a range visits for one page of a topic's routes.
@@ -237,11 +239,11 @@ extension NodeOptions {
 
     /// The ranges of all stores with which a new node starts.
     package static func initialRanges(
-        perStore count: Int, node: NodeID, workers: Int, initialMembers: [NodeID] = [],
+        perStore counts: RangeCounts, node: NodeID, workers: Int, initialMembers: [NodeID] = [],
         votersMax: Int = 3
     ) -> [RangeDescriptor] {
         let ranges = StoreKind.allCases.flatMap {
-            RangeMap.initialRanges(store: $0, count: count, node: node, workers: workers)
+            RangeMap.initialRanges(store: $0, count: counts[$0], node: node, workers: workers)
         }
         guard initialMembers.count > 1 else { return ranges }
         return RangeMap.spread(ranges, over: initialMembers, votersMax: votersMax)
@@ -251,7 +253,7 @@ extension NodeOptions {
     private var bootstrapStates: [AppliedState]? {
         guard initialMembers.count > 1 else { return nil }
         return Self.initialRanges(
-            perStore: rangesPerStore, node: node, workers: loops.workers,
+            perStore: rangeCounts, node: node, workers: loops.workers,
             initialMembers: initialMembers.keys.sorted(), votersMax: votersMax
         ).map { AppliedState($0) }
     }
@@ -260,7 +262,7 @@ extension NodeOptions {
     private func startingStates(_ source: (any RangeSource)?) -> [AppliedState] {
         let states =
             source?.states ?? bootstrapStates
-            ?? Self.initialRanges(perStore: rangesPerStore, node: node, workers: loops.workers)
+            ?? Self.initialRanges(perStore: rangeCounts, node: node, workers: loops.workers)
             .map { AppliedState($0) }
         return HomeAssignment.spread(states, on: node, workers: loops.workers)
     }
@@ -300,6 +302,7 @@ extension NodeOptions {
         options.initialMembers = initialMembers
         options.votersMax = votersMax
         options.copiesMax = copiesMax
+        options.zone = zone
         options.peerDirectory = peerDirectory
         return Worker(
             port: port,

@@ -150,15 +150,29 @@ extension NodeOptions {
             let addresses = list.awaitAddresses(notice: notice)
             initialMembers = addresses
             plan.peers = addresses.filter { $0.key != list.ownID }.mapValues { ListenerAddress($0) }
-            guard stage != .bootstrapped else { return }
+            // The first start may have ended before it stored the initial ranges.
+            guard stage != .bootstrapped else {
+                rangeCounts = try RangeCounts(agreedIn: directory)
+                return
+            }
             plan.epoch = directory.identity.epoch
-            let outcome = try Self.agreeOnBootstrap(plan, stage, directory, notice) {
+            let counts = stage == .willing ? rangeCounts : try RangeCounts(agreedIn: directory)
+            let outcome = try Self.agreeOnBootstrap(plan, stage, counts, directory, notice) {
                 list.hasMoved(from: addresses)
             }
             switch outcome {
-            // Use a new epoch, because the other nodes have already seen this one on the
-            // bootstrap's loops.
-            case .begin: return try directory.renewEpoch()
+            case .begin:
+                try adoptAgreedCounts(directory, notice)
+                // Use a new epoch, because the other nodes have already seen this one on the
+                // bootstrap's loops.
+                return try directory.renewEpoch()
+            case .conflict(let node):
+                let other = addresses[node]?.description ?? "another member"
+                throw StoreError(
+                    .foreign, directory.path,
+                    "was prepared for other numbers of ranges than \(other), because "
+                        + "cluster.ranges or loops changed during the bootstrap; start all initial "
+                        + "members with empty directories")
             case .outdated: try directory.renewEpoch()
             case .refused:
                 throw StoreError(
@@ -170,17 +184,29 @@ extension NodeOptions {
         }
     }
 
+    private mutating func adoptAgreedCounts(
+        _ directory: DataDirectory, _ notice: (String) -> Void
+    ) throws(StoreError) {
+        let agreed = try RangeCounts(agreedIn: directory)
+        if agreed != rangeCounts {
+            notice("the initial members agreed on \(agreed.text), instead of \(rangeCounts.text)")
+        }
+        rangeCounts = agreed
+    }
+
     private static func agreeOnBootstrap(
-        _ plan: ClusterLinks, _ stage: BootstrapStage, _ directory: DataDirectory,
+        _ plan: ClusterLinks, _ stage: BootstrapStage, _ counts: RangeCounts,
+        _ directory: DataDirectory,
         _ notice: @escaping @Sendable (String) -> Void, isOutdated: () -> Bool
     ) throws(StoreError) -> BootstrapShell.Outcome {
         let (cluster, peers) = (plan.cluster, plan.peers)
         do {
             return try BootstrapShell.found(
-                plan, stage: stage,
+                plan, stage: stage, values: counts.values,
                 kinds: (MessageKind.linked.rawValue, MessageKind.bootstrap.rawValue),
-                consent: {
+                consent: { values in
                     do {
+                        try RangeCounts.save(values, in: directory)
                         try directory.join(cluster)
                         return nil
                     } catch {

@@ -22,6 +22,8 @@ extension NodeOptions {
         // clients.
         loops.pinsThreads =
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
+        rangeCounts = RangeCounts(configuration.cluster, loops: loops.workers)
+        zone = configuration.cluster.zone
         if !configuration.gathersEvents { loops.gatherMax = .zero }
         // Each listener has its own limit.
         loops.tls.handshakesMax = served.filter(\.kind.usesTLS).reduce(0) { $0 + $1.handshakes }
@@ -57,7 +59,7 @@ extension NodeOptions {
             newNode: initialMemberID(configuration) ?? Self.newID(seed), process: process)
         let begins = try enterCluster(directory, configuration.cluster, notice: notice)
         let workers = loops.workers
-        let rangesPerStore = rangesPerStore
+        let rangeCounts = rangeCounts
         let initialMembers = begins ? self.initialMembers.keys.sorted() : []
         let votersMax = votersMax
         var storage = NodeStoreOptions(directory: directory, now: boot)
@@ -66,7 +68,7 @@ extension NodeOptions {
             // A joining node gets its ranges from the other nodes.
             guard begins else { return [] }
             return Self.initialRanges(
-                perStore: rangesPerStore, node: node, workers: workers,
+                perStore: rangeCounts, node: node, workers: workers,
                 initialMembers: initialMembers,
                 votersMax: votersMax)
         }

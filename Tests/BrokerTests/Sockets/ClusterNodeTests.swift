@@ -41,13 +41,17 @@ struct ClusterNodeTests {
 
     /// Starts the nodes concurrently, because none becomes ready before the others are up. The node
     /// `moved` starts at a different address than in its last run.
-    private func found(_ names: [String], moved: String? = nil) throws -> [ServingNode] {
+    private func found(_ names: [String], moved: String? = nil, counts: [String: RangeCounts] = [:])
+        throws -> [ServingNode]
+    {
         let started = Guarded<[String: Result<ServingNode, any Error>]>([:])
         let done = Latch()
         for name in names {
             Thread.detachNewThread {
                 let result = Result {
-                    try serve(name, at: name == moved ? "elsewhere" : nil, nodes: names)
+                    try serve(name, at: name == moved ? "elsewhere" : nil, nodes: names) {
+                        $0.rangeCounts = counts[name] ?? $0.rangeCounts
+                    }
                 }
                 let isLast = started.withLock { results in
                     results[name] = result
@@ -237,6 +241,24 @@ struct ClusterNodeTests {
         try #require(cluster.count == 3)
         let (client, hasSession) = DurabilityTests.resume(cluster[0], "client")
         #expect(hasSession && client.next()?.last == 6)
+        for node in cluster { node.handle.stop() }
+    }
+
+    @Test("initial members with different numbers of ranges bootstrap with the highest of each")
+    func differentRangeCounts() throws {
+        let cluster = try found(
+            ["a", "b", "c"],
+            counts: [
+                "a": RangeCounts(dist: 1, inbox: 6, retain: 1), "b": RangeCounts(each: 1),
+                "c": RangeCounts(dist: 2, inbox: 1, retain: 1),
+            ])
+        try #require(cluster.count == 3)
+        store(2, for: "client", cluster[1])
+        let (client, hasSession) = DurabilityTests.resume(cluster[2], "client")
+        #expect(hasSession && client.next()?.last == 2)
+        for node in cluster {
+            #expect(itself(node)?.rangesVoted == 2 + 6 + 1 + 1)
+        }
         for node in cluster { node.handle.stop() }
     }
 

@@ -20,6 +20,8 @@ package struct RigOptions: Sendable {
     package var rangesPerStore = 4
     /// The number of nodes that replicate routes and retained messages.
     package var copiesMax = NodeRegistry.defaultCopies
+    /// The zones, which the nodes take in turn. Empty if the nodes name none.
+    package var zones: [String] = []
     /// The percentage of proposals, queries and responses that the range hosts drop, reject or
     /// delay.
     package var hostFaultPercent = 0
@@ -199,7 +201,7 @@ package final class Rig {
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
         for id in ids { settings.initialMembers[id] = Self.address(of: id) }
         let ranges = NodeOptions.initialRanges(
-            perStore: options.rangesPerStore, node: ids[0], workers: options.workers,
+            perStore: settings.rangeCounts, node: ids[0], workers: options.workers,
             initialMembers: ids,
             votersMax: options.votersMax)
         for (index, id) in ids.enumerated() {
@@ -222,6 +224,7 @@ package final class Rig {
         nodes[node].clock = nil
         settings.node = disk.node
         settings.epoch = disk.epoch
+        if !options.zones.isEmpty { settings.zone = options.zones[node % options.zones.count] }
         // Use a new seed, so that a message for a connection of an earlier epoch matches no
         // connection of this one.
         settings.seed = random.next()

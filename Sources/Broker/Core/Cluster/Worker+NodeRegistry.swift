@@ -7,6 +7,8 @@ import Policy
 enum NodeRegistryTask {
     /// This node is registering its own address.
     case own
+    /// This node is registering its zone.
+    case zone
     /// A node is asking to join. It retries by itself if necessary.
     case guest
     /// An admin request, identified by its ticket.
@@ -27,7 +29,12 @@ enum NodeRegistryTask {
 /// any node that it has a link to.
 extension Worker {
     func receiveNodeRegistry(_ body: RawSpan, from sender: WorkerAddress) {
+        let known = configurationDifferences
         host.receive(.nodeRegistry, body, from: sender, now: now)
+        let differences = configurationDifferences
+        if !differences.allSatisfy(known.contains) {
+            report(.clusterConfigurationDiffers(differences: differences))
+        }
         if sender.node != address.node {
             return broadcastToLoops(.nodeRegistry) { $0.append(body) }
         }
@@ -35,6 +42,22 @@ extension Worker {
         applyNodeEpochs()
         updateDrainState()
         registerOwnAddress()
+        registerOwnZone()
+    }
+
+    /// The options of this node that the cluster overrides. Only the first worker reports them.
+    private var configurationDifferences: [String] {
+        guard address.worker == WorkerIndex(0), options.isClustered else { return [] }
+        return host.nodeRegistry.differences(voters: options.votersMax, copies: options.copiesMax)
+    }
+
+    /// Ensures that the node registry holds this node's zone. Runs on the first worker only. A
+    /// duplicate changes nothing, and so causes no further registry update.
+    private func registerOwnZone() {
+        guard address.worker == WorkerIndex(0), options.isClustered,
+            let known = host.nodeRegistry[address.node], known.zone != options.zone
+        else { return }
+        _ = change(.setZone(address.node, options.zone), .zone)
     }
 
     /// Sends a message to every other loop of this node.
@@ -123,6 +146,7 @@ extension Worker {
             cluster.endRegistering()
             // A successful change comes back as a registry update. If there was no response, retry.
             if response == nil { registerOwnAddress() }
+        case .zone: if response == nil { registerOwnZone() }
         case .guest: break
         case .admin(let ticket):
             admin.respond(ticket, AdminHandler<Port>.response(to: response, completion.status))

@@ -24,6 +24,8 @@ package struct WorkerOptions: Sendable {
     package var votersMax = 3
     /// The number of nodes that hold a new cluster's routes and retained messages.
     package var copiesMax = NodeRegistry.defaultCopies
+    /// This node's failure domain, or empty.
+    package var zone = ""
     package var peerDirectory = PeerDirectory()
 
     package init(

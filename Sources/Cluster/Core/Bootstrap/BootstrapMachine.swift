@@ -73,6 +73,8 @@ package struct BootstrapMachine: Sendable {
 /// ```
 package enum BootstrapStatus {
     package static let formatVersion: UInt8 = 1
+    /// The length of a frame without the values of a `BootstrapAgreement`.
+    static let frameBytes = 7
 
     package static func encode(_ stage: BootstrapStage, into writer: inout ByteWriter) {
         writer.append(formatVersion)
@@ -85,7 +87,9 @@ package enum BootstrapStatus {
 
     /// Returns the stage in a status frame, or nil if the frame is not recognized.
     package static func stage(in frame: UnsafeRawBufferPointer, kind: UInt8) -> BootstrapStage? {
-        guard frame.count == 7, frame[4] == kind, frame[5] == formatVersion else { return nil }
+        guard frame.count == frameBytes, frame[4] == kind, frame[5] == formatVersion else {
+            return nil
+        }
         return BootstrapStage(rawValue: frame[6])
     }
 }

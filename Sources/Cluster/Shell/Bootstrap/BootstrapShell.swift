@@ -16,6 +16,8 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
         case failed(String)
         /// The addresses of the other nodes have changed, so the caller must start again.
         case outdated
+        /// See `BootstrapAgreement.conflict`.
+        case conflict(NodeID)
     }
 
     /// Passes the responses to the waiting thread.
@@ -34,10 +36,11 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
     private unowned(unsafe) let loop: EventLoop
     private let plan: ClusterLinks
     private let kinds: (linked: UInt8, bootstrap: UInt8)
-    private let consent: @Sendable () -> String?
+    private let consent: @Sendable ([UInt16]) -> String?
     private let notice: @Sendable ([NodeID: String]) -> Void
     private let result: Result
     private var machine: BootstrapMachine
+    private var agreement: BootstrapAgreement
     private var links: LinkEndpoint?
     /// The reason why each node is unreachable, where known.
     private var problems: [NodeID: String] = [:]
@@ -45,8 +48,8 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
 
     private init(
         loop: EventLoop, plan: ClusterLinks, kinds: (linked: UInt8, bootstrap: UInt8),
-        stage: BootstrapStage, result: Result,
-        consent: @escaping @Sendable () -> String?,
+        stage: BootstrapStage, values: [UInt16], result: Result,
+        consent: @escaping @Sendable ([UInt16]) -> String?,
         notice: @escaping @Sendable ([NodeID: String]) -> Void
     ) {
         self.loop = loop
@@ -56,19 +59,22 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
         self.notice = notice
         self.result = result
         machine = BootstrapMachine(stage: stage, others: plan.peers.keys.sorted())
+        agreement = BootstrapAgreement(values, stage: stage)
     }
 
     /// Blocks until all initial members agree.
     ///
     /// - `kinds`: the frame kinds for link mail and for bootstrap status.
-    /// - `consent`: records on disk that this node belongs to the cluster, and returns an error
-    ///   message on failure. Called on the loop's thread.
+    /// - `values`: see `BootstrapAgreement`.
+    /// - `consent`: records on disk the agreed values and that this node belongs to the cluster,
+    ///   and returns an error message on failure. Called on the loop's thread.
     /// - `notice`: periodically receives the missing nodes with the reasons. Called on the loop's
     ///   thread.
     /// - `isOutdated`: polled on the calling thread, and may block.
     package static func found(
-        _ plan: ClusterLinks, stage: BootstrapStage, kinds: (linked: UInt8, bootstrap: UInt8),
-        consent: @escaping @Sendable () -> String?,
+        _ plan: ClusterLinks, stage: BootstrapStage, values: [UInt16],
+        kinds: (linked: UInt8, bootstrap: UInt8),
+        consent: @escaping @Sendable ([UInt16]) -> String?,
         notice: @escaping @Sendable ([NodeID: String]) -> Void, isOutdated: () -> Bool = { false }
     ) throws(LoopError) -> Outcome {
         var options = LoopOptions(poller: .epoll, workers: 1)
@@ -79,7 +85,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
         let result = Result()
         let group = try LoopGroup(options: options, listeners: [plan.listener]) { loop in
             BootstrapShell(
-                loop: loop, plan: plan, kinds: kinds, stage: stage, result: result,
+                loop: loop, plan: plan, kinds: kinds, stage: stage, values: values, result: result,
                 consent: consent, notice: notice)
         }
         while !ThreadPause.wait(for: result.gate, within: lookupInterval), !isOutdated() {}
@@ -113,7 +119,7 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
     }
 
     private func broadcastStatus() {
-        let frame = BootstrapStatus.frame(machine.stage, kind: kinds.bootstrap)
+        let frame = agreement.frame(machine.stage, kind: kinds.bootstrap)
         for node in plan.peers.keys {
             frame.withUnsafeBytes { bytes in
                 _ = links?.send(
@@ -123,10 +129,12 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
     }
 
     private func advance() {
+        if let node = agreement.conflict { return finish(.conflict(node)) }
         switch machine.next {
         case .wait: break
         case .consent:
-            if let problem = consent() { return finish(.failed(problem)) }
+            agreement.consent()
+            if let problem = consent(agreement.values) { return finish(.failed(problem)) }
             machine.consent()
         case .begin: finish(.begin)
         case .refuse: finish(.refused)
@@ -140,7 +148,9 @@ package final class BootstrapShell: LoopHandler, LinkOwner {
     }
 
     package func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress) {
-        guard let stage = BootstrapStatus.stage(in: block, kind: kinds.bootstrap) else { return }
+        guard plan.peers[address.node] != nil,
+            let stage = agreement.hear(block, kind: kinds.bootstrap, from: address.node)
+        else { return }
         machine.hear(address.node, stage)
     }
 

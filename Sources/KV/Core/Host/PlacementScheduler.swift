@@ -5,20 +5,16 @@ import Base
 ///
 /// Stored inline in a `RangeHost`, which passes in its replicas, the node registry and the time,
 /// and sends the requests and reports that the scheduler returns. The scheduler never modifies a
-/// replica. Bounded by the nodes that it has seen fenced.
+/// replica. Bounded by the nodes of the registry.
 ///
 /// Invariants:
 /// - `nextDue` may be too early, but is never too late.
-/// - A range for which `plan` returns a request is checked again within
-///   `RangeLimits.placementRepeat`.
-/// - Unless this node is drained, leadership moves only after the registry has been unchanged for
-///   `RangeLimits.leadersSettle`, and one `plan` moves the leader of at most one range whose
-///   members already match.
+/// - While any range of a store that this host leads differs from the plan, the store is planned
+///   again within `RangeLimits.placementRepeat`: the next move may be this host's.
+/// - Leadership moves only away from a node that is drained or loses its vote. The balancer spreads
+///   the leaders.
 struct PlacementScheduler: ~Copyable {
-    /// Since when each node has been fenced, as observed by this host.
-    private var fencedSince: [NodeID: Instant] = [:]
-    /// When the node registry last changed.
-    private var nodeRegistryChangedAt = Instant.zero
+    private var history = NodeHistory()
     /// When `plan` is next due.
     private var placementDue = Instant.distantFuture
     /// When to send the next reports about the ranges that this host leads.
@@ -33,58 +29,83 @@ struct PlacementScheduler: ~Copyable {
     mutating func placeSoon() { placementDue = .zero }
     mutating func reportSoon() { reportsDue = .zero }
 
-    /// Records since when each node has been fenced.
-    ///
-    /// Call it for every update of the registry, which also makes `plan` due. `hasChanged` is false
-    /// if the update equals the previous one.
-    mutating func record(_ nodeRegistry: NodeRegistry, hasChanged: Bool, at now: Instant) {
-        if hasChanged { nodeRegistryChangedAt = now }
-        for (node, known) in nodeRegistry.nodes {
-            fencedSince[node] = known.isOver ? fencedSince[node] ?? now : nil
-        }
+    /// Call it for every update of the registry, which also makes `plan` due.
+    mutating func record(_ nodeRegistry: NodeRegistry, at now: Instant) {
+        history.record(nodeRegistry, at: now)
         placeSoon()
     }
 
-    /// Returns a request for each range led by `ownNode` whose members or leader should change, in
-    /// the order of `replicas`, and schedules the next check.
+    /// Returns a request for each range led by `ownNode` whose members or leader should change, and
+    /// schedules the next check. `map` provides the members of the other ranges.
     mutating func plan(
-        _ replicas: [RangeReplica], on ownNode: NodeID, in nodeRegistry: NodeRegistry,
-        at now: Instant
+        _ replicas: [RangeReplica], among map: RangeMap, on ownNode: NodeID,
+        in nodeRegistry: NodeRegistry, at now: Instant
     ) -> [ReconfigureRequest] {
-        placementDue = nextAbsence(after: now)
+        placementDue = history.nextChange(after: now)
         guard nodeRegistry.votersMax > 0 else { return [] }
-        let away = Set(fencedSince.filter { $0.value + RangeLimits.absenceMax <= now }.keys)
-        let isSettled = nodeRegistryChangedAt + RangeLimits.leadersSettle <= now
-        if !isSettled {
-            placementDue = min(placementDue, nodeRegistryChangedAt + RangeLimits.leadersSettle)
-        }
+        let away = history.away(at: now)
+        // Pausing the balancer stops optional moves, but not repairs.
+        let settled = nodeRegistry.isBalancerPaused ? [] : history.settled(at: now)
         let isDrained = nodeRegistry[ownNode]?.isDrained == true
-        var isMoving = false
         var requests: [ReconfigureRequest] = []
-        for replica in replicas where replica.isLeading {
-            let (voters, learners) = Placement.members(
-                of: replica.descriptor.id, nodeRegistry: nodeRegistry, away: away,
-                voting: replica.members.voters, following: replica.members.learners)
-            let isPlaced =
-                Set(voters) == Set(replica.members.voters)
-                && Set(learners) == Set(replica.members.learners)
-            let leader = Placement.leader(among: voters, nodeRegistry) ?? ownNode
-            // Move one leader at a time, because subscribers wait until the new leader can serve
-            // them.
-            let isToMove = (isDrained || isSettled && !isMoving) && leader != ownNode
-            // Replace an older request that could not be fulfilled yet, or it would take effect
-            // later.
-            let isOverruled =
-                replica.lastRequest.map { $0.voters != voters || $0.learners != learners } ?? false
-            if isPlaced, !isToMove, !isOverruled { continue }
-            isMoving = isMoving || isPlaced
-            requests.append(
-                ReconfigureRequest(
-                    range: replica.descriptor.id, voters: voters, learners: learners,
-                    leader: isToMove ? leader : nil))
-            placementDue = min(placementDue, now + RangeLimits.placementRepeat)
+        for store in StoreKind.allCases {
+            let led = replicas.filter { $0.isLeading && $0.descriptor.id.store == store }
+            if led.isEmpty { continue }
+            let (current, positions) = Self.members(of: map[store], ledHere: led)
+            let desired = Placement(of: store, in: nodeRegistry, away: away, settled: settled)
+                .plan(current)
+            let own = zip(led, positions).compactMap { replica, position in
+                let voters = desired[position].voters
+                let leader = isDrained ? Placement.leader(among: voters, nodeRegistry) : nil
+                return Self.request(desired[position], leader: leader, for: replica)
+            }
+            let isPlaced = zip(current, desired).allSatisfy {
+                $0.matches(voters: $1.voters, learners: $1.learners)
+            }
+            if !isPlaced || !own.isEmpty {
+                placementDue = min(placementDue, now + RangeLimits.placementRepeat)
+            } else if settled.count > nodeRegistry.voters(of: store) {
+                // A split on another node can unbalance the store without any event on this host.
+                placementDue = min(placementDue, now + RangeLimits.placementRecheck)
+            }
+            requests += own
         }
         return requests
+    }
+
+    /// The members of all ranges of a store, and the position of each of `led` among them. A
+    /// leader's own view takes precedence over the map.
+    private static func members(of ranges: [RangeDescriptor], ledHere led: [RangeReplica])
+        -> (all: [Placement.Members], positions: [Int])
+    {
+        var all = ranges.map {
+            Placement.Members(range: $0.id, voters: $0.voters, learners: $0.learners)
+        }
+        let known = Dictionary(zip(ranges.map(\.id), 0...)) { first, _ in first }
+        let positions = led.map { replica in
+            let own = Placement.Members(
+                range: replica.descriptor.id, voters: replica.members.voters,
+                learners: replica.members.learners)
+            let position = known[own.range] ?? all.count
+            if position < all.count { all[position] = own } else { all.append(own) }
+            return position
+        }
+        return (all, positions)
+    }
+
+    private static func request(
+        _ desired: Placement.Members, leader: NodeID?, for replica: RangeReplica
+    ) -> ReconfigureRequest? {
+        let isPlaced = desired.matches(
+            voters: replica.members.voters, learners: replica.members.learners)
+        // Replace an older request that could not be fulfilled yet, or it would take effect later.
+        let isOverruled =
+            replica.lastRequest.map { !desired.matches(voters: $0.voters, learners: $0.learners) }
+            ?? false
+        if isPlaced, leader == nil, !isOverruled { return nil }
+        return ReconfigureRequest(
+            range: desired.range, voters: desired.voters, learners: desired.learners, leader: leader
+        )
     }
 
     /// Returns the replicas to report now, and schedules the next reports. A replica is reported if
@@ -97,11 +118,5 @@ struct PlacementScheduler: ~Copyable {
         }
         reportsDue = reported.isEmpty ? .distantFuture : now + RangeLimits.reportRepeat
         return reported
-    }
-
-    /// The next time at which a fenced node will have been absent for `absenceMax`.
-    private func nextAbsence(after now: Instant) -> Instant {
-        fencedSince.values.map { $0 + RangeLimits.absenceMax }.filter { $0 > now }.min()
-            ?? .distantFuture
     }
 }

@@ -57,7 +57,7 @@ extension RangeHost {
         let update = try NodeRegistry(body)
         // The sender, another node or another loop of this node, may have an older version.
         guard update.version >= nodeRegistry.version else { return }
-        placement.record(update, hasChanged: update != nodeRegistry, at: now)
+        placement.record(update, at: now)
         let begun = update.alive.filter { update[$0]?.epoch != nodeRegistry[$0]?.epoch }
         nodeRegistry = update
         reportSoon()

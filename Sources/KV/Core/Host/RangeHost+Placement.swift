@@ -6,11 +6,13 @@ import Base
 /// ```
 ///   registry or leadership changes -> Placement -> differs from the members: reconfigure
 ///                                               -> checked again until they match
-///   no change for a while -> leadership moves to the first voter, one range at a time
+///   this node is drained -> leadership moves to a voter that is in service
 /// ```
 extension RangeHost {
     func placeReplicas() {
-        for request in placement.plan(replicas, on: address.node, in: nodeRegistry, at: now) {
+        let requests = placement.plan(
+            replicas, among: map, on: address.node, in: nodeRegistry, at: now)
+        for request in requests {
             _ = replicate(
                 request.range, on: request.voters, learners: request.learners,
                 leader: request.leader)

@@ -71,8 +71,19 @@ package struct NodeRegistry: Equatable, Sendable {
     /// bootstrapped.
     package func voters(of store: StoreKind) -> Int { settings.voters(of: store) ?? votersMax }
 
-    /// Whether an operator has suspended automatic splits and the spreading of leaders and homes.
+    /// Whether an operator has suspended automatic splits, and all moves that are not repairs.
     package var isBalancerPaused: Bool { settings.isBalancerPaused }
+
+    /// Describes where a node's `cluster.voters` and `cluster.replicas` differ from the numbers in
+    /// force.
+    package func differences(voters configured: Int, copies: Int) -> [String] {
+        guard votersMax > 0 else { return [] }
+        let stores = StoreKind.allCases.filter { voters(of: $0) != configured }.map {
+            "cluster.voters is \(configured), but the cluster uses \(voters(of: $0)) for \($0)"
+        }
+        guard copies != copiesMax else { return stores }
+        return stores + ["cluster.replicas is \(copies), but the cluster uses \(copiesMax)"]
+    }
 
     /// Why `setVoters` would refuse `count` now, or nil if it would accept it.
     package func refusal(ofVoters count: Int) -> VotersRefusal? {

@@ -83,9 +83,13 @@ package enum RangeLimits {
     /// the interval at which a leader rechecks its range's placement.
     package static let absenceMax: Duration = .seconds(300)
     package static let placementRepeat: Duration = .seconds(1)
-    /// Leaders are rebalanced, one at a time, once the node registry has been unchanged for this
-    /// long.
-    package static let leadersSettle: Duration = .seconds(10)
+    /// The interval of that check while every range of the store is placed.
+    package static let placementRecheck: Duration = .seconds(10)
+    /// A node receives replicas and votes that no repair requires only after it has been in service
+    /// for this long, so that a node that keeps restarting moves no data.
+    package static let nodeSettle: Duration = .seconds(15)
+    /// No optional move begins to or from a node that takes part in this many changes of a store.
+    package static let movesPerNodeMax = 4
     /// The initial and maximum delay before a new leader repeats its owner resync request. The
     /// delay doubles each time.
     package static let ownerResyncRepeat: Duration = .milliseconds(200)

@@ -118,4 +118,5 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case subscribeRefused
     case storedDropped
     case tenantDerived
+    case clusterConfigurationDiffers
 }

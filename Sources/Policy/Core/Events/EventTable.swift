@@ -147,6 +147,7 @@ package enum EventTable {
         row(.subscribeRefused, "SUBSCRIBE_REFUSED", .packet, .notice),
         row(.storedDropped, "STORED_DROPPED", .session, .notice),
         row(.tenantDerived, "TENANT_DERIVED", .session, .notice),
+        row(.clusterConfigurationDiffers, "CLUSTER_CONFIGURATION_DIFFERS", .node, .warning),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -13,6 +13,8 @@ public enum NodeEvent: Equatable, Sendable {
     /// `lastIndex` are lost. An index of 0 means that no replica survived and the range restarts
     /// empty.
     case rangeRecovered(range: String, lastIndex: Int)
+    /// This node's configuration has numbers of voters or replicas that the cluster does not use.
+    case clusterConfigurationDiffers(differences: [String])
 
     var described: EventDescription {
         switch self {
@@ -43,6 +45,8 @@ public enum NodeEvent: Equatable, Sendable {
             (.overloadEnded, [("resource", .text(resource))])
         case .rangeRecovered(let range, let lastIndex):
             (.rangeRecovered, [("range", .text(range)), ("lastIndex", .number(lastIndex))])
+        case .clusterConfigurationDiffers(let differences):
+            (.clusterConfigurationDiffers, [("differences", .list(differences))])
         }
     }
 }

@@ -106,6 +106,17 @@ package struct Configuration: Equatable, Sendable {
         package var isInsecure = false
         package var voters = 3
         package var replicas = 7
+        /// This node's failure domain, or empty if it names none.
+        package var zone = ""
+        /// The initial number of ranges of each store. 0 derives it from the number of loops.
+        package var distRanges = 0
+        package var inboxRanges = 0
+        package var retainRanges = 0
+
+        /// Returns whether `text` is a valid zone: up to 63 printable characters without spaces.
+        package static func isZone(_ text: String) -> Bool {
+            text.utf8.count <= 63 && text.utf8.allSatisfy { $0 > 32 && $0 < 127 }
+        }
 
         /// Returns whether `text` is a valid Server Reference: printable and without spaces [MQTT5
         /// 4.11].

@@ -80,6 +80,22 @@ package enum OptionTable {
         .flag(
             "cluster.insecure", \.cluster.isInsecure, .restart,
             "Allow unencrypted, unauthenticated traffic between nodes on different hosts."),
+        .text(
+            "cluster.zone", \.cluster.zone, "up to 63 ASCII characters without spaces", .restart,
+            "The failure domain of this node, such as a rack or an availability zone. The "
+                + "replicas and voters of each range are spread over as many zones as possible.",
+            where: { Configuration.Cluster.isZone($0) }),
+        .integer(
+            "cluster.ranges.inbox", \.cluster.inboxRanges, 0...1_024, zero: "auto", .restart,
+            "Number of ranges for sessions at the first start of a cluster or single node. "
+                + "`auto` is one per loop, from 4 to 64. If initial members differ, the highest "
+                + "number applies."),
+        .integer(
+            "cluster.ranges.dist", \.cluster.distRanges, 0...256, zero: "auto", .restart,
+            "The same for routes. `auto` is one per four loops, from 4 to 16."),
+        .integer(
+            "cluster.ranges.retain", \.cluster.retainRanges, 0...256, zero: "auto", .restart,
+            "The same for retained messages. `auto` is one per four loops, from 4 to 16."),
         .integer(
             "cluster.voters", \.cluster.voters, 1...7, .restart,
             "Number of voting replicas per range in a new cluster. Must be odd and the same on "
