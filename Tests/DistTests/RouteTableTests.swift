@@ -279,9 +279,31 @@ struct RouteTableTests {
         }
         #expect(KeyOrder.compare(requested, key) <= 0)
         let right = MachineBench(seed: seed, startKey: key, number: 2)
-        if let half = left.machine.splitOff(at: key, output: left.output) as? DistMachine {
+        let routes = left.machine.size.keys
+        if let half = left.machine.beginSplit(at: key, output: left.output) as? DistMachine {
             right.machine = half
         }
+        let homes = [(left.machine, [UInt8]()), (right.machine, key)].enumerated().map {
+            HomeRange(
+                bounds: KeyBounds(start: $1.1, end: nil), machine: $1.0, engine: VolatileEngine(),
+                number: UInt32($0))
+        }
+        func matchesDirectly() -> Bool {
+            guard let ranges = LocalRouteRanges(homes) else { return false }
+            var cache = RouteCache(own: MachineBench.workers[0], seed: 1)
+            let plan = Array("a".utf8).withUnsafeBytes {
+                cache.respond(tenant: 9, tenantName: [99], topic: $0, from: ranges)
+            }
+            return plan != nil
+        }
+        #expect(!matchesDirectly())
+        var slices = 1
+        while !left.machine.continueSplit(steps: 5, output: left.output) {
+            slices += 1
+            #expect(!left.machine.isWhole)
+        }
+        #expect(slices > 2 && left.machine.isWhole && matchesDirectly())
+        #expect(left.machine.size.keys + right.machine.size.keys == routes)
         left.settle()
         for (pair, value) in left.pairs where KeyOrder.compare(pair, key) >= 0 {
             left.pairs[pair] = nil

@@ -364,8 +364,12 @@ struct ReplicaTests {
         let left = halves[at].host
         guard let key = left.machine.middleKey else { return }
         #expect(left.machine.splitKey(near: key) == key)
-        guard let machine = left.machine.splitOff(at: key, output: left.output) as? InboxMachine
+        guard let machine = left.machine.beginSplit(at: key, output: left.output) as? InboxMachine
         else { return }
+        let steps = 1 + at
+        while !left.machine.continueSplit(steps: steps, output: left.output) {
+            #expect(!left.machine.isWhole)
+        }
         let right = InboxHarness(machine: machine, now: left.now)
         right.engine = left.engine
         right.index = left.index

@@ -39,7 +39,7 @@ struct SlowDiskTests {
             range = list[0].id
             host = RangeHost(
                 address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap(list), seed: 1,
-                consensus: consensus, logPort: logPort)
+                consensus: consensus, storePort: logPort)
             host.layerBytesMax = 10_000
             host.makeMachine = { _ in JournalMachine() }
             host.open(AppliedState(list[0]), machine: machine)
@@ -164,6 +164,11 @@ struct SlowDiskTests {
         rig.hear(.leadership) {
             Leadership(range: half.id, term: 1, isHere: true, leader: NodeID(1)).encode(into: &$0)
         }
+        _ = rig.turns()
+        rig.hear(.ownerResyncDone) {
+            OwnerResyncDone(range: half.id, term: half.leaderTerm, workers: 1).encode(into: &$0)
+        }
+        _ = rig.turns()
         rig.ask(half)
         _ = rig.turns()
         try #require(rig.logPort.tickets.count == 1)

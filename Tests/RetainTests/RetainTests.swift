@@ -383,11 +383,24 @@ struct RetainTests {
         let filters = (0..<50).map { _ in filter(&random) }
         let before = filters.map { left.match([1], $0).records }
         guard let key = left.machine.middleKey.flatMap({ left.machine.splitKey(near: $0) }),
-            let half = left.machine.splitOff(at: key, output: left.output) as? RetainMachine
+            let half = left.machine.beginSplit(at: key, output: left.output) as? RetainMachine
         else {
             Issue.record("no split key")
             return
         }
+        let size = left.machine.size
+        let walk = RetainWalk(tenant: [1], filter: Array("#".utf8), cursor: [], messagesMax: 9)
+        var slices = 1
+        while !left.machine.continueSplit(steps: 7, output: left.output) {
+            slices += 1
+            #expect(!left.machine.isWhole)
+            for machine in [left.machine, half] {
+                #expect(machine.walk(walk, engine: MemoryEngine()) { _, _ in true } == .unread([]))
+            }
+        }
+        #expect(slices == Int(size.keys) / 7 + 1 && left.machine.isWhole)
+        #expect(left.machine.size.keys + half.size.keys == size.keys)
+        #expect(left.machine.size.bytes + half.size.bytes == size.bytes)
         let right = RetainBench()
         right.machine = half
         for (pair, value) in left.pairs where KeyOrder.compare(pair, key) >= 0 {

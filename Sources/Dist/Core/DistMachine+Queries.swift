@@ -106,14 +106,16 @@ extension DistMachine {
     package var middleKey: [UInt8]? {
         let step = max(1, filterCount / DistLimits.middleSamples)
         var samples: [[UInt8]] = []
-        var count = 0
         var writer = ByteWriter(capacity: 128)
-        table.forEachFilter { _, tenant, filter in
-            count += 1
-            guard count % step == 0 else { return }
-            writer.removeAll()
-            DistKeys.append(tenant: tenant, filter: filter, into: &writer)
-            samples.append(writer.array)
+        // The tables are hashed, so evenly spaced positions are a fair sample.
+        for phase in SweepPhase.allCases {
+            for position in stride(from: 0, to: table.slotCount(phase), by: step) {
+                table.forEachFilter(phase: phase, position: position) { tenant, filter in
+                    writer.removeAll()
+                    DistKeys.append(tenant: tenant, filter: filter, into: &writer)
+                    samples.append(writer.array)
+                }
+            }
         }
         guard samples.count > 1 else { return nil }
         samples.sort { KeyOrder.compare($0, $1) < 0 }

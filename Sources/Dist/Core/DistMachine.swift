@@ -60,6 +60,8 @@ package final class DistMachine: RangeMachine {
     private var patchCount: UInt32 = 0
     private var keyWriter = ByteWriter(capacity: 128)
     private var valueWriter = ByteWriter(capacity: 32)
+    /// The unfinished split, and the machine of its upper half.
+    private var split: (move: RouteMove, upper: DistMachine)?
     package private(set) var metrics = DistMetrics()
 
     package init(_ options: DistMachineOptions) {
@@ -334,9 +336,21 @@ package final class DistMachine: RangeMachine {
         // Patches are sent to this node's workers regardless of which replica is the leader.
     }
 
+    package var isWhole: Bool { split == nil }
+
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
+        let upper = beginSplit(at: key, output: output)
+        _ = continueSplit(steps: .max, output: output)
+        return upper
+    }
+
+    package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         var options = options
         options.startKey = key
+        // Routes move in the order of their hashes. With the same hash function, they would form
+        // long probe sequences in the new table.
+        var random = SeededRandom(seed: options.seed)
+        options.seed = random.next()
         let other = DistMachine(options)
         other.patchNumber = patchNumber
         other.needsProgressReport = patchNumber > 0
@@ -344,29 +358,19 @@ package final class DistMachine: RangeMachine {
             _ = other.table.fence(node, through: epoch)
             other.writeFence(node, epoch, output)
         }
-        var moving: [(tenant: [UInt8], filter: [UInt8])] = []
-        table.forEachFilter { _, tenant, filter in
-            keyWriter.removeAll()
-            DistKeys.append(tenant: tenant, filter: filter, into: &keyWriter)
-            let isMoving = key.withUnsafeBytes { KeyOrder.compare($0, keyWriter.bytes) <= 0 }
-            if isMoving { moving.append(([UInt8](tenant), [UInt8](filter))) }
-        }
-        for (tenant, filter) in moving { move(tenant, filter, to: other) }
+        split = (RouteMove(from: key), other)
+        (table.isBeingSplit, other.table.isBeingSplit) = (true, true)
         return other
     }
 
-    private func move(_ tenant: [UInt8], _ filter: [UInt8], to other: DistMachine) {
-        tenant.withUnsafeBytes { tenant in
-            filter.withUnsafeBytes { filter in
-                let isExact = FilterShape(filter) == .exact
-                guard let location = table.find(tenant, filter, isExact: isExact) else { return }
-                _ = table.clear(location, onlyFenced: false) { item in
-                    var item = item
-                    item.membersMax = .max
-                    _ = other.table.insertLoaded(item)
-                }
-            }
+    package func continueSplit(steps: Int, output: MachineOutput) -> Bool {
+        guard case (var move, let upper)? = split.take() else { return true }
+        guard move.advance(steps: steps, from: &table, to: &upper.table) else {
+            split = (move, upper)
+            return false
         }
+        (table.isBeingSplit, upper.table.isBeingSplit) = (false, false)
+        return true
     }
 }
 

@@ -14,6 +14,13 @@ extension RaftNode {
         campaignIfAllowed(options.hasPreVote ? .preElection : .election)
     }
 
+    /// Starts an election now, and skips the pre-vote. For a group that has never had a leader,
+    /// which a higher term cannot disturb.
+    package mutating func campaignWithoutPreVote() {
+        wake()
+        campaignIfAllowed(.election)
+    }
+
     /// Whether this replica may become leader. It must be a voter, have no pending snapshot, and
     /// not lack the entry of a forced configuration change.
     package var isPromotable: Bool {

@@ -30,6 +30,11 @@ package final class RetainMachine: RangeMachine {
     /// The key being looked up by `walk`.
     var keyWriter = ByteWriter(capacity: 128)
 
+    /// The unfinished split, and the machine of its upper half.
+    private var split: (move: TopicMove, upper: RetainMachine)?
+    /// Whether topics are moving into or out of the index. It must not be searched meanwhile.
+    private(set) var isBeingSplit = false
+
     /// The ledger that counts each tenant's resource usage.
     private let usage: UsageLedger
 
@@ -445,33 +450,38 @@ package final class RetainMachine: RangeMachine {
 
     package var middleKey: [UInt8]? {
         let step = max(1, index.count / RetainLimits.middleSamples)
-        var samples: [[UInt8]] = []
-        var passed = 0
-        index.forEach { entry in
-            passed += 1
-            if passed % step == 0 { samples.append(key(entry)) }
-        }
+        var samples = index.sample(every: step).map(key)
         guard samples.count > 1 else { return nil }
         samples.sort { KeyOrder.compare($0, $1) < 0 }
         return samples[samples.count / 2]
     }
 
+    package var isWhole: Bool { split == nil }
+
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
+        let upper = beginSplit(at: key, output: output)
+        _ = continueSplit(steps: .max, output: output)
+        return upper
+    }
+
+    package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         let other = RetainMachine(usage: usage)
         other.time = time
         other.lastVersion = lastVersion
         other.marks = marks
-        var moving: [UInt32] = []
-        index.forEach { entry in
-            if KeyOrder.compare(self.key(entry), key) >= 0 { moving.append(entry) }
-        }
-        for entry in moving {
-            other.index.set(
-                index.tenantName(entry), index.topic(entry), version: index.version(entry),
-                expiry: index.expiry(entry), recordBytes: index.recordBytes(entry))
-            index.remove(entry)
-        }
+        split = (TopicMove(from: key, of: index), other)
+        (isBeingSplit, other.isBeingSplit) = (true, true)
         return other
+    }
+
+    package func continueSplit(steps: Int, output: MachineOutput) -> Bool {
+        guard case (var move, let upper)? = split.take() else { return true }
+        guard move.advance(steps: steps, from: &index, to: &upper.index) else {
+            split = (move, upper)
+            return false
+        }
+        (isBeingSplit, upper.isBeingSplit) = (false, false)
+        return true
     }
 }
 

@@ -36,6 +36,8 @@ extension RetainMachine {
         _ walk: RetainWalk, engine: any Engine,
         _ body: (_ version: UInt64, _ record: UnsafeRawBufferPointer) -> Bool
     ) -> RetainWalkEnd {
+        // A query waits until the split has moved all topics.
+        if isBeingSplit { return .unread(walk.cursor) }
         metrics.walks += 1
         guard let tenant = index.tenant(walk.tenant), !walk.filter.isEmpty else { return .done }
         return walk.filter.withUnsafeBytes { filter in

@@ -287,13 +287,20 @@ struct TopicIndex: ~Copyable {
         arena[entry].storeBytes(of: UInt64(0), toByteOffset: Entry.record, as: UInt64.self)
     }
 
-    /// Calls `body` with every entry.
-    func forEach(_ body: (UInt32) -> Void) {
+    /// Returns every `step`th entry, without visiting the others.
+    func sample(every step: Int) -> [UInt32] {
+        var samples: [UInt32] = []
+        var offset = step - 1
         for case let tenant? in tenants {
             for block in tenant.blocks {
-                for entry in block { body(entry) }
+                while offset < block.count {
+                    samples.append(block[offset])
+                    offset += step
+                }
+                offset -= block.count
             }
         }
+        return samples
     }
 
     // MARK: Expiry

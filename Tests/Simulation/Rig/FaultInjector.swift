@@ -1,6 +1,7 @@
 import Base
 import Broker
 import KV
+import RangeSimulation
 
 /// A fault of a cluster's nodes. The raw value is its name in the report.
 enum NodeFault: String, CaseIterable {
@@ -14,6 +15,8 @@ enum NodeFault: String, CaseIterable {
     case oneWayPartition = "one-way partitions"
     /// A partition in which one node reaches both sides.
     case bridgedPartition = "bridged partitions"
+    /// Two splits of one range are requested at once, and a node crashes at one of the steps.
+    case splitCrash = "crashes in a split"
     case pause = "pauses"
     case slowLinks = "slow links"
     case rollingRestart = "rolling restarts"
@@ -42,6 +45,9 @@ final class FaultInjector {
         case wait(steps: Int)
         case beginShutdown(Int)
         case kill(Int)
+        case split
+        /// Crashes the first node that reaches this step, and restarts it later.
+        case killInSplit(SplitStep)
         case revive(Int)
         case sever(Set<Rig.Direction>)
         case pause([Int])
@@ -55,7 +61,8 @@ final class FaultInjector {
     }
 
     private static let faults: [NodeFault] = [
-        .crash, .crash, .crash, .shutdown, .shutdown, .partition, .partition, .partition,
+        .splitCrash, .splitCrash, .crash, .crash, .crash, .shutdown, .shutdown, .partition,
+        .partition, .partition,
         .oneWayPartition, .oneWayPartition, .bridgedPartition, .bridgedPartition, .pause, .pause,
         .slowLinks, .rollingRestart, .replacement,
     ]
@@ -105,6 +112,7 @@ final class FaultInjector {
             guard carryOut(action, isQuiet: isQuiet, tell) else { return tried += 1 }
             switch action {
             case .wait, .awaitServing: break
+            case .split, .killInSplit: history.append("\(step) \(action)")
             case .sever(let ways):
                 history.append("\(step) sever \(ways.map { "\($0.from)>\($0.to)" }.sorted())")
             case .beginShutdown, .kill, .revive, .pause, .slow, .heal, .remove, .join,
@@ -149,6 +157,10 @@ final class FaultInjector {
         let crash = few.map(Action.kill) + [wait] + few.map(Action.revive)
         switch fault {
         case .crash: return crash
+        case .splitCrash:
+            return [
+                .split, .killInSplit(SplitStep.allCases[random.below(SplitStep.allCases.count)]),
+            ]
         case .shutdown: return few.map(Action.beginShutdown) + [handOver] + crash
         case .partition, .bridgedPartition:
             let far = fault == .partition ? others : Array(others.dropFirst())
@@ -184,6 +196,8 @@ final class FaultInjector {
     private func carryOut(_ action: Action, isQuiet: Bool, _ tell: (Change) -> Void) -> Bool {
         switch action {
         case .wait(let steps): return isQuiet || tried >= steps
+        case .split: return isQuiet || splitTwice() || tried >= Self.repeatSteps
+        case .killInSplit(let step): return isQuiet || kill(at: step) || tried >= Self.repeatSteps
         case .beginShutdown(let node): rig.beginShutdown(node)
         case .kill(let node): rig.kill(node, losesPower: random.chance(percent: 50))
         case .revive(let node):
@@ -206,6 +220,27 @@ final class FaultInjector {
         case .awaitServing: return (0..<rig.options.nodes).allSatisfy(rig.isServing)
         case .awaitPlacement(let id): return tried % Self.repeatSteps == 0 && isPlaced(without: id)
         }
+        return true
+    }
+
+    /// Requests two splits of a random range. Returns whether the first was accepted.
+    private func splitTwice() -> Bool {
+        let hosts = rig.rigWorkers.map(\.worker.host)
+        for host in hosts { host.splitStepsPerTurn = 2 }
+        let worker = random.below(hosts.count)
+        guard rig.isServing(worker / rig.options.workers),
+            let range = hosts[worker].ranges.randomElement(using: &random)
+        else { return false }
+        return hosts[worker].requestTwoSplits(of: range)
+    }
+
+    private func kill(at step: SplitStep) -> Bool {
+        let worker = rig.rigWorkers.firstIndex { $0.worker.host.splitSteps.contains(step) }
+        guard let node = worker.map({ $0 / rig.options.workers }) else { return false }
+        rig.kill(node, losesPower: random.chance(percent: 50))
+        history.append("kill(\(node))")
+        script.insert(
+            contentsOf: [.wait(steps: random.below(Self.faultStepsMax)), .revive(node)], at: 1)
         return true
     }
 

@@ -78,13 +78,14 @@ extension Worker {
                 sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
             }
         }
+        let buckets = InboxKeys.buckets(in: wanted.bounds)
         for index in 0..<sessions.cellCount {
-            guard let session = sessions.session(at: index) else { continue }
+            guard let bucket = ownedBucket(at: index), buckets.contains(Int(bucket)),
+                let session = sessions.session(at: index)
+            else { continue }
             // Skip closing connections. If its peer does not read the remaining output, such a
             // connection can outlast its ownership of the client ID by a long time.
-            guard session.pointee.phase != .closing, session.pointee.ownerEpoch != .none,
-                belongs(session, to: wanted.bounds)
-            else { continue }
+            guard session.pointee.phase != .closing else { continue }
             announce(owner(session, Int32(index)), of: session, wanted)
             // The previous leader may have finished the fan-out of this session's QoS 2 publishes
             // without reporting the outcome.
@@ -100,15 +101,22 @@ extension Worker {
         }
     }
 
-    /// Whether the session's key is within `bounds`. Does not allocate, because it runs for up to
-    /// hundreds of thousands of sessions and few of them match.
-    private func belongs(
-        _ session: UnsafeMutablePointer<Session>, to bounds: KeyBounds
-    ) -> Bool {
+    /// The inbox bucket of the session in a cell, or nil if it has not owned a client ID yet. This
+    /// runs for up to hundreds of thousands of sessions per range, so each is hashed only once.
+    private func ownedBucket(at cell: Int) -> UInt16? {
+        let generation = sessions.generation(at: Int32(cell))
+        guard generation != 0 else { return nil }
+        if let known = cluster.sessionBuckets.bucket(at: cell, generation: generation) {
+            return known
+        }
+        guard let session = sessions.session(at: cell), session.pointee.phase != .closing,
+            session.pointee.ownerEpoch != .none
+        else { return nil }
         let bucket = tenants.name(of: session.pointee.tenant).withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
         }
-        return InboxKeys.withRoutingKey(bucket) { bounds.contains($0) }
+        cluster.sessionBuckets.record(bucket, at: cell, generation: generation)
+        return bucket
     }
 
     private func announce(

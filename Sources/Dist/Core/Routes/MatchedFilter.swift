@@ -56,11 +56,12 @@ struct FilterRevisions: ~Copyable {
 extension RouteTable {
     /// Appends the filters that match a topic to `found`. Returns false if the search exceeds one
     /// page of work (`pageVisits`) or finds more filters than are worth caching
-    /// (`sharedFiltersMax`).
+    /// (`sharedFiltersMax`), or if the table is being split.
     mutating func findFilters(
         _ tenant: UnsafeRawBufferPointer, _ topic: UnsafeRawBufferPointer, areas: MatchAreas,
         range: UInt32, into found: inout [MatchedFilter]
     ) -> Bool {
+        if isBeingSplit { return false }
         let root = tenantRoot(tenant)
         guard root != 0 else { return true }
         if areas != .wildcard {

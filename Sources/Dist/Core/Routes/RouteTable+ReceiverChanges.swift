@@ -221,22 +221,6 @@ extension RouteTable {
         }
     }
 
-    /// Calls `body` with the tenant and filter of every location.
-    func forEachFilter(
-        _ body: (Location, UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Void
-    ) {
-        var writer = ByteWriter(capacity: 256)
-        for phase in SweepPhase.allCases {
-            for position in 0..<slotCount(phase) {
-                for location in locations(phase: phase, position: position) {
-                    writer.removeAll()
-                    appendFilter(location, into: &writer)
-                    body(location, tenantName(location), writer.bytes)
-                }
-            }
-        }
-    }
-
     /// Copies a receiver into an item that would add it. Returns false if the receiver is fenced.
     private func fill(_ item: inout RouteItem, _ block: UInt32) -> Bool {
         item.isStored = kind(block) == BlockKind.stored

@@ -35,6 +35,8 @@ struct RouteTable: ~Copyable {
     /// The number of routes and filters in the table, including fenced ones that are not swept yet.
     var routeCount = 0
     var filterCount = 0
+    /// Whether routes are moving into or out of the table. It must not be searched meanwhile.
+    var isBeingSplit = false
     /// The trie nodes that are waiting to be visited. The buffer is reused across matches.
     var pending = ScratchList<MatchFrame>()
     /// The start offset of each level of the topic being matched. The element after the last level

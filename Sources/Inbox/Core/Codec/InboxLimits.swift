@@ -16,6 +16,10 @@ package enum InboxLimits {
     /// that has fallen behind can catch up.
     package static let pushPageEntries = 16_384
     package static let pushPageBytes = 4 << 20
+    /// The approximate number of records sampled to find a range's split point.
+    package static let middleSamples = 4_096
+    /// Moving this many queued entries counts as one step of a split, like moving one record.
+    package static let entriesPerSplitStep = 16
     /// The maximum number of shared bodies that one read copies to the right half of a split.
     package static let copiedBodiesPerRead = 512
     /// The maximum total size, in bytes, of a range's page reads in flight. Further reads wait. The

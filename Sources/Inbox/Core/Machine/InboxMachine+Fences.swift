@@ -61,6 +61,7 @@ extension InboxMachine {
         while let fence = fences.first, !isLong() {
             var bucket = fence.nextBucket
             while bucket < 65_536, !isLong() {
+                bucket = sessions.firstOccupiedBucket(from: bucket) ?? 65_535
                 // Collect the indices first, because releasing a record may remove it.
                 var indices: [Int32] = []
                 sessions.forEach(inBucket: bucket) { indices.append($0) }

@@ -190,10 +190,8 @@ extension InboxMachine {
     /// Restarts the reads that a split or a leader change has interrupted.
     func restartReads(_ output: MachineOutput) {
         mustRestartReads = false
-        for bucket in 0..<65_536 {
-            sessions.forEach(inBucket: bucket) { index in
-                if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
-            }
+        sessions.forEach { index in
+            if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
         }
     }
 

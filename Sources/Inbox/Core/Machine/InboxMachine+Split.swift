@@ -30,15 +30,24 @@ extension InboxMachine {
     }
 
     package var middleKey: [UInt8]? {
+        // Client IDs are hashed, so evenly spaced buckets are a fair sample.
+        let stride = max(1, sessions.count / InboxLimits.middleSamples)
+        return middleKey(stride: stride) ?? (stride > 1 ? middleKey(stride: 1) : nil)
+    }
+
+    /// Weighs one occupied bucket in every `stride`, by its records and queued messages.
+    private func middleKey(stride: Int) -> [UInt8]? {
         var weights: [(bucket: Int, weight: Int)] = []
         var total = 0
-        for bucket in 0..<65_536 where !sessions.isEmpty(bucket: bucket) {
+        var next = 0
+        while let bucket = sessions.firstOccupiedBucket(from: next) {
             var weight = 0
             sessions.forEach(inBucket: bucket) {
                 weight += 1 + Int(sessions[$0].pointee.queue?.messages ?? 0)
             }
             weights.append((bucket, weight))
             total += weight
+            next = bucket + stride
         }
         guard weights.count > 1 else { return nil }
         var left = 0
@@ -58,6 +67,12 @@ extension InboxMachine {
     }
 
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
+        let right = beginSplit(at: key, output: output)
+        _ = continueSplit(steps: .max, output: output)
+        return right
+    }
+
+    package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         bodies.finishLoading()
         let cut = key.count >= 2 ? Int(key[0]) << 8 | Int(key[1]) : 0
         let right = InboxMachine(options: options)
@@ -68,21 +83,37 @@ extension InboxMachine {
             .sorted()
         splitBuckets.removeAll { Int($0) >= cut }
         putMarker(UInt16(cut), output)
-        var moved: [Int32: Int32] = [:]
-        var copies: [BodyCopy] = []
-        for bucket in cut..<65_536 where !sessions.isEmpty(bucket: bucket) {
-            var indices: [Int32] = []
-            sessions.forEach(inBucket: bucket) { indices.append($0) }
-            for index in indices {
-                move(index, to: right, UInt16(cut), &moved, &copies)
-            }
-        }
         (right.firstBucket, right.endBucket) = (UInt16(cut), endBucket)
         endBucket = UInt16(cut)
         right.inheritFences(fences, output)
-        moveOwners(to: right, cut, output)
-        copyBodies(copies, output)
+        split.move = InboxSplit.Move(to: right, cut: UInt16(cut))
         return right
+    }
+
+    package func continueSplit(steps: Int, output: MachineOutput) -> Bool {
+        guard let move = split.move else { return true }
+        var left = steps
+        while let bucket = sessions.firstOccupiedBucket(from: move.nextBucket) {
+            guard left > 0 else { return false }
+            // Collect the indices first, because moving a record changes the table.
+            var indices: [Int32] = []
+            sessions.forEach(inBucket: bucket) { indices.append($0) }
+            for index in indices { left -= moveRecord(index, move) }
+            move.nextBucket = bucket + 1
+        }
+        while move.nextOwner < owners.cellCount {
+            guard left > 0 else { return false }
+            if owners.isUsed(move.nextOwner) { moveOwner(move.nextOwner, move, output) }
+            move.nextOwner += 1
+            left -= 1
+        }
+        split.move = nil
+        sessions.freeEmptyBuckets()
+        copyBodies(move.copies, output)
+        for read in move.completedReads {
+            completeRead(read.token, values: read.values, output: output)
+        }
+        return true
     }
 
     private func putMarker(_ cut: UInt16, _ output: MachineOutput) {
@@ -93,12 +124,11 @@ extension InboxMachine {
         put(output)
     }
 
-    private func move(
-        _ index: Int32, to right: InboxMachine, _ cut: UInt16, _ moved: inout [Int32: Int32],
-        _ copies: inout [BodyCopy]
-    ) {
+    /// Moves a record to the right half, and returns the number of steps that it took.
+    private func moveRecord(_ index: Int32, _ move: InboxSplit.Move) -> Int {
+        let right = move.right
         let kind = sessions[index].pointee.kind
-        let name = name(index)
+        let tenant = tenants.name(sessions[index].pointee.tenant)
         var connection: SessionConnection?
         if sessions[index].pointee.connection >= 0 {
             connection = connections[pointer: sessions[index].pointee.connection].pointee
@@ -114,16 +144,16 @@ extension InboxMachine {
         cancelGroupRead(index)
         if let queue = sessions[index].pointee.queue {
             queue.paged?.loading = .idle
-            right.mustRestartReads = leaderTerm != nil
+            right.mustRestartReads = right.leaderTerm != nil
         }
-        moveBodies(index, to: right, cut, &moved, &copies)
+        moveBodies(index, move)
         let count = UInt64(sessions[index].pointee.subscriptionCount)
         subscriptionTotal -= count
         right.subscriptionTotal += count
         countSubscriptions(index, -1)
         var session = sessions.remove(index)
         tenants.release(session.tenant)
-        session.tenant = right.retainTenant(name.tenant)
+        session.tenant = right.retainTenant(tenant)
         let there = right.sessions.adopt(session)
         let queue = right.sessions[there].pointee.queue
         queue?.move(to: right.queueTotals, right.line(there))
@@ -132,6 +162,8 @@ extension InboxMachine {
         right.setAttached(there, connection)
         if hasWork { right.addWork(there) }
         right.schedule(there)
+        if right.leaderTerm == nil { right.dropVolatileState(of: there) }
+        return 1 + Int(count / 4) + Int(queue?.messages ?? 0) / InboxLimits.entriesPerSplitStep
     }
 
     /// Cancels the leases of the entries that were being read for a group's members.
@@ -147,15 +179,13 @@ extension InboxMachine {
     }
 
     /// Makes the entries of a moving session refer to the right half's body table.
-    private func moveBodies(
-        _ index: Int32, to right: InboxMachine, _ cut: UInt16, _ moved: inout [Int32: Int32],
-        _ copies: inout [BodyCopy]
-    ) {
+    private func moveBodies(_ index: Int32, _ move: InboxSplit.Move) {
         guard let queue = sessions[index].pointee.queue else { return }
+        let (right, cut) = (move.right, move.cut)
         queue.replaceBodies { old in
             let body = bodies[old].pointee
             let there: Int32
-            if let known = moved[old] {
+            if let known = move.bodies[old] {
                 there = known
                 right.bodies[there].pointee.count += 1
             } else {
@@ -163,10 +193,10 @@ extension InboxMachine {
                     .init(
                         id: body.id, bucket: max(body.bucket, cut), count: 1,
                         byteCount: body.byteCount))
-                moved[old] = there
+                move.bodies[old] = there
                 // Hold a reference until the body is copied, even if the left half's entries are
                 // removed first.
-                if body.bucket < cut { copies.append(BodyCopy(body: old, bucket: cut)) }
+                if body.bucket < cut { move.copies.append(BodyCopy(body: old, bucket: cut)) }
                 if body.bucket < cut { bodies[old].pointee.count += 1 }
             }
             bodies[old].pointee.count -= 1
@@ -175,29 +205,29 @@ extension InboxMachine {
         }
     }
 
-    /// Moves the owners to the right half. Waiting claimants get `notLeader` and retry.
-    private func moveOwners(to right: InboxMachine, _ cut: Int, _ output: MachineOutput) {
-        guard leaderTerm != nil else { return }
-        for owner in owners.indices {
-            let tenant = tenants.name(owners[owner].pointee.tenant)
-            let clientID = [UInt8](owners.clientID(owner))
-            guard Int(InboxKeys.bucket(tenant: tenant, clientID: clientID)) >= cut else {
-                continue
+    /// Removes an owner that belongs to the right half, which inherits it if it is the leader.
+    /// Waiting claimants get `notLeader` and retry.
+    private func moveOwner(_ owner: Int32, _ move: InboxSplit.Move, _ output: MachineOutput) {
+        let number = owners[owner].pointee.tenant
+        let tenant = tenants.name(number)
+        let bucket = tenant.withUnsafeBytes {
+            KeySchema.bucket(tenant: $0, id: owners.clientID(owner))
+        }
+        guard bucket >= move.cut else { return }
+        while let (waiter, _) = owners.nextWaiter(owner) {
+            output.respond(QueryTicket(waiter.ticket)) {
+                ClaimResponse(status: .notLeader).encode(into: &$0)
             }
-            while let (waiter, _) = owners.nextWaiter(owner) {
-                output.respond(QueryTicket(waiter.ticket)) {
-                    ClaimResponse(status: .notLeader).encode(into: &$0)
-                }
-            }
-            right.inherit(
-                SessionName(tenant: tenant, clientID: clientID),
+        }
+        if move.right.leaderTerm != nil {
+            move.right.inherit(
+                SessionName(tenant: tenant, clientID: [UInt8](owners.clientID(owner))),
                 principal: [UInt8](owners.principal(owner)),
                 owners.address(of: owner), token: owners[owner].pointee.token,
                 epoch: owners[owner].pointee.epoch)
-            let number = owners[owner].pointee.tenant
-            owners.remove(owner)
-            tenants.release(number)
         }
+        owners.remove(owner)
+        tenants.release(number)
     }
 
     /// Reads bodies in batches. `completeCopy` writes them to the right half.
@@ -207,7 +237,7 @@ extension InboxMachine {
             let slice = Array(rest.prefix(InboxLimits.copiedBodiesPerRead))
             rest = rest.dropFirst(slice.count)
             lastReadToken += 1
-            self.copies[lastReadToken] = slice
+            split.copies[lastReadToken] = slice
             output.read(
                 lastReadToken,
                 keys: slice.map { copy in

@@ -75,8 +75,7 @@ package final class InboxMachine: RangeMachine {
     var mustRestartReads = false
     /// Scratch state for `load`.
     var loadedPaging = LoadedPaging()
-    /// The bodies that are being copied to the right half of a split, by read token.
-    var copies: [UInt64: [BodyCopy]] = [:]
+    var split = InboxSplit()
     /// The buckets at which this range was split from another, in ascending order; see
     /// `InboxMachine+Split`.
     var splitBuckets: [UInt16] = []
@@ -219,11 +218,12 @@ package final class InboxMachine: RangeMachine {
         }
     }
 
-    /// False while bodies are still being copied to the right half of a split.
-    package var isWhole: Bool { copies.isEmpty }
+    /// False while records or bodies are still on their way to the right half of a split.
+    package var isWhole: Bool { split.isComplete }
 
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
-        if let slice = copies.removeValue(forKey: token) {
+        if let move = split.move { return move.completedReads.append((token, values)) }
+        if let slice = split.copies.removeValue(forKey: token) {
             return completeCopy(slice, values, output)
         }
         guard let read = reads.removeValue(forKey: token) else { return }
@@ -247,7 +247,7 @@ package final class InboxMachine: RangeMachine {
         (waitingPumps, nextPump) = ([], 0)
         mustRestartReads = false
         removeAllOwners()
-        dropVolatileSessionState()
+        sessions.forEach { dropVolatileState(of: $0) }
         leaderTerm = position?.term
         nextRetry = .max
         guard let position else { return }
@@ -263,17 +263,15 @@ package final class InboxMachine: RangeMachine {
         time = max(time, position.time)
     }
 
-    private func dropVolatileSessionState() {
-        for bucket in 0..<65_536 {
-            sessions.forEach(inBucket: bucket) { index in
-                sessions[index].pointee.pusher = nil
-                sessions[index].pointee.leases = nil
-                sessions[index].pointee.queue?.paged?.loading = .idle
-                if let extras = sessions[index].pointee.extras {
-                    extras.emittedThrough = 0
-                    extras.isReadingOutbox = false
-                }
-            }
+    /// Discards the state of a record that only a leader keeps.
+    func dropVolatileState(of index: Int32) {
+        guard sessions[index].pointee.parts != nil else { return }
+        sessions[index].pointee.pusher = nil
+        sessions[index].pointee.leases = nil
+        sessions[index].pointee.queue?.paged?.loading = .idle
+        if let extras = sessions[index].pointee.extras {
+            extras.emittedThrough = 0
+            extras.isReadingOutbox = false
         }
     }
 }

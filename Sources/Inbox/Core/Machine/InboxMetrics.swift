@@ -42,19 +42,17 @@ extension InboxMachine {
         metrics.ownerBytes = owners.byteCount
         metrics.unfinished = work.count
         metrics.sessionBytes = sessions.byteCount
-        for bucket in 0..<65_536 {
-            sessions.forEach(inBucket: bucket) { index in
-                let session = sessions[index]
-                // Assume that the allocator adds 8 bytes of overhead and rounds up to 16 bytes.
-                metrics.sessionBytes += (session.pointee.bytes.byteCount + 8 + 15) / 16 * 16
-                if let queue = session.pointee.queue {
-                    metrics.queues += 1
-                    metrics.queueBytes +=
-                        (queue.entries.capacity + (queue.paged?.recent.capacity ?? 0))
-                        * MemoryLayout<SessionQueue.Entry>.stride
-                }
-                if session.pointee.extras != nil { metrics.extras += 1 }
+        sessions.forEach { index in
+            let session = sessions[index]
+            // Assume that the allocator adds 8 bytes of overhead and rounds up to 16 bytes.
+            metrics.sessionBytes += (session.pointee.bytes.byteCount + 8 + 15) / 16 * 16
+            if let queue = session.pointee.queue {
+                metrics.queues += 1
+                metrics.queueBytes +=
+                    (queue.entries.capacity + (queue.paged?.recent.capacity ?? 0))
+                    * MemoryLayout<SessionQueue.Entry>.stride
             }
+            if session.pointee.extras != nil { metrics.extras += 1 }
         }
         return metrics
     }

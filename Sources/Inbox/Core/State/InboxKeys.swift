@@ -98,6 +98,15 @@ package enum InboxKeys {
         [UInt8(bucket >> 8), UInt8(bucket & 0xFF)]
     }
 
+    /// Returns the buckets whose routing keys are within `bounds`.
+    package static func buckets(in bounds: KeyBounds) -> Range<Int> {
+        func first(atOrAfter key: [UInt8]) -> Int {
+            Int(key.first ?? 0) << 8 + Int(key.dropFirst().first ?? 0) + (key.count > 2 ? 1 : 0)
+        }
+        let start = first(atOrAfter: bounds.start)
+        return start..<max(start, bounds.end.map(first) ?? BucketHeads.bucketCount)
+    }
+
     /// Returns the pseudo client ID of a shared group's inbox. It starts with a zero byte, which a
     /// real client ID cannot contain [MQTT-1.5.4-2].
     package static func groupID(share: String, group: [UInt8], filter: [UInt8]) -> [UInt8] {

@@ -203,6 +203,11 @@ struct OwnerTable: ~Copyable {
         return (waiter, !line.isEmpty)
     }
 
+    /// Every owner's index is below this.
+    var cellCount: Int32 { Int32(used.count) }
+
+    func isUsed(_ index: Int32) -> Bool { used[Int(index)] }
+
     /// Indices of all owners.
     var indices: [Int32] { used.indices.filter { used[$0] }.map { Int32($0) } }
 }

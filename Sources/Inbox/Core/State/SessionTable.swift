@@ -97,30 +97,28 @@ struct SessionTable: ~Copyable {
     private var slab = Slab<Session>()
     private var table = IndexTable()
     private var timers = TimerQueue()
-    /// First record of each bucket; allocated with the first record (256 KiB).
-    private var heads: UnsafeMutablePointer<Int32>?
+    private var heads = BucketHeads()
     private let hash: TableHash
 
     init(hash: TableHash) { self.hash = hash }
 
     deinit {
-        if let heads {
-            for bucket in 0..<65_536 {
-                var index = heads[bucket]
-                while index >= 0 {
-                    let next = slab[pointer: index].pointee.nextInBucket
-                    slab[pointer: index].deinitialize(count: 1)
-                    index = next
-                }
+        var bucket = 0
+        while let occupied = heads.firstOccupied(from: bucket) {
+            var index = heads[occupied]
+            while index >= 0 {
+                let next = slab[pointer: index].pointee.nextInBucket
+                slab[pointer: index].deinitialize(count: 1)
+                index = next
             }
-            heads.deallocate()
+            bucket = occupied + 1
         }
     }
 
     var count: Int { slab.count }
     /// Bytes held by cells, table, timers and bucket heads, without sessions' own allocations.
     var byteCount: Int {
-        slab.byteCount + table.byteCount + timers.byteCount + (heads == nil ? 0 : 65_536 * 4)
+        slab.byteCount + table.byteCount + timers.byteCount + heads.byteCount
     }
 
     @inline(__always)
@@ -155,11 +153,6 @@ struct SessionTable: ~Copyable {
     }
 
     private mutating func link(_ index: Int32) {
-        if heads == nil {
-            heads = .allocate(capacity: 65_536)
-            heads?.initialize(repeating: -1, count: 65_536)
-        }
-        guard let heads else { return }
         let session = slab[pointer: index]
         let bucket = Int(session.pointee.bucket)
         session.pointee.nextInBucket = heads[bucket]
@@ -176,7 +169,7 @@ struct SessionTable: ~Copyable {
         if previous >= 0 {
             slab[pointer: previous].pointee.nextInBucket = next
         } else {
-            heads?[Int(session.pointee.bucket)] = next
+            heads[Int(session.pointee.bucket)] = next
         }
     }
 
@@ -236,7 +229,6 @@ struct SessionTable: ~Copyable {
 
     /// Calls `body` for each record of a bucket, in no particular order.
     func forEach(inBucket bucket: Int, _ body: (Int32) -> Void) {
-        guard let heads else { return }
         var index = heads[bucket]
         while index >= 0 {
             let next = slab[pointer: index].pointee.nextInBucket
@@ -245,7 +237,20 @@ struct SessionTable: ~Copyable {
         }
     }
 
-    func isEmpty(bucket: Int) -> Bool { heads.map { $0[bucket] < 0 } ?? true }
+    /// Calls `body` for each record, in the order of the buckets.
+    func forEach(_ body: (Int32) -> Void) {
+        var bucket = 0
+        while let occupied = heads.firstOccupied(from: bucket) {
+            forEach(inBucket: occupied, body)
+            bucket = occupied + 1
+        }
+    }
+
+    /// The first bucket at or after `start` that has a record.
+    func firstOccupiedBucket(from start: Int) -> Int? { heads.firstOccupied(from: start) }
+
+    /// Frees the memory of the buckets that a split has emptied.
+    mutating func freeEmptyBuckets() { heads.freeEmptyPages() }
 }
 
 /// The message bodies that several queues of the range share, with one reference count per body.

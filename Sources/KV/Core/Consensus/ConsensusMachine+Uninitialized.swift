@@ -7,6 +7,8 @@ struct UninitializedReplica {
     let since: Int
     /// The tick of the last message from a leader.
     var leaderHeardAt: Int?
+    /// The last vote request. It is delivered if a split creates the replica: see `openAndElect`.
+    var voteRequest: (message: RaftMessage, sender: WorkerAddress)?
 }
 
 /// Handles messages for uninitialized replicas. A replica has no state yet if its range was split
@@ -43,6 +45,11 @@ extension ConsensusMachine {
             traffic.receivingIndex(range) == nil,
             isOpen(to: message.to, of: range, for: sender)
         else { return }
+        defer {
+            if message.kind == .vote {
+                uninitializedReplicas[range]?.voteRequest = (message, sender)
+            }
+        }
         // After voting in a later term, the replica must not confirm an older leader, which could
         // then serve stale reads. Reply with the newer term so that the leader steps down.
         let voted = pendingVote(of: message.to, in: range).term

@@ -168,7 +168,7 @@ package final class ConsensusMachine {
         } else if kind == .entriesCovered {
             cover(try CoveredEntries(body, reader: &reader))
         } else if kind == .replicaOpened {
-            open(try OpenedReplica(body, reader: &reader), home: home)
+            openAndElect(try OpenedReplica(body, reader: &reader), home: home)
         } else if kind == .reconfigureRequest {
             receive(try ReconfigureRequest(body, reader: &reader))
         } else if kind == .snapshotUnused {

@@ -18,6 +18,9 @@ package struct FaultKnob: Sendable {
         case delayed(turns: UInt64)
     }
 
+    /// Small enough that the splits of small ranges take several turns too.
+    static let splitStepsPerTurn = 4
+
     /// The probability of a fault, in percent, for each request and each response.
     package var percent: Int
     /// The number of splits left to inject under load. Each turn injects one with a probability of

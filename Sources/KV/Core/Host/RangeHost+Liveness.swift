@@ -103,6 +103,8 @@ extension RangeHost {
     func canServeQuery(_ query: Query, from sender: WorkerAddress, _ replica: RangeReplica) -> Bool
     {
         guard hasFencedEarlierEpochs(replica) else { return false }
+        // A query that was waiting for the split's entry would find the machine half divided.
+        if isCopying, splits.isPaused(replica) { return false }
         guard isShared(replica) else { return replica.ownerResync == nil }
         let hasFencedSenderEpochs =
             replica.lanes.floor(of: sender.node).rawValue + 1 >= query.epoch.rawValue

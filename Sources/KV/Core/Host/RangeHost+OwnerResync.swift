@@ -12,16 +12,32 @@ extension RangeHost {
     /// transient sessions, so it serves no query until every worker of every live node has
     /// announced them.
     func beginOwnerResync(_ replica: RangeReplica) {
-        guard replica.descriptor.id.store == .inbox, isShared(replica) else { return }
+        guard replica.descriptor.id.store == .inbox, isShared(replica) || replica.ownerResync != nil
+        else { return }
         replica.ownerResync = OwnerResync(term: replica.descriptor.leaderTerm, startedAt: now)
         leasesDue = .zero
+    }
+
+    /// Makes the next leadership of a standalone node's replica start with a resync. Such a node
+    /// needs none at its start, when it has no connections. It does need one for a replica that
+    /// appears later, such as the upper half of a split, or that is elected again.
+    func requireOwnerResync(_ replica: RangeReplica) {
+        guard replica.descriptor.id.store == .inbox, consensus != nil, !isShared(replica) else {
+            return
+        }
+        replica.ownerResync = OwnerResync(term: 0, startedAt: now)
     }
 
     /// Ends the resync if it is done. Otherwise repeats the request, when one is due, to the nodes
     /// that have not responded.
     func advanceOwnerResync(_ replica: RangeReplica) {
         guard replica.isLeading, let resync = replica.ownerResync else { return }
-        if resync.isDone(in: nodeRegistry, knownAt: nodeRegistryKnownAt) {
+        let isStandalone = !isShared(replica)
+        let isDone =
+            isStandalone
+            ? resync.isComplete(address.node)
+            : resync.isDone(in: nodeRegistry, knownAt: nodeRegistryKnownAt)
+        if isDone {
             replica.ownerResync = nil
             return
         }
@@ -29,7 +45,8 @@ extension RangeHost {
         let request = OwnerResyncRequest(
             range: replica.descriptor.id, bounds: replica.descriptor.bounds, term: resync.term,
             leader: address, isRelayed: false)
-        for node in nodeRegistry.alive where !resync.isComplete(node) {
+        for node in isStandalone ? [address.node] : nodeRegistry.alive
+        where !resync.isComplete(node) {
             let firstWorker = WorkerAddress(node: node, worker: WorkerIndex(0))
             sendBuffer.send(.ownerResyncRequest, to: firstWorker) { request.encode(into: &$0) }
             // Shed leadership: another node may be able to reach this one.

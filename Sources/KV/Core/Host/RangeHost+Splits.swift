@@ -12,6 +12,20 @@ extension RangeHost {
         set { splits.stepsPerTurn = newValue }
     }
 
+    /// The steps that the splits on this worker have reached. Simulators stop a node there.
+    package var splitSteps: [SplitStep] {
+        var steps: [SplitStep] = changes.hasSplit ? [.proposed] : []
+        if splits.moving != nil {
+            steps.append(.moving)
+        } else if replicas.contains(where: { !$0.machine.isWhole }) {
+            steps.append(.copying)
+        }
+        for half in replicas where !half.isStored {
+            steps.append(half.isLeading || half.leaderNode != nil ? .unstored : .electing)
+        }
+        return steps
+    }
+
     /// Proposes a split without the checks of `requestSplit`, so that tests can put several in the
     /// log at once. Returns false if the range is not hosted here or cannot be split there.
     package func split(_ range: RangeID, near key: [UInt8]) -> Bool {
@@ -37,7 +51,10 @@ extension RangeHost {
 
     func injectSplit() {
         guard let index = fault?.split(of: replicas.count) else { return }
-        if splitInMiddle(replicas[index].descriptor.id) { fault?.splitsMax -= 1 }
+        let range = replicas[index].descriptor.id
+        guard splitInMiddle(range) else { return }
+        fault?.splitsMax -= 1
+        invariant(!splitInMiddle(range), "\(range) accepts two splits at once")
     }
 
     /// Whether an item must wait for the worker's last split. Every item of a paused half does. So
@@ -142,7 +159,11 @@ extension RangeHost {
         half.descriptor.leaderTerm = replica.logTerm
         half.descriptor.leader = nil
         half.machine.leadershipChanged(nil, output: output)
-        sendReplicaOpened(of: half)
+        guard let consensus else { return }
+        var opened = OpenedReplica(
+            covered: half.covered, members: half.members, history: half.history)
+        opened.isCandidate = replica.isLeading
+        sendBuffer.send(.replicaOpened, to: consensus) { opened.encode(into: &$0) }
     }
 
     /// Sends descriptors to every worker of this node.
@@ -202,12 +223,14 @@ extension RangeHost {
             leasesDue = .zero
         }
         guard update.isHere != replica.isLeading || update.isHere && isNewTerm else { return }
+        let hadOwners = replica.isLeading || replica.ownerResync != nil
         replica.isDueProposed = false
         replica.held = []
         replica.isLeading = update.isHere
         homeChanges += 1
         refuseWaiting(replica)
         replica.ownerResync = nil
+        if hadOwners { requireOwnerResync(replica) }
         replica.lastRequest = nil
         if update.isHere {
             replica.clock.takeOver(from: replica.time, ownLead: update.clockLead, at: now, wallTime)

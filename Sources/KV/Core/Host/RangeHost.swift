@@ -99,6 +99,7 @@ package final class RangeHost {
         self.sendBuffer = sendBuffer
         self.map = map
         self.fault = fault
+        if fault != nil { splits.stepsPerTurn = FaultKnob.splitStepsPerTurn }
         output = MachineOutput(sendBuffer: sendBuffer)
         random = SeededRandom(seed: seed)
         // No store has the raw value 0, so index 0 is a placeholder.
@@ -219,6 +220,7 @@ package final class RangeHost {
         lastReplica += 1
         replica.number = lastReplica
         homeChanges += 1
+        if turnNumber > 0 { requireOwnerResync(replica) }
         replicas.append(replica)
         replicaByID[replica.descriptor.id] = replica
     }
@@ -251,11 +253,11 @@ package final class RangeHost {
         var last: RangeReplica?
         for replica in work {
             replica.isActive = false
-            if replica.isFrozen { continue }
             if isCopying, splits.isPaused(replica) {
                 continueSplit(of: replica)
                 continue
             }
+            if replica.isFrozen { continue }
             let isServed = budget > 0
             startReads(of: replica)
             replica.queue.beginTurn()

@@ -140,12 +140,14 @@ package struct CoveredEntries: Equatable, Sendable {
 /// (`replicaOpened`).
 ///
 /// ```
-///  covered entries | members | term history
+///  covered entries | members | term history | is candidate u8
 /// ```
 package struct OpenedReplica: Equatable, Sendable {
     package var covered: CoveredEntries
     package var members: GroupMembers
     package var history: TermHistory
+    /// Whether the range was just split off one that this node leads, so that it campaigns at once.
+    package var isCandidate = false
 
     package init(covered: CoveredEntries, members: GroupMembers, history: TermHistory) {
         self.covered = covered
@@ -157,12 +159,14 @@ package struct OpenedReplica: Equatable, Sendable {
         covered.encode(into: &writer)
         members.encode(into: &writer)
         history.encode(into: &writer)
+        writer.append(isCandidate ? 1 : 0)
     }
 
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
         covered = try CoveredEntries(bytes, reader: &reader)
         members = try GroupMembers(bytes, reader: &reader)
         history = try TermHistory(bytes, reader: &reader)
+        isCandidate = try reader.readUInt8(bytes) != 0
     }
 }
 

@@ -31,6 +31,10 @@ struct RangeChangeTable {
 
     var hasResults: Bool { !results.isEmpty }
 
+    var hasSplit: Bool {
+        pending.contains { if case .split = $0.change { true } else { false } }
+    }
+
     subscript(range: RangeID) -> Request? { pending.first { $0.range == range } }
 
     func requests(dueAt now: Instant) -> [Request] { pending.filter { $0.due <= now } }

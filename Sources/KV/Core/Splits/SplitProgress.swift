@@ -1,5 +1,19 @@
 import Base
 
+/// A step of a split on one worker.
+package enum SplitStep: CaseIterable, Sendable {
+    /// The leader has accepted the request, and has not applied the entry.
+    case proposed
+    /// State is moving between the halves in memory.
+    case moving
+    /// Stored values are being copied to the upper half.
+    case copying
+    /// The upper half has no leader yet.
+    case electing
+    /// The upper half has a leader, but is in no checkpoint yet.
+    case unstored
+}
+
 /// The work that a host still has to do for a split whose entry it has applied.
 ///
 /// ```

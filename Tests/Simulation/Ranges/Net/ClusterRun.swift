@@ -21,6 +21,8 @@ package final class ClusterRun {
     private var last: [UInt64] = []
     /// The snapshot phases in which a process is to be crashed.
     private var crashPoints: [SnapshotMoment] = []
+    /// The step of a split in which a process is to be crashed.
+    private var splitCrashPoint: SplitStep?
     private var members: MembersDriver
     /// The process of each node in the previous step, used to detect processes that have exited.
     private var processes: [NodeID: NodeProcess] = [:]
@@ -81,6 +83,7 @@ package final class ClusterRun {
         net.turn()
         trace?.look(at: net)
         crashAtSnapshotMoment()
+        crashInSplit()
         if net.step % 20 == 0 { members.drive(net) }
         for node in net.nodes {
             if let ended = processes[node.id], ended !== node.process { recordExit(ended) }
@@ -177,7 +180,11 @@ package final class ClusterRun {
             node.syncLatency = 10 + random.below(150)
             later(100...1_000) { _ in node.syncLatency = 1 }
         case .clockStep: node.setWallClock(by: random.below(4_000) - 2_000)
-        case .split: return split()
+        case .split:
+            if plan.faults.contains(.crash), random.chance(percent: 50) {
+                splitCrashPoint = SplitStep.allCases.randomElement(using: &random)
+            }
+            return split()
         case .bitFlip: return flip(node)
         case .absence:
             node.stop(losesPower: random.chance(percent: 30))
@@ -198,6 +205,15 @@ package final class ClusterRun {
         for node in net.alive where node.process?.snapshotMoments.contains(crashPoint) == true {
             crashPoints.removeFirst()
             report.moments[crashPoint, default: 0] += 1
+            return stop(node, losesPower: random.chance(percent: 50))
+        }
+    }
+
+    private func crashInSplit() {
+        guard let step = splitCrashPoint else { return }
+        for node in net.alive
+        where node.process?.workers.contains(where: { $0.host.splitSteps.contains(step) }) == true {
+            splitCrashPoint = nil
             return stop(node, losesPower: random.chance(percent: 50))
         }
     }
@@ -258,7 +274,7 @@ package final class ClusterRun {
             for worker in node.process?.workers ?? [] {
                 let led = worker.host.ranges.filter { $0.leader == worker.address }
                 if let range = led.randomElement(using: &random),
-                    worker.host.splitInMiddle(range.id)
+                    worker.host.requestTwoSplits(of: range)
                 {
                     return true
                 }
@@ -294,6 +310,7 @@ package final class ClusterRun {
     private func heal() {
         healActions = []
         crashPoints = []
+        splitCrashPoint = nil
         net.network.joinAll()
         net.calm()
         for node in net.nodes {

@@ -24,6 +24,7 @@ package final class JournalMachine: RangeMachine {
     /// This machine copies nothing incrementally. Tests clear the flag to simulate an unfinished
     /// copy.
     package var isWhole = true
+    private var split: (stepsLeft: Int, wasWhole: Bool)?
     /// The number of `takeBackUsage` calls. The machine counts no usage, but a host must call it
     /// exactly once.
     package private(set) var usageReturns = 0
@@ -96,6 +97,7 @@ package final class JournalMachine: RangeMachine {
     }
 
     package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {
+        invariant(split == nil, "a machine got input in the middle of its split")
         positions.append((position.index, position.ordinal))
         note(position, UInt64(command.byteCount))
         var reader = ByteReader(command)
@@ -140,6 +142,7 @@ package final class JournalMachine: RangeMachine {
     }
 
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
+        invariant(split == nil, "a machine got input in the middle of its split")
         var reader = ByteReader(query)
         do throws(ByteShortage) {
             let kind = try reader.readUInt8(query)
@@ -221,6 +224,23 @@ package final class JournalMachine: RangeMachine {
     package var middleKey: [UInt8]? {
         let keys = lists.keys.sorted { KeyOrder.compare($0, $1) < 0 }
         return keys.count < 2 ? nil : keys[keys.count / 2]
+    }
+
+    /// Divides the state at once, so that replicas can be compared at any time, but takes one step
+    /// for each key that moved.
+    package func beginSplit(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
+        let before = lists.count
+        let upper = splitOff(at: key, output: output)
+        split = (before - lists.count, isWhole)
+        isWhole = false
+        return upper
+    }
+
+    package func continueSplit(steps: Int, output: MachineOutput) -> Bool {
+        guard let (stepsLeft, wasWhole) = split else { return true }
+        split = stepsLeft > steps ? (stepsLeft - steps, wasWhole) : nil
+        if split == nil { isWhole = wasWhole }
+        return split == nil
     }
 
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {

@@ -31,6 +31,7 @@ package final class NodeProcess {
                 consensus: WorkerAddress(node: address.node, worker: .consensus),
                 storePort: storePort)
             host.epoch = LivenessEpoch(node.epoch)
+            host.splitStepsPerTurn = 2
             host.makeMachine = { _ in JournalMachine() }
             if node.epoch > 1 { host.endedEpoch = LivenessEpoch(node.epoch - 1) }
         }
