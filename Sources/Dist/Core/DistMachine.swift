@@ -41,7 +41,7 @@ package struct DistMachineOptions: Sendable {
 /// Routes of fenced epochs are ignored immediately. `applyDue` then removes them from memory and
 /// from the store in steps. Routes that await removal are not part of the replicated state, so
 /// replicas may delete their keys in different orders.
-package final class DistMachine: RangeMachine {
+package final class DistMachine: RangeMachine, CachedMachine {
     package private(set) var options: DistMachineOptions
     var table: RouteTable
     /// The number of the last patch. A new machine starts at 0. The right half of a split continues
@@ -58,6 +58,8 @@ package final class DistMachine: RangeMachine {
     /// Items of the patch being collected.
     private var patch = ByteWriter(capacity: 256)
     private var patchCount: UInt32 = 0
+    /// The items of the patches since `takeChanges`. Nil while they are not recorded.
+    private var changes: [UInt8]?
     private var keyWriter = ByteWriter(capacity: 128)
     private var valueWriter = ByteWriter(capacity: 32)
     /// The unfinished split, and the machine of its upper half.
@@ -258,10 +260,25 @@ package final class DistMachine: RangeMachine {
                 writer.append(patch.bytes)
             }
         }
+        if changes != nil { recordChanges() }
         patchNumber += UInt64(patchCount)
         metrics.patches += UInt64(patchCount)
         patch.removeAll()
         patchCount = 0
+    }
+
+    private func recordChanges() {
+        guard (changes?.count ?? 0) + patch.count <= RangeLimits.cacheChangesBytesMax else {
+            changes = nil
+            return
+        }
+        changes?.append(contentsOf: patch.bytes)
+    }
+
+    /// Returns `RouteItem`s, for `RouteCache.invalidate`.
+    package func takeChanges() -> [UInt8]? {
+        defer { changes = [] }
+        return changes
     }
 
     private var appliedEverywhere: UInt64 { applied.min() ?? patchNumber }

@@ -126,6 +126,12 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// The first worker to every worker of its node: range map updates taken from those reports.
     case remoteRanges = 65
 
+    /// Between a worker that caches another node's routes and the leader of a dist range: see
+    /// `RangeHost+CacheLeases`.
+    case cacheLeaseRequest = 120
+    case cacheLeaseGrant = 121
+    case cacheInvalidation = 122
+
     /// Mail between loops of one node: data that arrived on a link for another loop. See
     /// `LinkEndpoint`.
     case linked = 60

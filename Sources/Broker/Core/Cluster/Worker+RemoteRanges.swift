@@ -21,7 +21,6 @@ extension Worker {
         guard let ranges = try? RangeMapMessage.decode(body) else { return }
         host.receive(.remoteRanges, body, from: sender, now: now)
         if client.learn(ranges) { hasRangeUpdates = true }
-        if ranges.first?.id.store == .dist || !routeLease.knowsInboxes { reviewRouteLeases() }
+        routeLease.requestReview()
     }
-
 }

@@ -6,6 +6,8 @@ struct MatchState {
     /// Responses to an earlier attempt are ignored.
     var attempt: UInt32 = 1
     var parts: QueryParts
+    /// `RouteResolver.cacheGeneration` when the query was opened.
+    var cacheGeneration: UInt64
     var parked: [ParkedPublish] = []
     /// The number of publishes that were in `parked` when the query was sent.
     var parkedCountAtSend = 0

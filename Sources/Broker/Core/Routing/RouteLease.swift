@@ -11,32 +11,65 @@ import KV
 struct RouteLease {
     /// On a node that belongs to no cluster, the lease never expires.
     private(set) var expiresAt: Instant
+    /// From this time on, a publish must not use the route cache without a check. It is
+    /// `expiresAt`, or the end of the cache leases if that is earlier.
+    private(set) var checkAt: Instant
+    /// Whether `review` has work to do.
+    private(set) var isReviewDue = false
+    private let isClustered: Bool
+    /// The `dist` ranges, or nil unless they and the inbox ranges cover all keys.
+    private(set) var ranges: [RangeDescriptor]?
+    /// `RangeClient.mapChanges` when `ranges` was computed.
+    private var mapChanges = UInt64.max
     /// Whether every inbox range is known. Outboxes can publish before the node is ready.
-    private(set) var knowsInboxes = false
+    private var knowsInboxes = false
     private var rangeLeases: [RangeID: Instant] = [:]
+    /// The latest time until which all keys have been leased. It stays valid when a range is split,
+    /// because the first leader of the upper half assumes that every replica holds a lease.
+    private var leasedUntil = Instant.zero
     /// Oldest first.
     private var waiting: [(since: Instant, publish: ParkedPublish)] = []
 
-    init(isClustered: Bool) { expiresAt = isClustered ? .zero : .distantFuture }
+    init(isClustered: Bool) {
+        self.isClustered = isClustered
+        expiresAt = isClustered ? .zero : .distantFuture
+        checkAt = expiresAt
+    }
 
-    mutating func record(_ update: LeaseUpdate) { rangeLeases[update.range] = update.until }
+    mutating func record(_ update: LeaseUpdate) {
+        rangeLeases[update.range] = update.until
+        if update.until == .zero { leasedUntil = .zero }
+        isReviewDue = true
+    }
 
-    /// Recomputes `expiresAt`, and returns whether every publish must query the range leaders.
+    /// Called when the range map or a cache lease may have changed.
+    mutating func requestReview() { isReviewDue = isReviewDue || isClustered }
+
+    /// Recomputes `expiresAt`, and returns whether routes must come from the range leaders. The
+    /// caller then calls `limitCache`.
     ///
     /// A node without a replica of some `dist` range queries the leaders and needs no lease. It
     /// keeps doing so until it has a replica of every range, each with a lease.
     mutating func review(_ client: RangeClient, node: NodeID, readTime: Instant) -> Bool {
-        // A node that has just joined learns of the ranges one by one.
-        if !knowsInboxes { knowsInboxes = client.map.tiling(.inbox, .all) != nil }
-        let isWhole = knowsInboxes && client.map.tiling(.dist, .all) != nil
-        var until = isWhole ? Instant.distantFuture : .zero
-        for range in client.map[.dist] { until = min(until, rangeLeases[range.id] ?? .zero) }
+        isReviewDue = false
+        if mapChanges != client.mapChanges {
+            mapChanges = client.mapChanges
+            // A node that has just joined learns of the ranges one by one.
+            if !knowsInboxes { knowsInboxes = client.map.tiling(.inbox, .all) != nil }
+            ranges = knowsInboxes ? client.map.tiling(.dist, .all) : nil
+        }
+        var until = ranges == nil ? Instant.zero : .distantFuture
+        for range in ranges ?? [] { until = min(until, rangeLeases[range.id] ?? .zero) }
         let queriesLeaders =
             client.map[.dist].contains { !$0.hasReplica(on: node) }
             || client.queriesLeadersForRoutes && until <= readTime
-        expiresAt = queriesLeaders && isWhole ? .distantFuture : until
+        leasedUntil = queriesLeaders ? .zero : max(leasedUntil, until)
+        expiresAt = ranges == nil ? .zero : queriesLeaders ? .distantFuture : leasedUntil
         return queriesLeaders
     }
+
+    /// Records when the cache leases end, or `distantFuture` if the cache does not depend on any.
+    mutating func limitCache(until: Instant) { checkAt = min(expiresAt, until) }
 
     // MARK: Waiting publishes
 

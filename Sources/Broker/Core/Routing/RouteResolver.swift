@@ -28,6 +28,10 @@ struct RouteResolver: ~Copyable {
     /// The `dist` ranges if all are homed on this worker, as of `homeChanges` of the host.
     private var localRanges: LocalRouteRanges?
     private var homeChanges = UInt64.max
+    /// Used while `RangeClient.queriesLeadersForRoutes` is set.
+    private var leases = HeldCacheLeases()
+    /// Until when plans from other nodes may be used. While it is zero, none of them is cached.
+    private var cachedUntil = Instant.zero
 
     init(address: WorkerAddress, seed: UInt64) { cache = RouteCache(own: address, seed: seed) }
 
@@ -52,12 +56,14 @@ struct RouteResolver: ~Copyable {
 
     mutating func clearCache() { cache.invalidateAll() }
 
-    /// Switches between cached plans, which patches keep current, and a query for every publish.
+    /// Switches between plans that local patches keep current, and plans from other nodes.
     mutating func setQueriesLeaders(_ queriesLeaders: Bool, _ client: RangeClient) {
         guard queriesLeaders != client.queriesLeadersForRoutes else { return }
         client.queriesLeadersForRoutes = queriesLeaders
         cache.appliesPatches = !queriesLeaders
         cache.invalidateAll()
+        leases.removeAll()
+        cachedUntil = .zero
     }
 
     /// Computes a plan from this worker's replicas. The caller must release it. Returns nil if some
@@ -75,6 +81,56 @@ struct RouteResolver: ~Copyable {
             tenant: UInt32(bitPattern: message.tenant.index),
             tenantName: tenants.name(of: message.tenant), topic: message.topicName,
             from: localRanges)
+    }
+
+    // MARK: Cache leases
+
+    mutating func shouldRenewLeases(publishCount: UInt64, at now: Instant) -> Bool {
+        leases.shouldRenew(publishCount: publishCount, at: now)
+    }
+
+    /// Returns false if the grant does not simply extend a lease.
+    mutating func record(_ grant: CacheLeaseGrant, from grantor: WorkerAddress) -> Bool {
+        let before = leases.generation
+        leases.record(grant, from: grantor)
+        if leases.generation != before { stopCaching() }
+        return leases.generation == before && grant.until != .zero
+    }
+
+    mutating func record(_ invalidation: CacheInvalidation, from grantor: WorkerAddress) {
+        let before = leases.generation
+        leases.record(invalidation, from: grantor)
+        guard leases.generation == before else { return stopCaching() }
+        invalidation.changes?.withRawSpan { cache.invalidate($0, of: invalidation.range) }
+    }
+
+    /// Drops the plans from other nodes unless all of `ranges` are leased at `readTime`. Returns
+    /// the time at which it must be called again, before the cache is used.
+    mutating func reviewLeases(of ranges: [RangeDescriptor]?, at readTime: Instant) -> Instant {
+        let until = ranges.map { leases.expiry(of: $0) } ?? .zero
+        guard readTime < until else {
+            stopCaching()
+            return .distantFuture
+        }
+        cachedUntil = until
+        return until
+    }
+
+    private mutating func stopCaching() {
+        if cachedUntil != .zero { cache.dropPlans() }
+        cachedUntil = .zero
+    }
+
+    /// Changes when a lease is interrupted, and when a replica other than the grantor responds.
+    private func cacheGeneration(_ client: RangeClient) -> UInt64 {
+        leases.generation &+ client.grantors.otherResponses
+    }
+
+    /// Whether invalidations will keep the plan of the query that has just completed current.
+    private func mayCache(_ state: MatchState, _ client: RangeClient, at readTime: Instant) -> Bool
+    {
+        readTime < cachedUntil && state.cacheGeneration == cacheGeneration(client)
+            && !cache.isLastPlanOutdated
     }
 
     // MARK: Opening and sending queries
@@ -98,7 +154,7 @@ struct RouteResolver: ~Copyable {
             tenant: UInt32(bitPattern: message.tenant.index), tenantName: name,
             topic: message.topicName, parts: parts.count)
         guard let id else { return nil }
-        matches.open(id, MatchState(parts: parts))
+        matches.open(id, MatchState(parts: parts, cacheGeneration: cacheGeneration(client)))
         newTopics.append(id)
         return id
     }
@@ -219,7 +275,8 @@ struct RouteResolver: ~Copyable {
     /// Closes a resolved query. Returns the publishes to fan out and their plan, which the caller
     /// must release, or nil if no publish waits.
     mutating func finish(
-        _ id: QueryID, _ tenants: borrowing TenantRegistry, _ client: RangeClient
+        _ id: QueryID, _ tenants: borrowing TenantRegistry, _ client: RangeClient,
+        readTime: Instant
     ) -> (plan: RoutePlan, publishes: [ParkedPublish])? {
         guard var state = matches.close(id), let first = state.parked.first else { return nil }
         let sample = Message(record: first.record.bytes, tenant: first.tenant)
@@ -227,9 +284,11 @@ struct RouteResolver: ~Copyable {
             invariantFailed("a resolved route query has no plan")
         }
         plan.retain()
-        guard client.queriesLeadersForRoutes else { return (plan, state.parked) }
-        // No patch keeps another node's response current, so it is valid only for the publishes
-        // that preceded the query. A later one may follow a SUBACK that the response does not show.
+        guard client.queriesLeadersForRoutes, !mayCache(state, client, at: readTime) else {
+            return (plan, state.parked)
+        }
+        // Nothing keeps this response current, so it is valid only for the publishes that preceded
+        // the query. A later one may follow a SUBACK that the response does not show.
         cache.forget(tenant: UInt32(bitPattern: first.tenant.index), topic: sample.topicName)
         if state.parkedCountAtSend < state.parked.count {
             guard let next = openQuery(sample, tenants, client) else {

@@ -10,7 +10,7 @@ import Policy
 /// range that may hold matching routes.
 extension Worker {
     func route(_ message: inout Message, _ origin: PublishOrigin) {
-        if clock.readTime >= routeLease.expiresAt, waitsForLease(&message, origin) { return }
+        if clock.readTime >= routeLease.checkAt, waitsForLease(&message, origin) { return }
         route(&message, origin, by: routing.lookup(message))
     }
 
@@ -39,7 +39,7 @@ extension Worker {
 
     /// Routes a packet and caches its plan in `run` for the matching packets that follow.
     func routeRun(_ message: inout Message, _ origin: PublishOrigin) {
-        if clock.readTime >= routeLease.expiresAt { return route(&message, origin) }
+        if clock.readTime >= routeLease.checkAt { return route(&message, origin) }
         let known = routing.lookup(message)
         if case .hit(let plan) = known { run.remember(plan, at: routing.changes) }
         route(&message, origin, by: known)
@@ -103,7 +103,8 @@ extension Worker {
     }
 
     func unpark(_ id: QueryID) {
-        guard let (plan, released) = routing.finish(id, tenants, client) else { return }
+        guard let (plan, released) = routing.finish(id, tenants, client, readTime: clock.readTime)
+        else { return }
         for parked in released {
             parking.remove(parked)
             var message = Message(

@@ -11,19 +11,26 @@ extension Worker {
         guard let update = try? LeaseUpdate(body) else { return }
         if update.range == .system, update.until != .zero {
             clock.synchronize(with: update)
+            // This lease is renewed as often as the cache leases must be, so they need no timer.
+            renewCacheLeases()
+            // A response to a request may have changed the range map.
+            routeLease.requestReview()
         }
         guard update.range.store == .dist else { return }
-        if update.until == .zero { routing.clearCache() }
         routeLease.record(update)
+        // A renewal can wait for the end of the mail, where one review covers all ranges.
+        guard update.until == .zero else { return }
+        routing.clearCache()
         reviewRouteLeases()
     }
 
     /// Recomputes how long the routes are valid. A node that lacks a replica of some `dist` range
-    /// needs no lease. It queries the leaders for every publish until it again has a leased replica
-    /// of every `dist` range.
+    /// needs no lease. It queries the leaders until it again has a leased replica of every `dist`
+    /// range, and caches their responses under cache leases.
     func reviewRouteLeases() {
         let queriesLeaders = routeLease.review(client, node: address.node, readTime: clock.readTime)
         routing.setQueriesLeaders(queriesLeaders, client)
+        reviewCacheLeases()
         for parked in routeLease.takeReleased(at: clock.readTime) {
             parking.remove(parked)
             var message = Message(
@@ -34,8 +41,13 @@ extension Worker {
     }
 
     /// Parks or rejects a message that arrives without a route lease, and returns true. Returns
-    /// false for QoS 0, which is delivered to the known subscribers.
+    /// false for QoS 0, which is delivered to the known subscribers, and if only a cache lease has
+    /// expired.
     func waitsForLease(_ message: inout Message, _ origin: PublishOrigin) -> Bool {
+        if clock.readTime < routeLease.expiresAt {
+            reviewCacheLeases()
+            return false
+        }
         if message.qos == .atMostOnce {
             metrics.publishesStale &+= 1
             return false

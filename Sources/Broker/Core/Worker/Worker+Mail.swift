@@ -10,6 +10,7 @@ extension Worker {
             handle(kind, body, from: sender)
         }
         if !isWhole { metrics.damagedFrames &+= 1 }
+        if routeLease.isReviewDue { reviewRouteLeases() }
         drainCompletions()
     }
 
@@ -21,7 +22,7 @@ extension Worker {
         case .proposal, .query, .routePatchApplied, .inboxCredit, .ownerReleased, .inboxUnlogged,
             .ownerAnnounce, .groupCredit, .leaseRequest, .entryCommitted,
             .entryRefused, .leadership, .readPermit, .leaseGrant, .ownerResyncDone,
-            .checkpointRequest,
+            .checkpointRequest, .cacheLeaseRequest,
             .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
             host.receive(kind, body, from: sender, now: now)
         case .proposalResponse, .queryResponse:
@@ -30,12 +31,15 @@ extension Worker {
             host.receive(kind, body, from: sender, now: now)
             client.receive(kind, body, from: sender, now: now, completions: operations.completions)
             hasRangeUpdates = true
+            routeLease.requestReview()
         case .rangeReport: receiveRangeReport(body)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
         case .routePatch: routing.applyPatch(body, from: sender)
         case .routeLease:
             host.receive(kind, body, from: sender, now: now)
             receiveRouteLease(body)
+        case .cacheLeaseGrant: receiveCacheLeaseGrant(body, from: sender)
+        case .cacheInvalidation: receiveCacheInvalidation(body, from: sender)
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .nodeMoved: receiveMove(body)
         case .homeMove: receiveHomeMove(body, from: sender)

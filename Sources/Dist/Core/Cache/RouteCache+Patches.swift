@@ -70,8 +70,24 @@ extension RouteCache {
         }
     }
 
+    /// Drops the plans that the changes of another node's machine affect; see
+    /// `DistMachine.takeChanges`. The changes are not applied to plans, because their order
+    /// relative to the responses is unknown. Does nothing while `appliesPatches` is set.
+    package mutating func invalidate(_ changes: RawSpan, of range: RangeID) {
+        guard !appliesPatches else { return }
+        var reader = ByteReader(changes)
+        do throws(ByteShortage) {
+            while !reader.isAtEnd { try applyItem(changes, &reader, range, 0) }
+        } catch {
+            metrics.unreadableMessages += 1
+            invalidateAll()
+        }
+    }
+
     /// Acknowledges the applied patches, with one `routePatchApplied` message per range.
     package mutating func acknowledgePatches(_ sendBuffer: SendBuffer) {
+        guard hasUnacknowledgedPatches else { return }
+        hasUnacknowledgedPatches = false
         let noKey: [UInt8] = []
         for index in progress.indices where !progress[index].isAcknowledged {
             progress[index].isAcknowledged = true
@@ -93,6 +109,7 @@ extension RouteCache {
     private mutating func note(
         _ stamp: DistRangeStamp, _ home: WorkerAddress, first: UInt64, count: UInt64
     ) {
+        hasUnacknowledgedPatches = true
         let next = PatchProgress(
             stamp: stamp, home: home, number: first + count - 1, isAcknowledged: false)
         guard let index = progress.firstIndex(where: { $0.stamp.range == stamp.range }) else {
@@ -142,7 +159,9 @@ extension RouteCache {
             queries.keep(
                 CachedPatch(range: range, number: number, tenant: tenant, item: body.array(bytes)),
                 with: QueryID(value(entry)), max: limits.queryPatchesMax)
-        } else if catchUp(entry), plan(entry).byteCount <= limits.patchedPlanBytesMax {
+        } else if appliesPatches, catchUp(entry),
+            plan(entry).byteCount <= limits.patchedPlanBytesMax
+        {
             patchPlan(entry) { $0.apply(item) }
         } else {
             drop(entry)
@@ -159,7 +178,7 @@ extension RouteCache {
         let matching = patches(since: since, tenant: tenant(entry), topic: topic(entry))
         setChecked(entry)
         if matching.isEmpty { return true }
-        guard plan(entry).byteCount <= limits.patchedPlanBytesMax else {
+        guard appliesPatches, plan(entry).byteCount <= limits.patchedPlanBytesMax else {
             metrics.droppedPlans += 1
             return false
         }

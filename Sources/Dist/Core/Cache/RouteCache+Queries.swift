@@ -261,7 +261,11 @@ extension RouteCache {
         if let start = removed.wildcardStart {
             removed.patches += patches(since: start, tenant: removed.tenant, topic: topic(entry))
         }
-        removed.draft.apply(removed.patches.filter { !removed.contains($0) })
+        if appliesPatches {
+            removed.draft.apply(removed.patches.filter { !removed.contains($0) })
+        } else {
+            isLastPlanOutdated = !removed.patches.isEmpty
+        }
         setPlan(entry, &removed.draft)
         setChecked(entry)
         return .done

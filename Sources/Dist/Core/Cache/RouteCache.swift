@@ -115,10 +115,16 @@ package struct RouteCache: ~Copyable {
     var singlePageQuery: QueryID?
     var tenants = CachedTenants()
     /// False while queries are served by other nodes, because patches from local replicas say
-    /// nothing about those responses.
+    /// nothing about those responses. Changes then arrive through `invalidate`, and drop the plans
+    /// that they affect.
     package var appliesPatches = true
+    /// Whether `invalidate` affected the topic of the query that completed last, while that query
+    /// was open. Its plan may then lack the change.
+    package internal(set) var isLastPlanOutdated = false
     /// How far each range's patches have been applied, for acknowledging them to the range.
     var progress: [PatchProgress] = []
+    /// Whether some element of `progress` is not acknowledged.
+    var hasUnacknowledgedPatches = false
     package internal(set) var metrics = RouteCacheMetrics()
 
     /// `own` is this worker's address. `seed` is provided by the system or the simulator.
@@ -311,7 +317,7 @@ package struct RouteCache: ~Copyable {
     }
 
     /// Drops every plan. Open queries are not affected.
-    mutating func dropPlans() {
+    package mutating func dropPlans() {
         var ready: [UInt32] = []
         for position in 0..<index.slotCount {
             let entry = index.handle(at: position)

@@ -202,7 +202,7 @@ package final class InboxMachine: RangeMachine {
                 }
             case .proposal, .proposalResponse, .query, .queryResponse, .rangeMap, .leaseRequest,
                 .leaseGrant, .routeLease, .nodeRegistry, .ownerResyncRequest, .ownerResyncDone,
-                .entryProposal,
+                .entryProposal, .cacheLeaseRequest, .cacheLeaseGrant, .cacheInvalidation,
                 .entryCommitted, .entryRefused, .leadership,
                 .entriesCovered, .replicaOpened, .raft, .nodeAlive, .readRequest, .readPermit,
                 .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone, .reconfigureRequest,

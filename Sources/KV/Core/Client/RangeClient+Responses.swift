@@ -138,6 +138,7 @@ extension RangeClient {
                 route.mustResend = !route.inFlight.isEmpty
                 markDirty(route)
             }
+            if queriesLeadersForRoutes { grantors.recordResponse(of: response.query.range, sender) }
             guard let closed = queries.remove(request) else { return }
             let rest = body.extracting(reader.offset..<reader.end)
             let start = completions.take(rest)
@@ -149,6 +150,7 @@ extension RangeClient {
             learn(try RangeDescriptor.decodeList(body, reader: &reader))
             scheduleQueryRetry(request, now)
         case .notLeader:
+            grantors.forget(sender, of: response.query.range)
             route?.follow(hint: try reader.readHint(body), from: sender)
             scheduleQueryRetry(request, now)
         case .busy:

@@ -43,7 +43,15 @@ extension RangeClient {
     }
 
     func overlapping(_ store: StoreKind, _ bounds: KeyBounds) -> [ClientRoute] {
-        routes[Int(store.rawValue)].filter { $0.descriptor.bounds.overlaps(bounds) }
+        let first = max(bounds.start.withUnsafeBytes { lastRoute(store, atOrBefore: $0) }, 0)
+        var found: [ClientRoute] = []
+        for route in routes[Int(store.rawValue)][first...] {
+            if let end = bounds.end, KeyOrder.compare(end, route.descriptor.bounds.start) <= 0 {
+                break
+            }
+            if route.descriptor.bounds.overlaps(bounds) { found.append(route) }
+        }
+        return found
     }
 
     /// Records which worker of this node hosts each of the given dist ranges.
@@ -59,19 +67,23 @@ extension RangeClient {
     @discardableResult
     package func learn(_ descriptors: [RangeDescriptor]) -> Bool {
         guard map.insert(descriptors) else { return false }
-        for store in Set(descriptors.map(\.id.store)) {
-            for descriptor in map[store] where overlapping(store, descriptor.bounds).isEmpty {
+        mapChanges &+= 1
+        // The map has changed only within the bounds of these descriptors.
+        for changed in descriptors {
+            let store = changed.id.store
+            for descriptor in map.overlapping(store, changed.bounds)
+            where overlapping(store, descriptor.bounds).isEmpty {
                 // Nothing has been proposed to this part of the key space, so its lane starts at 1.
                 replace([], with: [ClientRoute(descriptor: descriptor, nextNumber: 1)], in: store)
             }
-            for route in routes[Int(store.rawValue)] { follow(route) }
+            for route in overlapping(store, changed.bounds) { follow(route) }
         }
         return true
     }
 
     func follow(_ route: ClientRoute) {
         let store = route.descriptor.id.store
-        if let known = map.descriptor(route.descriptor.id).flatMap(route.update(in:)) {
+        if let known = map.descriptor(of: route.descriptor).flatMap(route.update(in:)) {
             // If the leader was guessed before it was elected, it rejected or dropped what it was
             // sent.
             let isNew =

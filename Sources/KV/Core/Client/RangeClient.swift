@@ -32,6 +32,8 @@ package final class RangeClient {
     package let epoch: LivenessEpoch
     /// The known range descriptors. Routes may lag behind the map; see `ClientRoute`.
     package internal(set) var map = RangeMap()
+    /// Increases whenever `map` changes.
+    package internal(set) var mapChanges: UInt64 = 0
     /// The node's epoch was fenced: nothing is proposed any more.
     package internal(set) var isFenced = false
     /// Indexed by the store's raw value. Each list is in key order.
@@ -43,6 +45,9 @@ package final class RangeClient {
     /// Set if this node lacks a replica of some dist range. Route queries then go to the leaders
     /// like any other query.
     package var queriesLeadersForRoutes = false
+    /// The leaders that have granted this worker a cache lease. Route queries go to them while
+    /// `queriesLeadersForRoutes` is set.
+    package var grantors = CacheGrantors()
     private var dirty: [ClientRoute] = []
     /// No route has a deadline before this time. It is recomputed when reached.
     private var wakeAt = Instant.distantFuture
@@ -186,9 +191,7 @@ package final class RangeClient {
         dirty.removeAll(keepingCapacity: true)
         for route in work {
             route.isDirty = false
-            if !route.queries.isEmpty, !queriesLeadersForRoutes,
-                let home = homes[route.descriptor.id]
-            {
+            if !route.queries.isEmpty, let home = routeReplica(of: route.descriptor.id, at: now) {
                 sendQueries(of: route, to: home, sendBuffer)
             }
             if route.descriptor.leader == nil { route.tryNextMember() }
@@ -200,6 +203,11 @@ package final class RangeClient {
             sendBatches(of: route, to: leader, sendBuffer, now)
             sendQueries(of: route, to: leader, sendBuffer)
         }
+    }
+
+    /// The replica of a `dist` range that serves this worker's queries, or nil for the leader.
+    private func routeReplica(of range: RangeID, at now: Instant) -> WorkerAddress? {
+        queriesLeadersForRoutes ? grantors.grantor(of: range, at: now) : homes[range]
     }
 
     private func sendBatches(

@@ -99,8 +99,7 @@ extension ConsensusMachine {
     /// Transfers leadership of every range that this node still leads. Repeated on each tick,
     /// because a transfer may fail.
     func handOver() {
-        for group in groups.values.sorted(by: { $0.range < $1.range })
-        where group.node.role == .leader {
+        for group in groups.values where group.node.role == .leader {
             let reached = group.node.table.members.filter {
                 $0.id != group.node.id && !$0.isLearner && isReached($0, group)
             }

@@ -71,7 +71,7 @@ package final class ConsensusMachine {
     let wasLogEverDamaged: Bool
     /// Persists `wasLogEverDamaged` in the log, as a removed replica of a range that never exists.
     private static let logDamageMarker = RangeID(store: .system, number: .max)
-    var groups: [RangeID: RangeGroup] = [:]
+    var groups = GroupTable()
     /// The bytes of in-memory entries over all groups.
     var logByteCount = 0
     /// Groups that may have pending Raft output, in the order in which they were marked.
@@ -219,7 +219,8 @@ package final class ConsensusMachine {
         tickSending()
         tickReceiving()
         tickRecovery()
-        for group in groups.values.sorted(by: { $0.range < $1.range }) {
+        let visitsQuiescent = mustVisitQuiescentGroups
+        for group in groups.values where visitsQuiescent || !group.node.isQuiescent {
             checkMembership(group)
             if group.node.isQuiescent { wakeIfLeaderSilent(group) }
             if group.node.isQuiescent { continue }

@@ -127,7 +127,7 @@ extension ConsensusMachine {
         peers.note(node, shouldShedLeadership: try reader.readUInt8(body) == 1)
         peers.note(WallTime(milliseconds: try reader.readUInt64(body)), of: node)
         guard peers.note(standing, of: node) else { return }
-        for group in groups.values.sorted(by: { $0.range < $1.range })
+        for group in groups.values
         where group.node.isQuiescent && group.node(of: group.node.leader) == node {
             group.node.wake()
             markDirty(group)
@@ -152,6 +152,14 @@ extension ConsensusMachine {
             return 0
         }
         return peers.silence(of: leader)
+    }
+
+    /// Whether this tick must check the quiescent groups too. It must when a peer has just fallen
+    /// silent, and once per election timeout for `checkMembership`.
+    var mustVisitQuiescentGroups: Bool {
+        let wakingTicks = options.electionTicks...options.electionTicks + 2 * options.heartbeatTicks
+        return peers.ticks % options.electionTicks == 0
+            || peers.nodes.contains { wakingTicks.contains(peers.silence(of: $0)) }
     }
 
     /// Wakes a quiescent group whose leader's node is silent, so that it can elect a new leader. It

@@ -15,8 +15,8 @@ extension RangeHost {
                 try receiveQuery(body, from: sender)
             } else if kind == .rangeMap || kind == .remoteRanges {
                 map.insert(try RangeMapMessage.decode(body), sentBy: sender)
-            } else if kind == .leaseRequest {
-                try receiveLeaseRequest(body, from: sender)
+            } else if kind == .leaseRequest || kind == .cacheLeaseRequest {
+                try receiveLeaseRequest(kind, body, from: sender)
             } else if kind == .ownerResyncDone {
                 guard let replica = replicaByID[try OwnerResyncDone(body).range] else { return }
                 // Queue it, so that it is processed after the announcements that it concludes.

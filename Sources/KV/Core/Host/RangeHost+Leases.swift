@@ -57,7 +57,8 @@ extension RangeHost {
     }
 
     private func requestLease(_ replica: RangeReplica) {
-        replica.lease.renewAt = now + RangeLimits.leaseRenewAfter
+        replica.lease.scheduleRenewal(after: now)
+        replica.granted.caches.removeIdle(at: now)
         // With no known leader, a new request would only displace an earlier one that may still be
         // granted.
         guard replica.isLeading || replica.leaderNode != nil else { return }
@@ -103,8 +104,9 @@ extension RangeHost {
     }
 
     /// Tells this node's workers until when the range's patches are valid, as soon as a lease takes
-    /// effect.
+    /// effect. Called after every applied entry, so it also invalidates the leased caches.
     func publishLease(_ replica: RangeReplica) {
+        invalidateCaches(replica)
         replica.lease.recordApplied(replica.logIndex)
         guard replica.lease.reported < replica.lease.until else { return }
         replica.lease.reported = replica.lease.until
@@ -132,20 +134,23 @@ extension RangeHost {
 
     // MARK: The leader's side
 
-    /// Handles a lease request. `boundaryVersion` is not compared, because each half of a split
-    /// range is addressed by its own ID.
-    func receiveLeaseRequest(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
+    /// Handles a lease request. A replica's `boundaryVersion` is not compared, because each half of
+    /// a split range is addressed by its own ID.
+    func receiveLeaseRequest(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress)
+        throws(ByteShortage)
+    {
         var reader = ByteReader(body)
         let request = try LeaseRequest(body, reader: &reader)
         guard let replica = replicaByID[request.range] else {
             // Other nodes know which node leads, but not which of its workers is the range's home.
             let leader = map.descriptor(request.range)?.leader
             if let leader, leader.node == address.node, leader != address, leader != sender {
-                sendBuffer.send(.leaseRequest, to: leader) { $0.append(body) }
+                sendBuffer.send(kind, to: leader) { $0.append(body) }
             }
             return
         }
         guard replica.isLeading, usesReadLeases(replica) else { return }
+        if kind == .cacheLeaseRequest { return receiveCacheLeaseRequest(request, replica) }
         if request.holder.node != address.node {
             replica.granted.note(request.holder.node, visibleIndex: request.appliedIndex)
             release(replica)
@@ -165,6 +170,7 @@ extension RangeHost {
     /// must apply them first. Responses to later entries wait for the holder.
     func grant(_ request: LeaseRequest, _ replica: RangeReplica) {
         guard replica.isLeading else { return }
+        if request.isForCache { return grantCacheLease(request, replica) }
         let node = request.holder.node
         if node != address.node {
             guard replica.descriptor.hasReplica(on: node) else { return }
@@ -200,6 +206,7 @@ extension RangeHost {
         let others = (replica.members.nodes.map(\.node) + former).filter { $0 != address.node }
         replica.granted = GrantedLeases(
             others: others, until: now + RangeLimits.leaseTime + RangeLimits.leaseMargin)
+        replica.granted.caches = inheritedCacheLeases(replica)
         leasesDue = .zero
     }
 

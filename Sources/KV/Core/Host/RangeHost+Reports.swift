@@ -31,6 +31,6 @@ extension RangeHost {
 
     /// Whether the local replica has been removed from its range, possibly without knowing it yet.
     func isDismissed(_ replica: RangeReplica) -> Bool {
-        map.descriptor(replica.descriptor.id)?.hasReplica(on: address.node) == false
+        map.descriptor(of: replica.descriptor)?.hasReplica(on: address.node) == false
     }
 }

@@ -23,6 +23,13 @@ struct HeldLease {
     /// The value of `visibleIndex` last reported to the leader.
     var reportedIndex: UInt64 = 0
 
+    /// Schedules the next renewal for a multiple of `leaseRenewAfter`. All replicas of a node then
+    /// renew in the same turn, and their messages share one block per destination.
+    mutating func scheduleRenewal(after now: Instant) {
+        let period = UInt64(RangeLimits.leaseRenewAfter.nanoseconds)
+        renewAt = Instant(nanoseconds: (now.nanoseconds / period + 1) * period)
+    }
+
     /// Assigns the next request number and records the send time.
     mutating func recordRequest(at now: Instant) {
         number += 1
@@ -74,7 +81,10 @@ struct GrantedLeases {
 
     private(set) var holders: [NodeID: Holder] = [:]
 
-    var isEmpty: Bool { holders.isEmpty }
+    /// The leases of workers that cache responses instead of using a local replica.
+    var caches = GrantedCacheLeases()
+
+    var isEmpty: Bool { holders.isEmpty && caches.isEmpty }
 
     /// A new leader does not know which leases earlier leaders granted, so it assumes the longest
     /// lease for every node.
@@ -105,12 +115,13 @@ struct GrantedLeases {
     /// Whether no holder can still serve a query that misses the entry at `index`.
     func isVisible(_ index: UInt64, at now: Instant) -> Bool {
         holders.values.allSatisfy { $0.visibleIndex >= index || $0.until <= now }
+            && caches.isVisible(index, at: now)
     }
 
     /// The earliest lease expiry among the holders on which the entry at `index` is not visible
     /// yet.
     func nextEnd(behind index: UInt64, at now: Instant) -> Instant {
-        var next = Instant.distantFuture
+        var next = caches.nextEnd(behind: index, at: now)
         for holder in holders.values where holder.visibleIndex < index && holder.until > now {
             next = min(next, holder.until)
         }

@@ -102,6 +102,8 @@ package struct LeaseRequest: Equatable, Sendable {
     package var number: UInt64
     /// The last index that the holder has applied. The lease of a lagging holder is not renewed.
     package var appliedIndex: UInt64
+    /// Whether the request arrived as `cacheLeaseRequest`. Not encoded.
+    var isForCache = false
 
     package init(
         range: RangeID, boundaryVersion: UInt64, holder: WorkerAddress, epoch: LivenessEpoch,

@@ -73,6 +73,13 @@ package enum RangeLimits {
     package static let leaseRenewAfter: Duration = .milliseconds(300)
     /// The most lease requests that may still be granted: as many as are sent within `leaseTime`.
     package static let leaseRequestsMax = 4
+    /// The most workers that hold a cache lease on one range. Further workers query every publish.
+    package static let cacheLeasesMax = 4_096
+    /// A worker stops renewing its cache leases after this long without a publish. A leader forgets
+    /// a worker after this long without a request.
+    package static let cacheLeaseIdleMax: Duration = .seconds(10)
+    /// The most bytes of changes in one `CacheInvalidation`. A larger entry clears the caches.
+    package static let cacheChangesBytesMax = 64 << 10
     /// A node that has been silent for this long is considered dead, and its epoch is fenced in the
     /// log. This is longer than any lease that it may hold.
     package static let silenceMax: Duration = .milliseconds(1_500)
@@ -101,6 +108,8 @@ package enum RangeLimits {
     /// nodes consider the range leaderless.
     package static let reportRepeat: Duration = .seconds(1)
     package static let reportSilenceMax: Duration = .seconds(3)
+    /// How often the first worker passes an unchanged report on to the other workers.
+    package static let reportRelayRepeat: Duration = .seconds(30)
     /// The most tenants whose usage in a range is reported, in one report and per second.
     package static let holdingsPerReport = 65_535
     package static let holdingsPerSecond = 1_000

@@ -11,6 +11,8 @@ package struct RemoteRanges {
     private let node: NodeID
     private let usage: UsageLedger
     private var heardAt: [RangeID: Instant] = [:]
+    /// The descriptor that was last passed on to the workers for each range, and when.
+    private var relayed: [RangeID: (descriptor: RangeDescriptor, at: Instant)] = [:]
     /// The usage currently counted in `usage` for each range.
     private var counted: [RangeID: [UsageLedger.Holding]] = [:]
     /// The reported parts of a split range, kept until the other parts have been reported too.
@@ -22,7 +24,8 @@ package struct RemoteRanges {
     }
 
     /// Handles a report and returns the descriptors that this node's maps should adopt. They never
-    /// create a gap in `map`.
+    /// create a gap in `map`. An unchanged descriptor is returned again only after
+    /// `RangeLimits.reportRelayRepeat`, or if `map` lacks it.
     package mutating func receive(
         _ report: RangeReport, map: RangeMap, now: Instant
     ) -> [RangeDescriptor] {
@@ -33,7 +36,7 @@ package struct RemoteRanges {
         let whole = map.overlapping(store, range.bounds).first {
             $0.boundaryVersion < range.boundaryVersion
         }
-        guard let whole else { return [range] }
+        guard let whole else { return shouldRelay(range, map, now) ? [range] : [] }
         parts.insert([range])
         guard let tiles = parts.tiling(store, whole.bounds) else { return [] }
         for tile in tiles { parts.remove(tile.id) }
@@ -41,11 +44,24 @@ package struct RemoteRanges {
         return (tiles + [whole]).allSatisfy { $0.hasReplica(on: node) } ? [] : tiles
     }
 
+    private mutating func shouldRelay(
+        _ range: RangeDescriptor, _ map: RangeMap, _ now: Instant
+    ) -> Bool {
+        if let last = relayed[range.id], last.descriptor == range,
+            now < last.at + RangeLimits.reportRelayRepeat,
+            map.range(range.id.store, at: range.bounds.start) == range.id
+        {
+            return false
+        }
+        relayed[range.id] = (range, now)
+        return true
+    }
+
     /// Stops counting ranges that now have a local replica, whose machine counts the usage itself.
     package mutating func forgetLocal(in map: RangeMap) {
-        for range in counted.keys.sorted()
-        where map.descriptor(range)?.hasReplica(on: node) == true {
-            count([], of: range)
+        guard !counted.isEmpty else { return }
+        for range in map.all where range.hasReplica(on: node) && counted[range.id] != nil {
+            count([], of: range.id)
         }
     }
 
