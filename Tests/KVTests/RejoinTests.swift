@@ -507,3 +507,42 @@ struct RejoinTests {
         #expect(!isFinal([[1]]) && !isFinal([]))
     }
 }
+
+@Suite("Ticks skip quiescent groups")
+struct QuiescentTickTests {
+    private static let leader = WorkerAddress(node: NodeID(1), worker: .consensus)
+
+    /// A follower whose group quiesces shortly before the periodic check of all groups.
+    private func quiescentFollower() throws -> IsolatedConsensus {
+        let follower = try IsolatedConsensus(SimulatedDisk(seed: 1))
+        follower.open(5, term: 1)
+        follower.wait(ticks: 17)
+        var heartbeat = RaftMessage(
+            .heartbeat, to: ReplicaID(2), from: ReplicaID(1), term: 1, index: 5, logTerm: 1)
+        heartbeat.commit = 5
+        #expect(follower.respond(to: heartbeat) == nil)
+        return follower
+    }
+
+    @Test("a quiescent follower campaigns within two election timeouts of its leader's silence")
+    func silentLeader() throws {
+        let follower = try quiescentFollower()
+        follower.wait(ticks: 2 * ConsensusOptions().electionTicks)
+        follower.moveTail()
+        #expect(follower.mail(to: Self.leader).contains(.raft))
+    }
+
+    @Test("a quiescent follower still checks its membership while all nodes are alive")
+    func membership() throws {
+        let follower = try quiescentFollower()
+        for _ in 0..<140 {
+            for node in [NodeID(1), NodeID(3)] {
+                follower.receive(
+                    .nodeAlive, Array(repeating: 0, count: 25),
+                    from: WorkerAddress(node: node, worker: .consensus))
+            }
+            follower.wait(ticks: 10)
+        }
+        #expect(follower.mail(to: Self.leader).filter { $0 != .nodeAlive } == [.replicaQuery])
+    }
+}

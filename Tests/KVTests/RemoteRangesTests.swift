@@ -58,6 +58,20 @@ struct RemoteRangesTests {
         #expect(ledger.amounts(of: [7]) == .zero)
     }
 
+    @Test("a report is relayed if it has changed, if the map lacks it, or after a long time")
+    func relay() {
+        var remote = RemoteRanges(node: Self.own, usage: UsageLedger())
+        let map = RangeMap([Self.whole])
+        var elected = Self.whole
+        elected.leaderTerm += 1
+        #expect(remote.receive(RangeReport(Self.whole), map: map, now: .zero) == [Self.whole])
+        #expect(remote.receive(RangeReport(Self.whole), map: map, now: .zero) == [])
+        #expect(remote.receive(RangeReport(elected), map: map, now: .zero) == [elected])
+        #expect(remote.receive(RangeReport(elected), map: RangeMap(), now: .zero) == [elected])
+        let later = Instant.zero + RangeLimits.reportRelayRepeat
+        #expect(remote.receive(RangeReport(elected), map: map, now: later) == [elected])
+    }
+
     @Test("a range whose reports have stopped is treated as leaderless")
     func silence() {
         var remote = RemoteRanges(node: Self.own, usage: UsageLedger())
