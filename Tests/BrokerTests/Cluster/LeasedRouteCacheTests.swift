@@ -41,7 +41,8 @@ struct LeasedRouteCacheTests {
         }
 
         func settle(until condition: () -> Bool) {
-            #expect(rig.settle([publisher, subscriber], 20_000, until: condition))
+            let isSettled = rig.settle([publisher, subscriber], 20_000, until: condition)
+            #expect(isSettled)
         }
 
         /// Publishes, and returns whether a route query was needed.
