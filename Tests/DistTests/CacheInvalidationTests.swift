@@ -47,9 +47,9 @@ struct CacheInvalidationTests {
     func invalidationDuringQuery(filter: String) {
         let bench = leasedBench()
         query("a/b", bench) { subscribe(filter, bench) }
-        #expect(bench.cache.isLastPlanOutdated)
+        #expect(bench.cache.isLastPlanOutdated == true)
         query("c", bench) { subscribe("d/+", bench) }
-        #expect(!bench.cache.isLastPlanOutdated)
+        #expect(bench.cache.isLastPlanOutdated == false)
     }
 
     @Test("changes beyond the limit are reported as unknown")
