@@ -119,4 +119,12 @@ let eventSamples: [(name: String, event: Event)] = [
     ("STORED_DROPPED", .session(.storedDropped(reason: .expired))),
     ("TENANT_DERIVED", .session(.tenantDerived(username: "x"))),
     ("CLUSTER_CONFIGURATION_DIFFERS", .node(.clusterConfigurationDiffers(differences: ["x"]))),
+    (
+        "BALANCER_DECISION",
+        .node(
+            .balancerDecision(
+                BalancerEvent(
+                    action: "x", range: "x", reason: "x", outcome: "x", source: "x", target: "x",
+                    load: 1, bytes: 1, keys: 1, sourceAmount: 1, targetAmount: 1)))
+    ),
 ]

@@ -54,6 +54,8 @@ package struct NodeOptions: Sendable {
     /// The number of ranges per store at the first start.
     package var rangeCounts = RangeCounts(each: 4)
     package var fanOut = FanOutLimits()
+    /// The balancer and its `SplitPolicy`. Nil also stops the measuring and reporting of load.
+    package var balancer: BalancerOptions? = BalancerOptions()
     /// An additional check on tenants' resource use, on top of the limits in their settings.
     package var throttler: any Throttler = OpenThrottler()
     /// The durable storage, or nil to keep everything in memory. The node takes its ID and epoch
@@ -297,6 +299,7 @@ extension NodeOptions {
             address: address, epoch: epoch, seed: seed, tenants: tenants, accounts: accounts,
             wantedEvents: wantedEvents, limits: limits, load: load)
         options.fanOut = fanOut
+        options.balancer = balancer
         options.throttler = throttler
         options.isClustered = isClustered
         options.initialMembers = initialMembers

@@ -132,6 +132,12 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case cacheLeaseGrant = 121
     case cacheInvalidation = 122
 
+    /// To the first worker of a node, and from it to its loops: see `LoadUpdate`.
+    case loadUpdate = 105
+    case loadRelay = 106
+    /// Range host to its own worker: a decision of the balancer, to report as an event.
+    case balancerDecision = 107
+
     /// Mail between loops of one node: data that arrived on a link for another loop. See
     /// `LinkEndpoint`.
     case linked = 60

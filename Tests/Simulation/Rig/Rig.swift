@@ -47,6 +47,8 @@ package struct RigOptions: Sendable {
     package var limits = NodeLimitStore()
     package var load = NodeLoad()
     package var fanOut = FanOutLimits()
+    /// If nil, no load is measured, and ranges change only when the test changes them.
+    package var balancer: BalancerOptions?
     /// If nil, tenants are limited only by their settings.
     package var throttler: (any Throttler)?
 
@@ -174,6 +176,7 @@ package final class Rig {
         node.limits = options.limits
         node.load = options.load
         node.fanOut = options.fanOut
+        node.balancer = options.balancer
         if options.matchVisits > 0 { node.matchVisits = options.matchVisits }
         if let throttler = options.throttler { node.throttler = throttler }
         accounts = node.accounts

@@ -44,6 +44,8 @@ package struct SimulationOptions: Sendable {
     /// The number of steps between the end of one node fault and the start of the next. 0 disables
     /// node faults.
     package var stepsBetweenDeaths = 0
+    /// Whether the balancer splits and moves ranges, with `BalancerOptions.eager`.
+    package var hasBalancer = false
 
     package init() {}
 
@@ -80,6 +82,7 @@ package struct SimulationOptions: Sendable {
         if options.hasSlowConsumers { options.queueLength = [48, 160, 600][Int(seed / 3 % 3)] }
         if nodes >= 5, seed % 4 < 2 { options.votersMax = 5 }
         if nodes >= 5, seed % 7 < 4 { options.copiesMax = 3 + Int(seed % 7) / 2 }
+        if stepsBetweenDeaths > 0, seed % 11 < 4 { options.hasBalancer = true }
         guard nodes == 1 else { return options }
         if seed.isMultiple(of: 6) { options.workers = 1 }
         if seed % 20 == 18 { options.crowd = 160 }

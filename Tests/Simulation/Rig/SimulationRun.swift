@@ -66,6 +66,7 @@ package final class SimulationRun {
         parts.copiesMax = options.copiesMax
         parts.mimicsShell = options.nodes > 1
         parts.workers = options.workers
+        if options.hasBalancer { parts.balancer = .eager() }
         parts.matchVisits = options.matchVisits
         parts.hostFaultPercent = options.hostFaultPercent
         parts.splitsMax = options.splitsMax

@@ -32,6 +32,8 @@ extension Worker {
             client.receive(kind, body, from: sender, now: now, completions: operations.completions)
             hasRangeUpdates = true
             routeLease.requestReview()
+        case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
+        case .balancerDecision: reportBalancerDecisions(body)
         case .rangeReport: receiveRangeReport(body)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
         case .routePatch: routing.applyPatch(body, from: sender)

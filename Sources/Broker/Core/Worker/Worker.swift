@@ -164,6 +164,7 @@ package final class Worker<Port: WorkerPort> {
         sliceAbove = options.fanOut.receiversAtOnce
         admin.attach(to: self)
         client.splitter = self
+        startBalancer()
     }
 
     // MARK: Shorthands

@@ -62,6 +62,8 @@ package struct WorkerMetrics: Sendable {
     package var clientsShed: UInt64 = 0
     /// Turns that took longer than the loop lag limit.
     package var lateTurns: UInt64 = 0
+    /// The total length of the turns.
+    package var busyNanoseconds: UInt64 = 0
     package var adminRequests: UInt64 = 0
 
     package init() {}

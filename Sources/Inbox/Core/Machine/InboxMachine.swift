@@ -212,6 +212,7 @@ package final class InboxMachine: RangeMachine {
                 .groupPush, .delivery, .deliveryDone, .deliveryReturned,
                 .deliveryDeferred, .deliveryFinished, .linked, .bootstrap, .nodeMoved, .intentReady,
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
+                .loadUpdate, .loadRelay, .balancerDecision,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome:
                 break
             }

@@ -26,8 +26,12 @@ package enum BalancerLimits {
     package static let operatorHold: Duration = .seconds(600)
     /// The most operators' transfers that a loop remembers.
     package static let holdsMax = 4_096
-    /// A move by load must lower the higher of the two loads to this percentage.
-    package static let movedLoadPercentMax = 80
+    /// A move by load needs a target with at most this share of the source's load, and a gap
+    /// between the two of at least this multiple of the range's load.
+    package static let targetLoadShareMax = 0.8
+    package static let loadGapMin = 1.25
+    /// A smaller change of a loop's utilization, in thousandths, is not reported by itself.
+    package static let utilizationNoise = 100
     /// A loop is spare for a range if it leads less than the range's load divided by this number,
     /// and works for less than `spareUtilizationMax` thousandths of the time.
     package static let spareLoadDivisor = 4

@@ -45,17 +45,22 @@ package struct ClusterLoad: Sendable {
         return ranges
     }
 
-    /// Stores a report, unless a later epoch of its node has reported.
-    package mutating func record(_ report: LoopReport, at now: Instant) {
+    /// Stores a report, unless a later epoch of its node has reported. Returns whether the
+    /// view has changed.
+    @discardableResult
+    package mutating func record(_ report: LoopReport, at now: Instant) -> Bool {
         let node = report.loop.node
         if let known = epochs[node], known != report.epoch {
-            guard known < report.epoch else { return }
+            guard known < report.epoch else { return false }
             // The node may have restarted with fewer loops.
             reports = reports.filter { $0.key.node != node }
         }
-        guard reports.count < BalancerLimits.loopsMax || reports[report.loop] != nil else { return }
+        guard reports.count < BalancerLimits.loopsMax || reports[report.loop] != nil else {
+            return false
+        }
         epochs[node] = report.epoch
-        reports[report.loop] = (report, now)
+        let old = reports.updateValue((report, now), forKey: report.loop)
+        return old?.report.differs(from: report) ?? true
     }
 
     package mutating func record(_ decision: BalancerDecision) {

@@ -25,13 +25,24 @@ package struct LoopReport: Equatable, Sendable {
     package var epoch: LivenessEpoch
     /// The share of the last interval that the loop spent working, in thousandths.
     package var utilization = 0
-    /// Whether the loop is waiting for a change that its balancer has started.
+    /// Whether the loop is waiting for a split or a transfer that its balancer has started.
     package var isChanging = false
+    /// Whether a replica is moving from or to the loop.
+    package var isMovingHome = false
     package var replicas: [Replica] = []
 
     package init(loop: WorkerAddress, epoch: LivenessEpoch) {
         self.loop = loop
         self.epoch = epoch
+    }
+
+    /// Whether the reports differ by more than the noise in an idle loop's utilization.
+    func differs(from other: LoopReport) -> Bool {
+        var other = other
+        if abs(other.utilization - utilization) < BalancerLimits.utilizationNoise {
+            other.utilization = utilization
+        }
+        return other != self
     }
 
     /// The load of the ranges that the loop leads.

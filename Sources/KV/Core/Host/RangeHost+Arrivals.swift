@@ -25,6 +25,7 @@ extension RangeHost {
                 try receiveGrant(body)
             } else if kind == .nodeRegistry {
                 try receiveNodeRegistry(body)
+                wakeBalancer()
             } else if kind == .routeLease {
                 let update = try LeaseUpdate(body)
                 if update.range.store == .system {

@@ -228,6 +228,10 @@ extension RangeHost {
         replica.lanes.record(
             envelope.number, of: envelope.lane, result: responses.results.bytes, hold: hold)
         let changes = output.writes.count
+        let operations = max(changes, envelope.count)
+        if replica.balance.meter.count(operations) {
+            sampleWrites(of: replica, operations: operations)
+        }
         processOutput(replica)
         if hold > replica.releasedThrough, usesReadLeases(replica) {
             replica.unacknowledged.append((replica.logIndex, hold))

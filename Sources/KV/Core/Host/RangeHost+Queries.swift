@@ -32,7 +32,7 @@ extension RangeHost {
         else {
             return ask(RawSpan(_unsafeBytes: bytes), from: item.from, replica)
         }
-        replica.newQueries.append(.init(from: item.from, bytes: Array(bytes)))
+        replica.queries.new.append(.init(from: item.from, bytes: Array(bytes)))
     }
 
     private func ask(_ bytes: RawSpan, from sender: WorkerAddress, _ replica: RangeReplica) {
@@ -49,8 +49,9 @@ extension RangeHost {
             } else {
                 metrics.queries += 1
                 let ticket = responses.tickets.insert(query, from: sender)
-                replica.machine.query(
-                    bytes.extracting(reader.offset..<reader.end), ticket: ticket, output: output)
+                let body = bytes.extracting(reader.offset..<reader.end)
+                if replica.balance.meter.count(1) { sampleQuery(body, to: replica) }
+                replica.machine.query(body, ticket: ticket, output: output)
                 processOutput(replica)
             }
         } catch {
@@ -60,14 +61,15 @@ extension RangeHost {
 
     /// Sends one read-index request for all queries of this turn.
     func requestRead(_ replica: RangeReplica) {
-        guard !replica.newQueries.isEmpty || !replica.newLeases.isEmpty, let consensus else {
+        guard !replica.queries.new.isEmpty || !replica.newLeases.isEmpty, let consensus else {
             return
         }
         replica.lastRead += 1
-        replica.waitingQueries.append(
+        replica.queries.waiting.append(
             WaitingQueries(
-                number: replica.lastRead, items: replica.newQueries, leases: replica.newLeases))
-        replica.newQueries = []
+                number: replica.lastRead, items: replica.queries.new,
+                leases: replica.newLeases))
+        replica.queries.new = []
         replica.newLeases = []
         sendBuffer.send(.readRequest, to: consensus) { writer in
             ReadPermit(range: replica.descriptor.id, number: replica.lastRead)
@@ -81,10 +83,10 @@ extension RangeHost {
         guard let permit = try? ReadPermit(bytes, reader: &reader) else {
             invariantFailed("a read permit of \(replica.descriptor.id) cannot be read")
         }
-        for position in replica.waitingQueries.indices
-        where replica.waitingQueries[position].number <= permit.number {
-            replica.waitingQueries[position].index =
-                replica.waitingQueries[position].index ?? permit.index
+        for position in replica.queries.waiting.indices
+        where replica.queries.waiting[position].number <= permit.number {
+            replica.queries.waiting[position].index =
+                replica.queries.waiting[position].index ?? permit.index
         }
         continueIfPermitted(replica)
     }
@@ -92,10 +94,10 @@ extension RangeHost {
     /// Serves the queries whose read index has been applied. The index matters when a split is
     /// committed but not yet applied here: another leader may already have changed the upper half.
     func continueIfPermitted(_ replica: RangeReplica) {
-        while let first = replica.waitingQueries.first, let index = first.index,
+        while let first = replica.queries.waiting.first, let index = first.index,
             index <= replica.logIndex
         {
-            replica.waitingQueries.removeFirst()
+            replica.queries.waiting.removeFirst()
             for request in first.leases { grant(request, replica) }
             for item in first.items {
                 item.bytes.withRawSpan { ask($0, from: item.from, replica) }
@@ -109,9 +111,9 @@ extension RangeHost {
     func refuseWaiting(_ replica: RangeReplica) {
         // A `notLeader` response would make the client look for another leader.
         let status: QueryStatus = replica.isLeading ? .busy : .notLeader
-        let waiting = replica.waitingQueries.flatMap(\.items) + replica.newQueries
-        replica.waitingQueries = []
-        replica.newQueries = []
+        let waiting = replica.queries.waiting.flatMap(\.items) + replica.queries.new
+        replica.queries.waiting = []
+        replica.queries.new = []
         replica.newLeases = []
         for item in waiting {
             item.bytes.withRawSpan { bytes in
@@ -149,6 +151,11 @@ extension RangeHost {
             guard isForRange, replica.isLeading || !wantsLeader else {
                 passOn(kind, message, whole, by: item.from)
                 return
+            }
+            let operations = 1 &+ whole.byteCount / RangeLimits.messageBytesPerCommand
+            if wantsLeader, replica.balance.meter.count(operations) {
+                let key = whole.extracting(message.key.range)
+                sampleMessage(to: replica, key: key, operations: operations)
             }
             replica.machine.receive(
                 kind, whole.extracting(inner.offset..<inner.end), from: item.from, output: output)

@@ -54,7 +54,7 @@ package final class RangeHost {
     private var lastReplica: UInt32 = 0
     var responses = OpenResponses()
     /// Measures load, and decides on splits and moves; see `RangeHost+Balancing`.
-    let balancer = Balancer()
+    var balancer = Balancer()
     var wallTime = WallTime.zero
     /// The time of the last frame or turn.
     var now = Instant.zero
@@ -223,6 +223,7 @@ package final class RangeHost {
         if turnNumber > 0 { requireOwnerResync(replica) }
         replicas.append(replica)
         replicaByID[replica.descriptor.id] = replica
+        wakeBalancer()
     }
 
     // MARK: Turn
@@ -235,7 +236,11 @@ package final class RangeHost {
         self.wallTime = wallTime
         delayed.send(through: turnNumber, sendBuffer)
         injectSplit()
-        if changes.nextDue <= now { reviewChangeRequests() }
+        if balancer.schedule.nextDue <= now { runBalancer() }
+        if changes.nextDue <= now {
+            announceOperatorTransfers()
+            reviewChangeRequests()
+        }
         if !active.isEmpty { work() }
         if earliestDue <= wallTime { proposeDue() }
         runPeriodicTasks()
@@ -283,7 +288,7 @@ package final class RangeHost {
     /// late.
     package func nextDeadline(now: Instant, wallTime: WallTime) -> Instant {
         if !delayed.isEmpty || !active.isEmpty { return now }
-        let due = min(leasesDue, changes.nextDue)
+        let due = min(min(leasesDue, changes.nextDue), balancer.schedule.nextDue)
         if earliestDue == .distantFuture { return due }
         let wait =
             earliestDue > wallTime ? earliestDue.milliseconds - wallTime.milliseconds : 0
@@ -341,6 +346,7 @@ package final class RangeHost {
         case .leadership:
             changeLeadership(item, of: replica)
             beginResyncAfterMove(replica)
+            wakeBalancer()
         case .permit: takePermit(item, of: replica)
         case .ownerResync:
             takeOwnerResync(item, of: replica)

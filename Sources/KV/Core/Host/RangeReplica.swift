@@ -54,12 +54,11 @@ final class RangeReplica {
     /// Reads that the machine has requested. They complete in a later turn.
     var reads: [(token: UInt64, keys: [[UInt8]])] = []
 
-    /// The queries received in this turn.
-    var newQueries: [WaitingQueries.Item] = []
-    /// Queries that wait for a read permit, in ascending order of request number.
-    var waitingQueries: [WaitingQueries] = []
+    var queries = DeferredQueries()
     /// The number of the last read-index request.
     var lastRead: UInt64 = 0
+    /// The replica's load, and what else the balancer knows about it.
+    var balance = ReplicaBalance()
 
     /// This replica's read lease, which lets it serve queries without being leader; see
     /// `RangeHost+Leases`.

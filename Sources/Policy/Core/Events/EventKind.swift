@@ -119,4 +119,5 @@ public enum EventKind: UInt8, CaseIterable, Sendable {
     case storedDropped
     case tenantDerived
     case clusterConfigurationDiffers
+    case balancerDecision
 }

@@ -148,6 +148,7 @@ package enum EventTable {
         row(.storedDropped, "STORED_DROPPED", .session, .notice),
         row(.tenantDerived, "TENANT_DERIVED", .session, .notice),
         row(.clusterConfigurationDiffers, "CLUSTER_CONFIGURATION_DIFFERS", .node, .warning),
+        row(.balancerDecision, "BALANCER_DECISION", .node, .notice),
     ]
 
     package static func row(named name: String) -> EventRow? {

@@ -69,6 +69,8 @@ package struct LogFolder: Sendable {
         // Never fold this event: it occurs at most once per range and is the only record of the
         // data that was lost.
         if record.event.kind == .rangeRecovered { return Self.line(record) }
+        // The balancer limits its own rate, and each decision has different numbers.
+        if record.event.kind == .balancerDecision { return Self.line(record) }
         let key = Self.key(of: record)
         if record.isOfSeveralClients { return addToTenant(record, key, now) }
         if let flood = floods[key], flood.linesWritten >= Self.linesInFull {

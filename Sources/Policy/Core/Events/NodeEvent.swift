@@ -9,6 +9,7 @@ public enum NodeEvent: Equatable, Sendable {
     case acceptResumed(listener: String)
     case overloadStarted(resource: String, value: Int, limit: Int)
     case overloadEnded(resource: String)
+    case balancerDecision(BalancerEvent)
     /// A range that lost its quorum was recovered from this node's replica. Entries after
     /// `lastIndex` are lost. An index of 0 means that no replica survived and the range restarts
     /// empty.
@@ -41,6 +42,7 @@ public enum NodeEvent: Equatable, Sendable {
                     ("limit", .number(limit)),
                 ]
             )
+        case .balancerDecision(let decision): decision.described
         case .overloadEnded(let resource):
             (.overloadEnded, [("resource", .text(resource))])
         case .rangeRecovered(let range, let lastIndex):

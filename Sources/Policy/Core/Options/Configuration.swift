@@ -104,6 +104,7 @@ package struct Configuration: Equatable, Sendable {
         /// The path of the cluster key file, or empty if there is none.
         package var keyFile = ""
         package var isInsecure = false
+        package var balancer = BalancerConfiguration()
         package var voters = 3
         package var replicas = 7
         /// This node's failure domain, or empty if it names none.

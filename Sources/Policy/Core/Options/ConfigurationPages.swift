@@ -5,12 +5,15 @@ package enum ConfigurationPages {
     package static func render(_ outcome: ConfigurationDecoder.Outcome) -> String {
         let configuration = outcome.configuration
         var lines: [String] = []
-        var group = ""
+        var groups: [String] = []
         for row in OptionTable.rows {
             let parts = row.name.split(separator: ".").map(String.init)
-            if parts.count == 2, parts[0] != group { lines.append("\(parts[0]):") }
-            group = parts.count == 2 ? parts[0] : ""
-            let indent = parts.count == 2 ? "  " : ""
+            let open = zip(groups, parts.dropLast()).prefix { $0 == $1 }.count
+            groups = parts.dropLast()
+            for depth in open..<groups.count {
+                lines.append(String(repeating: "  ", count: depth) + groups[depth] + ":")
+            }
+            let indent = String(repeating: "  ", count: groups.count)
             lines.append(
                 line(
                     indent + (parts.last ?? ""), row.read(configuration),

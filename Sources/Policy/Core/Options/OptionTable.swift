@@ -5,7 +5,8 @@ import Base
 /// under `tenantDefaults` and `tenants.NAME`.
 package enum OptionTable {
     package static let rows: [OptionRow<Configuration>] =
-        processRows + clusterRows + accessRows + limitRows + operationRows
+        processRows + clusterRows + BalancerConfiguration.rows + accessRows + limitRows
+        + operationRows
 
     private static let processRows: [OptionRow<Configuration>] = [
         .text(

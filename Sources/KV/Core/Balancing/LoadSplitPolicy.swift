@@ -1,0 +1,26 @@
+/// Splits a busy range at half of its recent load, if another loop can take one of the halves.
+///
+/// The load must last for the whole window, so a burst causes no split.
+public struct LoadSplitPolicy: SplitPolicy {
+    /// The operations per second from which a range is busy. 0 disables the policy.
+    public var loadMin: Int
+    /// The least time between two splits of a range.
+    public var ageMin = Duration.seconds(10)
+    /// A loop that works for a smaller share of the time needs no relief.
+    public var utilizationMin = 0.05
+    /// The least share of the load that each half must get.
+    public var shareMin = 0.25
+
+    public init(loadMin: Int = 2_000) { self.loadMin = loadMin }
+
+    public func decide(_ range: RangeStatistics) -> SplitDecision {
+        guard loadMin > 0, range.sustainedLoad >= loadMin, range.age >= ageMin,
+            range.loopUtilization >= utilizationMin
+        else { return .keep }
+        guard let median = range.loadMedian, median.smallerShare >= shareMin else {
+            return .postpone(reason: "load: no key divides it; one key may be hot")
+        }
+        guard range.hasSpareLoop else { return .postpone(reason: "load: no loop is spare") }
+        return .split(near: median.key, reason: "load of at least \(loadMin) operations a second")
+    }
+}
