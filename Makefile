@@ -10,7 +10,7 @@ SWIFT_FILES = Package.swift Sources Tests Perf
 	bench-baselines clients mutants simulate simulate-coverage simulate-sessions simulate-cluster \
 	simulate-ranges simulate-groups simulate-gossip soak cluster-test any-node failover crashes \
 	power-cuts cluster-slice bad-input elections bench-targets cluster-soak cluster-costs \
-	compatibility differential fuzz-files help build digests debug-seeds
+	compatibility differential fuzz-files help build digests debug-seeds elastic
 
 ##@ Everyday
 
@@ -191,6 +191,12 @@ cluster-slice: ## run a short cluster-test after `make test`; skipped without ne
 cluster-soak: deps ## check three nodes with the model of mqload [ARGS="--seeds 10"]
 	$(SWIFT) build -c release --product apus
 	Tests/Checker/soak.py $(ARGS)
+
+elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="load split join idle"]
+	$(SWIFT) build -c release --product apus
+	for check in $(or $(CHECKS),load split join idle); do \
+		Tests/Checker/elastic.py $$check $(ARGS) || exit 1; \
+	done
 
 any-node: deps ## check that three nodes behave alike for clients [ARGS="--subscriptions 100000"]
 	$(SWIFT) build -c release --product apus

@@ -143,7 +143,7 @@ var targets: [Target] = [
         exclude: [
             "Run", "README.md", "record.py", "cluster.py", "anynode.py", "failover.py",
             "network.py", "wire.py", "nodes.py", "faults.py", "load.py", "relay.py", "wallclock.c",
-            "badinput.py", "elections.py", "soak.py", "costs.py",
+            "badinput.py", "elections.py", "soak.py", "costs.py", "elastic.py",
         ],
         swiftSettings: swiftSettings),
     tests("CheckerTests", ["Base", "Checker", "TestKit"]),
