@@ -141,6 +141,11 @@ extension Problem {
             self = .quota("the shared group has reached its member limit (MaxSharedGroupMembers)")
         case .storageFull:
             self = .quota("storage is almost full (limits.diskReserve or limits.memory)")
+        case .memoryStorage:
+            self.init(
+                .conflict, code,
+                "a single node with storage: memory cannot pause its balancer; turn it off with "
+                    + "cluster.balancer.enabled")
         case .tooLarge: self.init(.contentTooLarge, code, "the message is too large")
         }
     }

@@ -38,6 +38,19 @@ package enum AdminLimits {
     /// The maximum number of worker queries for one page. Items not found by then are left for the
     /// next page.
     package static let queriesPerPage = 64
+    /// How long a split or a transfer waits for its range to have a leader.
+    package static let leaderSearchTime = Duration.seconds(4)
+    /// The redirects to a range's leader that are followed without a pause: one to the leader's
+    /// node, one to its loop, and one more in case the leader has just changed.
+    package static let redirectsMax = 3
+    /// How long a completed split or transfer waits until this node's list of ranges shows it.
+    package static let rangeUpdateTime = Duration.seconds(2)
+    /// The pause between two attempts during those waits.
+    package static let pollInterval = Duration.milliseconds(50)
+    /// How long one pre-splitting request starts splits, and how many it runs at once. With
+    /// `requestsMax` requests, that stays below `NodeRequestLimits.openMax`.
+    package static let presplitTime = Duration.seconds(5)
+    package static let presplitConcurrency = 8
     /// The maximum nesting depth of a JSON document.
     package static let jsonDepthMax = 16
 }

@@ -57,8 +57,8 @@ extension Problem {
         case .nodeDrain(let node, _), .nodeLeave(let node), .nodeRemove(let node, _):
             "node \(node.rawValue)"
         case .publish, .retainedList, .storedSessions, .connectedSessions, .snapshot, .health,
-            .nodes,
-            .ranges, .clusterInit, .recover:
+            .nodes, .ranges, .clusterInit, .recover, .changeRange, .balancer, .pauseBalancer,
+            .replicaCounts, .setVoters:
             nil
         }
     }

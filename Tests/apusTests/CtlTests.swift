@@ -166,6 +166,52 @@ struct CtlTests {
         withExtendedLifetime(nodes) {}
     }
 
+    /// The inbox ranges as a node lists them.
+    private func inboxRanges(at name: String) throws -> [[String: Any]] {
+        let text = try ctl("cluster ranges --store inbox --json", at: name)
+        let response = try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any]
+        return response?["ranges"] as? [[String: Any]] ?? []
+    }
+
+    @Test("any node splits a range, pre-splits a store and transfers a leader")
+    func ranges() throws {
+        let nodes = try cluster()
+        try ctl("balancer pause", at: "b")
+        for (name, key) in [("a", "0030"), ("b", "0020"), ("c", "0010")] {
+            try waitFor("The balancer is paused.") { try ctl("balancer status", at: name) }
+            #expect(try ctl("range split inbox-1 --key \(key)", at: name).contains("at key \(key)"))
+            for other in ["a", "b", "c"] {
+                try waitFor(" \(key) ") { try ctl("cluster ranges --store inbox", at: other) }
+            }
+            try ctl("range transfer inbox-1 self", at: name)
+            #expect(try inboxRanges(at: name).first?["leader"] as? Int == metric("id", of: name))
+        }
+        #expect(try ctl("range split inbox-1 --key 0010", at: "a", ends: 1).contains("keyInvalid"))
+        #expect(try ctl("range split inbox-1", at: "a", ends: 1).contains("singleKey"))
+        #expect(try ctl("range split system-1", at: "a", ends: 1).contains("storeNotSplittable"))
+        try ctl("range split 1", at: "a", ends: 64)
+        try ctl("range presplit --store inbox --count 20 --wait", at: "b")
+        #expect(try inboxRanges(at: "b").count == 20)
+        try ctl("balancer resume", at: "c")
+        try waitFor("not paused") { try ctl("balancer status", at: "a") }
+        withExtendedLifetime(nodes) {}
+    }
+
+    @Test("the voters of a store go down and up, and an impossible number is refused")
+    func replicas() throws {
+        let nodes = try cluster()
+        let command = "cluster replicas --store inbox --voters "
+        #expect(try ctl(command + "2", at: "a", ends: 1).contains("votersEven"))
+        #expect(try ctl(command + "5", at: "a", ends: 1).contains("the cluster has 3"))
+        try ctl("cluster replicas --voters 3", at: "a", ends: 64)
+        for voters in [1, 3] {
+            try ctl(command + "\(voters) --wait", at: "b")
+            let counts = try inboxRanges(at: "b").map { ($0["voters"] as? [Int])?.count }
+            #expect(Set(counts) == [voters])
+        }
+        withExtendedLifetime(nodes) {}
+    }
+
     @Test("a dead node reduces the tolerated failures and can be evicted")
     func evict() throws {
         let nodes = try cluster()

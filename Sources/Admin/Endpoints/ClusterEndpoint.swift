@@ -1,7 +1,7 @@
 import Base
 import Broker
 
-/// Endpoints that list the cluster's nodes and ranges, and that drain and remove nodes.
+/// Endpoints that list the cluster's nodes, and that drain and remove nodes.
 enum ClusterEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
@@ -14,14 +14,6 @@ enum ClusterEndpoint {
             "nodes": .list(nodes.map(\.json)),
             "toleratedFailures": .integer(health.toleratedFailures),
         ])
-    }
-
-    static func ranges(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        guard case .ranges(let ranges) = try await request.client.queryOrThrow(.ranges) else {
-            throw Problem(.unavailable)
-        }
-        return .json(["ranges": .list(ranges.map(\.json))])
     }
 
     /// Bootstraps a new cluster on an empty node that is waiting for its seeds. The seeds then join
@@ -86,20 +78,10 @@ extension AdminNode {
     }
 }
 
-extension AdminRange {
-    var json: JSONValue {
-        var members = [
-            JSONMember("name", .text(name)), JSONMember("voters", .list(voters.map(\.json))),
-            JSONMember("learners", .list(learners.map(\.json))),
-            JSONMember("livingVoters", .integer(liveVoters)),
-            JSONMember("hasMajority", .flag(hasMajority)),
-            JSONMember("toleratedFailures", .integer(toleratedFailures)),
-        ]
-        if let leader { members.append(JSONMember("leader", leader.json)) }
-        return .object(members)
-    }
+extension NodeID {
+    var json: JSONValue { .integer(Int(clamping: rawValue)) }
 }
 
-extension NodeID {
-    fileprivate var json: JSONValue { .integer(Int(clamping: rawValue)) }
+extension WorkerIndex {
+    var json: JSONValue { .integer(Int(rawValue)) }
 }

@@ -4,8 +4,8 @@ import ArgumentParser
 /// `apus ctl cluster`: commands for the cluster as a whole.
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Show, bootstrap or recover the cluster.",
-        subcommands: [Status.self, Ranges.self, Init.self, Recover.self])
+        commandName: "cluster", abstract: "Show, configure, bootstrap or recover the cluster.",
+        subcommands: [Status.self, Ranges.self, Replicas.self, Init.self, Recover.self])
 
     /// `apus ctl cluster status`.
     struct Status: CtlSubcommand {
@@ -46,16 +46,37 @@ struct ClusterCommand: ParsableCommand {
     /// `apus ctl cluster ranges`.
     struct Ranges: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the ranges with their leaders and replicas.")
+            abstract: "List the ranges with their boundaries, sizes, load, leaders and replicas.",
+            discussion: "LOAD is in operations per second. LOOP is the leader's home loop.")
+
+        /// The most hexadecimal digits of a boundary in the table. `--json` shows all of them.
+        private static let keyDigitsMax = 16
+
+        @Option(help: "List only the ranges of inbox, retain, dist or system.")
+        var store: String?
 
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.GET, "cluster/ranges")
-            let head = ["RANGE", "MAJORITY", "LEADER", "VOTERS", "LEARNERS"]
-            let fields = ["name", "hasMajority", "leader", "voters", "learners"]
-            let rows = try response.items("ranges").map { fields.map($0.cell) }
+            try StoreOption.check(store)
+            let query = store.map { "?store=" + $0 } ?? ""
+            let response = try client.send(.GET, "cluster/ranges" + query)
+            let head = [
+                "RANGE", "START", "END", "BYTES", "KEYS", "LOAD", "MAJORITY", "LEADER", "LOOP",
+                "VOTERS", "LEARNERS",
+            ]
+            let fields = [
+                "bytes", "keys", "load", "hasMajority", "leader", "homeLoop", "voters", "learners",
+            ]
+            let rows: [[String]] = try response.items("ranges").map { range in
+                let keys = ["startKey", "endKey"].map { Self.shortened(range.cell($0)) }
+                return [range.cell("id")] + keys + fields.map(range.cell)
+            }
             return CtlReport(json: response, text: CtlReport.table([head] + rows))
+        }
+
+        private static func shortened(_ key: String) -> String {
+            key.count > keyDigitsMax ? key.prefix(keyDigitsMax) + "..." : key
         }
     }
 

@@ -14,7 +14,9 @@ struct CtlCommand: ParsableCommand {
             out, so the request may still take effect; 4 API key missing or wrong; 64 invalid \
             command line.
             """,
-        subcommands: [ClusterCommand.self, NodeCommand.self])
+        subcommands: [
+            ClusterCommand.self, NodeCommand.self, RangeCommand.self, BalancerCommand.self,
+        ])
 }
 
 /// A subcommand of `apus ctl`. It sends its requests and returns the output to print.

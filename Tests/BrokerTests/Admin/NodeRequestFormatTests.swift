@@ -1,5 +1,6 @@
 import Base
 import Broker
+import KV
 import MQTT
 import Policy
 import TestKit
@@ -10,6 +11,8 @@ struct NodeRequestFormatTests {
     private static let session = AdminSessionName(
         tenant: .standard, clientID: Array("anna".utf8))
     private static let connection = AdminConnectionName(session: session, token: 0x1234_5678_9ABC)
+
+    private static let range = RangeID(store: .inbox, number: .max)
 
     static var message: AdminMessage {
         var message = AdminMessage(topic: Array("a/b".utf8))
@@ -53,6 +56,10 @@ struct NodeRequestFormatTests {
             .subscribeConnection(connection, subscription),
             .unsubscribeConnection(connection, filter: [0x61]), .snapshot, .health,
             .nodeRemove(NodeID(9), isForced: true),
+            .changeRange(range, .split(near: [0x80, 0], boundaryVersion: 3)),
+            .changeRange(range, .split(near: nil, boundaryVersion: nil)),
+            .changeRange(range, .transfer(to: NodeID(9))), .balancer, .pauseBalancer(true),
+            .replicaCounts, .setVoters(.retain, 5),
         ]
     }
 
@@ -105,8 +112,14 @@ struct NodeRequestFormatTests {
                 ], hasMore: true),
             .subscribed(maximumQoS: .atLeastOnce, isNew: true), .snapshot(snapshot),
             .health(health),
-        ]
+        ] + outcomes.map { .rangeChange($0) }
     }
+
+    private static let outcomes: [RangeChangeOutcome] = [
+        .split(upper: range, key: [1, 2]), .transferred, .notLeader(leader: address),
+        .notLeader(leader: nil), .staleVersion(current: 4), .invalidKey, .singleKey, .busy,
+        .tooManyRanges, .notVoter, .nodeUnavailable, .unknown,
+    ]
 
     private static let address = WorkerAddress(node: NodeID(3), worker: WorkerIndex(2))
 

@@ -19,9 +19,11 @@ extension AdminHandler {
 
     var rangeList: [AdminRange] {
         let reachable = reachableNodes
+        let reports = worker.host.clusterLoad.ranges
         return worker.client.map.all.map { known in
             var range = AdminRange(
-                name: "\(known.id.store) range \(known.id.number)", leader: nil,
+                id: known.id, bounds: known.bounds, boundaryVersion: known.boundaryVersion,
+                leader: nil,
                 voters: known.voters.sorted(), learners: known.learners.sorted(),
                 liveVoters: known.voters.count(where: reachable.contains))
             // The range map keeps naming the last leader until a new one is elected.
@@ -30,6 +32,11 @@ extension AdminHandler {
             {
                 range.leader = leader
             }
+            let report = reports[known.id]
+            range.usage = report.map { .init(bytes: $0.bytes, keys: $0.keys, load: $0.load) }
+            // The range map knows the home loops only of this node.
+            let home = range.leader == worker.address.node ? known.leader : report?.home
+            if home?.node == range.leader { range.homeLoop = home?.worker }
             return range
         }
     }

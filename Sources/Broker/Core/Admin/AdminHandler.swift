@@ -98,6 +98,11 @@ final class AdminHandler<Port: WorkerPort> {
         case .nodeDrain(let node, let flag): changeNode(.drain(node, isDrained: flag), ticket)
         case .nodeLeave(let node): changeNode(.leave(node), ticket)
         case .nodeRemove(let node, let isForced): removeNode(node, isForced: isForced, ticket)
+        case .changeRange(let range, let change): changeRange(range, change, ticket)
+        case .balancer: respond(ticket, .balancer(balancerStatus))
+        case .pauseBalancer(let isPaused): pauseBalancer(isPaused, ticket)
+        case .replicaCounts: respond(ticket, .replicaCounts(replicaCounts))
+        case .setVoters(let store, let count): setVoters(of: store, to: count, ticket)
         }
     }
 

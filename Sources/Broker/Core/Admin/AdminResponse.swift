@@ -26,6 +26,9 @@ package enum AdminResponse: Equatable, Sendable {
     case nodes([AdminNode])
     case ranges([AdminRange])
     case recovery(RecoveryResponse)
+    case rangeChange(RangeChangeOutcome)
+    case balancer(AdminBalancerStatus)
+    case replicaCounts(AdminReplicaCounts)
 }
 
 /// The reason why an admin request failed.
@@ -73,6 +76,8 @@ package enum AdminFailure: UInt8, CaseIterable, Sendable, Error {
     case sessionFiltersFull
     case groupFull
     case storageFull
+    /// A standalone node with `storage: memory` has no `system` range to hold cluster settings.
+    case memoryStorage
 }
 
 /// The outcome of a publish made through the admin API.
@@ -180,6 +185,7 @@ extension AdminResponse {
     private enum Kind: UInt8 {
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
+        case rangeChange, balancer, replicaCounts
     }
 
     private var kind: Kind {
@@ -199,6 +205,9 @@ extension AdminResponse {
         case .health: .health
         case .ranges: .ranges
         case .nodes: .nodes
+        case .rangeChange: .rangeChange
+        case .balancer: .balancer
+        case .replicaCounts: .replicaCounts
         }
     }
 
@@ -226,6 +235,9 @@ extension AdminResponse {
             writer.append(qos.rawValue)
             writer.append(flag: isNew)
         case .recovery(let response): response.encode(into: &writer)
+        case .rangeChange(let outcome): outcome.encode(into: &writer)
+        case .balancer(let status): status.encode(into: &writer)
+        case .replicaCounts(let counts): counts.encode(into: &writer)
         case .snapshot(let snapshot): snapshot.encode(into: &writer)
         case .health(let health): health.encode(into: &writer)
         case .ranges(let ranges): writer.append(list: ranges) { $1.encode(into: &$0) }
@@ -281,6 +293,9 @@ extension AdminResponse {
         case .subscribed:
             return .subscribed(maximumQoS: try reader.qos(bytes), isNew: try reader.flag(bytes))
         case .recovery: return .recovery(try RecoveryResponse(bytes, &reader))
+        case .rangeChange: return .rangeChange(try RangeChangeOutcome(bytes, &reader))
+        case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
+        case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))
         case .snapshot: return .snapshot(try MetricsSnapshot(bytes, &reader))
         case .health: return .health(try WorkerHealth(bytes, &reader))
         case .ranges: return .ranges(try AdminRange.list(bytes, &reader))

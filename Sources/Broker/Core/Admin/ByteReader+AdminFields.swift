@@ -7,6 +7,7 @@ import Policy
 /// ```
 ///   text, bytes: length u16 (u32 for fields that can hold a payload) | bytes
 ///   optional:    flag u8 (0 absent, 1 present) | value
+///   amount:      u64
 ///   list:        count u32 | items
 /// ```
 extension ByteReader {
@@ -41,6 +42,15 @@ extension ByteReader {
         return qos
     }
 
+    mutating func store(_ bytes: RawSpan) throws(ByteShortage) -> StoreKind {
+        guard let store = StoreKind(rawValue: try readUInt8(bytes)) else { throw ByteShortage() }
+        return store
+    }
+
+    mutating func amount(_ bytes: RawSpan) throws(ByteShortage) -> Int {
+        Int(clamping: try readUInt64(bytes))
+    }
+
     mutating func optional<Value>(
         _ bytes: RawSpan, _ read: (inout ByteReader) throws(ByteShortage) -> Value
     ) throws(ByteShortage) -> Value? {
@@ -65,6 +75,8 @@ extension ByteWriter {
     mutating func append(text: String) { append(lengthPrefixed16: Array(text.utf8.prefix(0xFFFF))) }
 
     mutating func append(flag: Bool) { append(flag ? 1 : 0) }
+
+    mutating func append(amount: Int) { append(bigEndian: UInt64(clamping: amount)) }
 
     mutating func append(bytes32 bytes: [UInt8]) { append(lengthPrefixed32: bytes.span.bytes) }
 

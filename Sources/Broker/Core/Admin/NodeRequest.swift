@@ -61,6 +61,17 @@ package enum NodeRequest: Equatable, Sendable {
     case nodeRemove(NodeID, isForced: Bool = false)
     /// Recovers the ranges that have no quorum because nodes are permanently lost.
     case recover(RecoveryRequest)
+    /// Splits a range or transfers its leadership. Sent to the worker that leads the range; any
+    /// other worker responds with the leader's address.
+    case changeRange(RangeID, AdminRangeChange)
+    /// The load of every loop and the balancer's recent decisions.
+    case balancer
+    /// Pauses or resumes the balancer on all nodes.
+    case pauseBalancer(Bool)
+    /// The number of voters of each store.
+    case replicaCounts
+    /// Changes the number of voters of each range of a store.
+    case setVoters(StoreKind, Int)
 }
 
 /// Identifies a session by its tenant and client ID.
@@ -141,6 +152,7 @@ extension NodeRequest {
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
         case unsubscribeConnection, snapshot, health, nodes, nodeLeave, nodeRemove
         case ranges, nodeDrain, clusterInit, recover
+        case changeRange, balancer, pauseBalancer, replicaCounts, setVoters
     }
 
     private var kind: Kind {
@@ -170,6 +182,11 @@ extension NodeRequest {
         case .clusterInit: .clusterInit
         case .nodeLeave: .nodeLeave
         case .nodeRemove: .nodeRemove
+        case .changeRange: .changeRange
+        case .balancer: .balancer
+        case .pauseBalancer: .pauseBalancer
+        case .replicaCounts: .replicaCounts
+        case .setVoters: .setVoters
         }
     }
 
@@ -231,7 +248,14 @@ extension NodeRequest {
         case .nodeRemove(let node, let flag), .nodeDrain(let node, let flag):
             writer.append(bigEndian: node.rawValue)
             writer.append(flag: flag)
-        case .snapshot, .health, .nodes, .ranges, .clusterInit: break
+        case .changeRange(let range, let change):
+            writer.append(rangeID: range)
+            change.encode(into: &writer)
+        case .pauseBalancer(let isPaused): writer.append(flag: isPaused)
+        case .setVoters(let store, let count):
+            writer.append(store.rawValue)
+            writer.append(amount: count)
+        case .snapshot, .health, .nodes, .ranges, .clusterInit, .balancer, .replicaCounts: break
         }
     }
 
@@ -307,6 +331,12 @@ extension NodeRequest {
         case .nodeLeave: .nodeLeave(NodeID(try reader.readUInt64(bytes)))
         case .nodeRemove:
             .nodeRemove(NodeID(try reader.readUInt64(bytes)), isForced: try reader.flag(bytes))
+        case .changeRange:
+            .changeRange(try reader.readRangeID(bytes), try AdminRangeChange(bytes, &reader))
+        case .balancer: .balancer
+        case .pauseBalancer: .pauseBalancer(try reader.flag(bytes))
+        case .replicaCounts: .replicaCounts
+        case .setVoters: .setVoters(try reader.store(bytes), try reader.amount(bytes))
         }
     }
 }

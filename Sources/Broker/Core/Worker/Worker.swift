@@ -214,6 +214,7 @@ package final class Worker<Port: WorkerPort> {
         resumeYielded()
         let hasMore =
             host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
+        if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: operations.completions)
         drainCompletions()
         failRefusedInserts()

@@ -1,0 +1,58 @@
+import Base
+import Broker
+import KV
+
+/// Endpoints that show and change the number of voters of each store.
+enum ReplicaEndpoint {
+    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        let counts = try await counts(request.client)
+        return .json([
+            "stores": .list(counts.stores.map(\.json)),
+            "availableNodes": .integer(counts.availableNodes),
+        ])
+    }
+
+    /// Commits the new number. The leaders then add or remove voters in the background.
+    static func setVoters(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        guard let store = RangeNotation.store(named: request.parameters[0]) else {
+            throw .notFound("store '\(request.parameters[0])'")
+        }
+        let document = try request.object(["voters"])
+        guard let voters = try document.integer("voters", ClusterSettings.voterCounts) else {
+            throw .member("voters", "the desired number of voters")
+        }
+        guard voters % 2 == 1 else {
+            throw Problem(
+                .unprocessableContent, "votersEven",
+                "\(voters) voters tolerate no more failures than \(voters - 1); use an odd number")
+        }
+        let response = await request.client.ask(.setVoters(store, voters), .any(0))
+        if response == .refused(.nodeLast) {
+            let available = try await counts(request.client).availableNodes
+            throw Problem(
+                .conflict, "tooFewNodes",
+                "\(voters) voters need \(voters) nodes that are up and not leaving, but the "
+                    + "cluster has \(available); add nodes first")
+        }
+        if case .refused(let refusal) = response { throw Problem(refusal) }
+        return APIResponse(status: .accepted, contentType: nil)
+    }
+
+    private static func counts(_ client: AdminClient) async throws(Problem) -> AdminReplicaCounts {
+        guard case .replicaCounts(let counts) = try await client.queryOrThrow(.replicaCounts) else {
+            throw Problem(.unavailable)
+        }
+        return counts
+    }
+}
+
+extension AdminReplicaCounts.Store {
+    fileprivate var json: JSONValue {
+        [
+            "store": .text("\(kind)"), "voters": .integer(voters), "ranges": .integer(ranges),
+            "rangesComplete": .integer(rangesComplete),
+        ]
+    }
+}

@@ -1,0 +1,76 @@
+import Admin
+import ArgumentParser
+import Foundation
+
+/// `apus ctl balancer`: shows and controls automatic splits and moves in the whole cluster.
+struct BalancerCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "balancer", abstract: "Show, pause or resume automatic splits and moves.",
+        subcommands: [Status.self, Pause.self, Resume.self])
+
+    /// `apus ctl balancer status`.
+    struct Status: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show the load of every loop, and the balancer's recent decisions.")
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let response = try client.send(.GET, "cluster/balancer")
+            let isPaused = response["isPaused"]?.flag == true
+            let loops = try response.items("loops").map {
+                ["node", "loop", "utilizationPercent", "rangesLed", "load"].map($0.cell)
+            }
+            let decisions = try response.items("decisions").map(Self.row(of:))
+            let head = [
+                "TIME", "ACTION", "RANGE", "FROM", "TO", "LOAD", "BYTES", "OUTCOME", "REASON",
+            ]
+            let parts = [
+                "The balancer is \(isPaused ? "paused" : "not paused").",
+                CtlReport.table([["NODE", "LOOP", "BUSY%", "LEADS", "LOAD"]] + loops),
+                decisions.isEmpty ? "No recent decisions." : CtlReport.table([head] + decisions),
+            ]
+            return CtlReport(json: response, text: parts.joined(separator: "\n\n"))
+        }
+
+        private static func row(of decision: JSONValue) -> [String] {
+            let seconds = TimeInterval((decision["decidedAt"]?.integer ?? 0) / 1_000)
+            let places = [["node", "loop"], ["targetNode", "targetLoop"]].map { fields in
+                decision.cell(fields[0])
+                    + (decision[fields[1]] == nil ? "" : "/" + decision.cell(fields[1]))
+            }
+            let time = Date(timeIntervalSince1970: seconds).formatted(.iso8601)
+            return [time, decision.cell("action"), decision.cell("range")] + places
+                + ["load", "bytes", "outcome", "reason"].map(decision.cell)
+        }
+    }
+
+    /// `apus ctl balancer pause`.
+    struct Pause: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Stop automatic splits and the spreading of leaders and homes.",
+            discussion: """
+                The balancer stays paused until 'resume', even across restarts. Replicas still \
+                move when nodes join, leave or die, and 'apus ctl range' still works.
+                """)
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.POST, "cluster/balancer/pause")
+            return CtlReport(json: ["isPaused": .flag(true)], text: "The balancer is paused.")
+        }
+    }
+
+    /// `apus ctl balancer resume`.
+    struct Resume: CtlSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Resume a paused balancer.")
+
+        @OptionGroup var options: CtlOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            try client.send(.DELETE, "cluster/balancer/pause")
+            return CtlReport(json: ["isPaused": .flag(false)], text: "The balancer is not paused.")
+        }
+    }
+}

@@ -1,0 +1,146 @@
+import Base
+import Broker
+import KV
+import Simulation
+import Testing
+
+@Suite("Admin requests that split ranges and change voters")
+struct ScalingRequestTests {
+    private static let first = RangeID(store: .inbox, number: 1)
+    private let rig: Rig
+    private let admin: RigAdminClient
+
+    /// Three nodes with two workers each.
+    init() {
+        var options = RigOptions()
+        options.nodes = 3
+        options.workers = 2
+        options.rangesPerStore = 2
+        let rig = Rig(seed: 5, options)
+        self.rig = rig
+        admin = RigAdminClient(rig)
+        #expect(rig.run(20_000) { (0..<3).allSatisfy(rig.isServing) })
+    }
+
+    private func inboxRanges(at worker: Int = 0) -> [AdminRange] {
+        guard case .ranges(let ranges) = admin.ask(.ranges, worker: worker) else { return [] }
+        return ranges.filter { $0.id.store == .inbox }
+    }
+
+    private func index(of address: WorkerAddress) -> Int? {
+        rig.rigWorkers.firstIndex { $0.worker.address == address }
+    }
+
+    private var leader: Int? {
+        rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: []) }
+    }
+
+    /// Sends a change through the first worker of a node, and follows at most two redirects.
+    private func change(_ change: AdminRangeChange, at node: Int) -> RangeChangeOutcome? {
+        var target = 2 * node
+        for _ in 0..<3 {
+            let response = admin.ask(
+                .changeRange(Self.first, change), worker: target,
+                at: target / 2 == node ? nil : 2 * node)
+            guard case .rangeChange(let outcome) = response else { return nil }
+            guard case .notLeader(let leader?) = outcome, let next = index(of: leader) else {
+                return outcome
+            }
+            target = next
+        }
+        return nil
+    }
+
+    @Test("a split reaches the leader from every node, and the list shows the new boundaries")
+    func split() {
+        for node in 0..<3 {
+            let key = [UInt8(3 - node), 0]
+            let outcome = change(.split(near: key, boundaryVersion: UInt64(node + 1)), at: node)
+            guard case .split(let upper, key) = outcome else {
+                Issue.record("\(String(describing: outcome))")
+                return
+            }
+            #expect(rig.run { rig.rigWorkers[0].worker.client.map[.inbox].count == node + 3 })
+            let ranges = inboxRanges()
+            #expect(ranges.prefix(2).map(\.id) == [Self.first, upper])
+            #expect(ranges.first?.bounds == KeyBounds(start: [], end: key))
+        }
+        #expect(change(.split(near: [1, 0], boundaryVersion: nil), at: 0) == .invalidKey)
+        #expect(
+            change(.split(near: [0, 9], boundaryVersion: 1), at: 0) == .staleVersion(current: 4))
+        #expect(change(.split(near: nil, boundaryVersion: nil), at: 0) == .singleKey)
+    }
+
+    @Test("of two splits of one range at once, one succeeds and the other is refused")
+    func concurrentSplits() throws {
+        let leader = try #require(leader)
+        let request = NodeRequest.changeRange(Self.first, .split(near: [1, 0], boundaryVersion: 1))
+        let tickets = [admin.post(request, to: leader), admin.post(request, to: leader)]
+        #expect(rig.run { tickets.allSatisfy { !admin.responses($0).isEmpty } })
+        #expect(admin.responses(tickets[1]) == [.rangeChange(.busy)])
+        #expect(rig.run { rig.rigWorkers.allSatisfy { $0.worker.client.map[.inbox].count == 3 } })
+    }
+
+    @Test("a transfer moves the leader, and the list shows its loop, size and load")
+    func transfer() throws {
+        let node = (try #require(leader) / 2 + 1) % 3
+        let id = rig.rigWorkers[2 * node].worker.address.node
+        #expect(change(.transfer(to: NodeID(99)), at: node) == .notVoter)
+        #expect(change(.transfer(to: id), at: node) == .transferred)
+        #expect(rig.run { leader.map { $0 / 2 } == node })
+        let home = rig.rigWorkers[try #require(leader)].worker.address
+        #expect(
+            rig.run { rig.rigWorkers[2 * node].worker.client.map[.inbox].first?.leader == home })
+        let range = try #require(inboxRanges(at: 2 * node).first)
+        #expect(range.leader == id && range.homeLoop == home.worker)
+    }
+
+    @Test("a request is not redirected to a leader that cannot be reached")
+    func deadLeader() throws {
+        let dead = try #require(leader) / 2
+        let survivor = (dead + 1) % 3
+        let id = rig.rigWorkers[2 * dead].worker.address.node
+        let worker = rig.rigWorkers[2 * survivor].worker
+        // Gossip reports the node as dead before its ranges have elected new leaders.
+        var entry = PeerDirectory.Node()
+        entry.isAlive = false
+        worker.options.peerDirectory[id] = entry
+        #expect(change(.transfer(to: id), at: survivor) == .notLeader(leader: nil))
+    }
+
+    @Test("a pause of the balancer is seen by every worker until it is resumed")
+    func pause() {
+        for isPaused in [true, false] {
+            #expect(admin.ask(.pauseBalancer(isPaused), worker: 3) == .done)
+            #expect(
+                rig.run {
+                    rig.rigWorkers.allSatisfy {
+                        $0.worker.host.nodeRegistry.isBalancerPaused == isPaused
+                    }
+                })
+            guard case .balancer(let status) = admin.ask(.balancer, worker: 5) else {
+                Issue.record("no status")
+                return
+            }
+            #expect(status.isPaused == isPaused)
+        }
+    }
+
+    @Test("the voters of one store change, and more voters than nodes are refused")
+    func voters() {
+        #expect(rig.run { rig.rigWorkers[0].worker.host.nodeRegistry.votersMax > 0 })
+        #expect(admin.ask(.setVoters(.inbox, 5)) == .refused(.nodeLast))
+        #expect(admin.ask(.setVoters(.inbox, 1)) == .done)
+        #expect(
+            rig.run(40_000) {
+                rig.rigWorkers[0].worker.client.map[.inbox].allSatisfy { $0.voters.count == 1 }
+            })
+        guard case .replicaCounts(let counts) = admin.ask(.replicaCounts) else {
+            Issue.record("no counts")
+            return
+        }
+        #expect(counts.availableNodes == 3)
+        #expect(counts.stores.map(\.voters) == [3, 1, 3, 3])
+        #expect(counts.stores.allSatisfy { $0.rangesComplete == $0.ranges })
+    }
+}
