@@ -37,12 +37,13 @@ from nodes import Cluster, Node
 from wire import Connection, packet, text
 
 CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP = 0x20, 0x30, 0x40, 0x50, 0x62, 0x70
-SUBSCRIBE, SUBACK, DISCONNECT = 0x82, 0x90, 0xE0
+CONNECT, SUBSCRIBE, SUBACK, DISCONNECT = 0x10, 0x82, 0x90, 0xE0
 # A payload begins with the number of the publisher's connection and of the message on that connection.
 NUMBERS = struct.Struct(">II")
 PADDING = bytes(256 - NUMBERS.size)
 DRAIN_SECONDS = 30
-SESSIONS_PER_BATCH = 250
+# Below the usual limit of 1,024 open files.
+SESSIONS_PER_BATCH = 800
 Range = dict[str, Any]
 
 
@@ -327,19 +328,27 @@ def check_load(options: argparse.Namespace) -> None:
 
 def create_sessions(cluster: Cluster, count: int) -> None:
     """Creates offline persistent sessions with one subscription each."""
+    addresses = [node.ports["tcp"].split(":") for node in cluster.nodes]
+    accepted = packet(CONNACK, b"\0\0") + packet(SUBACK, b"\0\1\1")
     for start in range(0, count, SESSIONS_PER_BATCH):
-        names = [f"offline-{number}" for number in range(start, min(start + SESSIONS_PER_BATCH, count))]
-        address = cluster.nodes[start // SESSIONS_PER_BATCH % 3].ports["tcp"]
-        connections = [Connection(address, name) for name in names]
-        for name, connection in zip(names, connections, strict=True):
-            if code := connection.expect(CONNACK)[1]:
-                raise Failure(f"client {name} was refused with return code {code}")
-            connection.send(packet(SUBSCRIBE, b"\0\1" + text(name.encode()) + b"\1"))
-        for connection in connections:
-            connection.expect(SUBACK)
+        host, port = addresses[start // SESSIONS_PER_BATCH % len(addresses)]
+        names = [text(b"offline-%d" % number) for number in range(start, min(start + SESSIONS_PER_BATCH, count))]
+        requests = [
+            packet(CONNECT, text(b"MQTT") + b"\4\0\0\0" + name) + packet(SUBSCRIBE, b"\0\1" + name + b"\1")
+            for name in names]
+        # Requests that arrive together share an fsync, so open all sockets before sending.
+        sockets = [socket.create_connection((host, int(port)), timeout=30) for _ in names]
+        for client, request in zip(sockets, requests, strict=True):
+            client.sendall(request)
+        for client in sockets:
+            with client.makefile("rb") as replies:
+                if (reply := replies.read(len(accepted))) != accepted:
+                    raise Failure(f"a new session got {reply.hex()} instead of CONNACK and SUBACK")
+        for client in sockets:
+            client.sendall(packet(DISCONNECT, b""))
             # Closing with a reset leaves no port in TIME_WAIT.
-            connection.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-            connection.close()
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            client.close()
 
 
 def longest_waits(groups: list[list[Pair]], action: Callable[[], object]) -> list[float]:
