@@ -111,8 +111,21 @@ struct NodeRequestFormatTests {
                         filter: [0x61], options: SubscriptionOptions(rawValue: 1))
                 ], hasMore: true),
             .subscribed(maximumQoS: .atLeastOnce, isNew: true), .snapshot(snapshot),
-            .health(health),
+            .health(health), .balancer(balancer),
         ] + outcomes.map { .rangeChange($0) }
+    }
+
+    private static var balancer: AdminBalancerStatus {
+        var decision = BalancerDecision(
+            time: WallTime(milliseconds: 1), action: .moveHome, range: range, source: address,
+            reason: "load")
+        decision.target = WorkerAddress(node: NodeID(3), worker: WorkerIndex(1))
+        decision.outcome = "started"
+        (decision.load, decision.bytes, decision.keys) = (2, 3, 4)
+        (decision.sourceAmount, decision.targetAmount) = (5, 6)
+        return AdminBalancerStatus(
+            isPaused: true, loops: [.init(address: address, utilization: 7, rangesLed: 8, load: 9)],
+            decisions: [decision])
     }
 
     private static let outcomes: [RangeChangeOutcome] = [

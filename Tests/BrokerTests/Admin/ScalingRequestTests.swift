@@ -81,7 +81,7 @@ struct ScalingRequestTests {
         #expect(rig.run { rig.rigWorkers.allSatisfy { $0.worker.client.map[.inbox].count == 3 } })
     }
 
-    @Test("a transfer moves the leader, and the list shows its loop, size and load")
+    @Test("a transfer moves the leader, and the list shows its home loop")
     func transfer() throws {
         let node = (try #require(leader) / 2 + 1) % 3
         let id = rig.rigWorkers[2 * node].worker.address.node
@@ -101,10 +101,8 @@ struct ScalingRequestTests {
         let survivor = (dead + 1) % 3
         let id = rig.rigWorkers[2 * dead].worker.address.node
         let worker = rig.rigWorkers[2 * survivor].worker
-        // Gossip reports the node as dead before its ranges have elected new leaders.
-        var entry = PeerDirectory.Node()
-        entry.isAlive = false
-        worker.options.peerDirectory[id] = entry
+        // The process is known to have ended before its ranges have elected new leaders.
+        worker.peerEnded(id, nil)
         #expect(change(.transfer(to: id), at: survivor) == .notLeader(leader: nil))
     }
 

@@ -11,6 +11,13 @@ package struct AdminBalancerStatus: Equatable, Sendable {
         package var rangesLed: Int
         /// The operations per second of the ranges that the loop leads.
         package var load: Int
+
+        package init(address: WorkerAddress, utilization: Int, rangesLed: Int, load: Int) {
+            self.address = address
+            self.utilization = utilization
+            self.rangesLed = rangesLed
+            self.load = load
+        }
     }
 
     package var isPaused: Bool
@@ -18,6 +25,12 @@ package struct AdminBalancerStatus: Equatable, Sendable {
     package var loops: [Loop]
     /// Oldest first.
     package var decisions: [BalancerDecision]
+
+    package init(isPaused: Bool, loops: [Loop], decisions: [BalancerDecision]) {
+        self.isPaused = isPaused
+        self.loops = loops
+        self.decisions = decisions
+    }
 }
 
 extension AdminBalancerStatus {

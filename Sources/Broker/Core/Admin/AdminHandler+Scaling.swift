@@ -22,7 +22,9 @@ extension AdminHandler {
         for result in worker.host.takeOutcomes(for: .admin) {
             var outcome = result.outcome
             // The range map keeps naming a dead leader until a new one is elected.
-            if case .notLeader(let leader?) = outcome, !isReachable(leader.node) {
+            if case .notLeader(let leader?) = outcome,
+                !isReachable(leader.node) || worker.cluster.isLost(leader.node)
+            {
                 outcome = .notLeader(leader: nil)
             }
             respond(result.ticket.number, .rangeChange(outcome))
