@@ -9,6 +9,8 @@ package struct RigOptions: Sendable {
     /// The number of nodes, and the number of workers on each node.
     package var nodes = 1
     package var workers = 3
+    /// Gives a single node a disk and a cluster loop. Several nodes always have them.
+    package var hasDisk = false
     /// The maximum number of voters of a range.
     package var votersMax = 3
     /// If true, loops are scheduled as in the real shell: a worker gets a turn only when it has
@@ -159,7 +161,8 @@ package final class Rig {
     package init(seed: UInt64, _ options: RigOptions = RigOptions()) {
         random = SeededRandom(seed: seed)
         self.options = options
-        let loops = options.nodes * options.workers + (options.nodes > 1 ? options.nodes : 0)
+        let hasDisks = options.nodes > 1 || options.hasDisk
+        let loops = options.nodes * options.workers + (hasDisks ? options.nodes : 0)
         mail = (0..<loops).map { _ in RigMailbox(loops: loops) }
         cuts = Array(repeating: false, count: loops * loops)
         let numbers = 0..<options.nodes
@@ -184,7 +187,7 @@ package final class Rig {
             node.faults = (options.hostFaultPercent, options.splitsMax)
         }
         settings = node
-        if options.nodes > 1 { beginCluster() } else { beginAlone() }
+        if hasDisks { beginCluster() } else { beginAlone() }
     }
 
     private func beginAlone() {

@@ -46,6 +46,9 @@ package struct SimulationOptions: Sendable {
     package var stepsBetweenDeaths = 0
     /// Whether the balancer splits and moves ranges, with `BalancerOptions.eager`.
     package var hasBalancer = false
+    /// The mean number of steps between attempts to move a replica to another worker. 0 disables
+    /// moves. A single node gets a disk for them.
+    package var stepsBetweenHomeMoves = 0
 
     package init() {}
 
@@ -80,12 +83,14 @@ package struct SimulationOptions: Sendable {
         // Independent of the number of nodes, which the seed's last digit chooses.
         if seed / 10 % 2 == seed % 2 { options.hasSlowConsumers = true }
         if options.hasSlowConsumers { options.queueLength = [48, 160, 600][Int(seed / 3 % 3)] }
+        if nodes > 1, seed % 5 < 3 { options.stepsBetweenHomeMoves = 200 }
         if nodes >= 5, seed % 4 < 2 { options.votersMax = 5 }
         if nodes >= 5, seed % 7 < 4 { options.copiesMax = 3 + Int(seed % 7) / 2 }
         if stepsBetweenDeaths > 0, seed % 11 < 4 { options.hasBalancer = true }
         guard nodes == 1 else { return options }
         if seed.isMultiple(of: 6) { options.workers = 1 }
         if seed % 20 == 18 { options.crowd = 160 }
+        if seed % 10 == 7 { options.stepsBetweenHomeMoves = 40 }
         return options
     }
 

@@ -4,6 +4,7 @@ import Inbox
 import KV
 import MQTT
 import Policy
+import RangeSimulation
 import Retain
 
 /// The counters and failures of one `SimulationRun`.
@@ -51,6 +52,7 @@ package final class SimulationRun {
     private var deaths = 0
     private var leaderChanges: UInt64 = 0
     private let faultInjector: FaultInjector
+    private var homeMover: HomeMover
 
     /// The number of quiet steps within which all pending work must complete.
     private static let quietStepsMax = 40_000
@@ -67,6 +69,7 @@ package final class SimulationRun {
         parts.mimicsShell = options.nodes > 1
         parts.workers = options.workers
         if options.hasBalancer { parts.balancer = .eager() }
+        parts.hasDisk = options.stepsBetweenHomeMoves > 0
         parts.matchVisits = options.matchVisits
         parts.hostFaultPercent = options.hostFaultPercent
         parts.splitsMax = options.splitsMax
@@ -93,9 +96,11 @@ package final class SimulationRun {
         journal.allowsFullQueues = options.hasSlowConsumers
         journal.checksOrderOfMembers =
             options.cutPerMille + options.leavePerMille + options.takeoverPerMille == 0
-            && options.stepsBetweenDeaths == 0 && !options.hasSlowConsumers
+            && options.stepsBetweenDeaths == 0 && options.stepsBetweenHomeMoves == 0
+            && !options.hasSlowConsumers
         faultInjector = FaultInjector(
             rig, admin, restSteps: options.stepsBetweenDeaths, seed: seed ^ 0xFA17)
+        homeMover = HomeMover(seed: seed ^ 0x403E)
         addActors()
     }
 
@@ -262,6 +267,7 @@ package final class SimulationRun {
         if step % 500 == 0 { Self.setQueues(tenants, options.queueLength + step / 500 % 2) }
         rig.step()
         if options.stepsBetweenDeaths > 0 { disturbNodes(isQuiet: isQuiet) }
+        if options.stepsBetweenHomeMoves > 0, !isQuiet { moveHome() }
         if rig.deaths > deaths {
             deaths = rig.deaths
             journal.recordDeath(step)
@@ -336,6 +342,14 @@ package final class SimulationRun {
         }
     }
 
+    private func moveHome() {
+        let chosen = homeMover.chooseWorker(
+            of: rig.rigWorkers.count, every: options.stepsBetweenHomeMoves)
+        guard let chosen, rig.isServing(chosen / options.workers) else { return }
+        rig.beginTurn(chosen)
+        homeMover.moveReplica(of: rig.rigWorkers[chosen].worker.host)
+    }
+
     private func disturbNodes(isQuiet: Bool) {
         faultInjector.act(step, isQuiet: isQuiet) { expiry in
             switch expiry {
@@ -403,6 +417,7 @@ package final class SimulationRun {
             ("takeovers", options.takeoverPerMille, takeovers),
             ("node faults", options.stepsBetweenDeaths, faultInjector.counts.count),
             ("checkpoints", options.checkpointBytes, checkpointCount),
+            ("home moves", options.stepsBetweenHomeMoves, homeMover.startedCount),
             ("late mail", rig.rigWorkers.count > 1 ? options.lateMailPercent : 0, rig.lateBlocks),
             ("acknowledged publishes", 1, journal.acknowledgedCount),
             ("retained messages", options.retainedCheckers, retained.writeCount),

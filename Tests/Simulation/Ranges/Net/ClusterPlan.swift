@@ -33,6 +33,10 @@ package enum ClusterFault: String, CaseIterable, Sendable {
     case members
     /// A bit of a Raft log is flipped permanently, so the node must retire its replicas.
     case damage
+    /// For a while, replicas move between the workers of their nodes.
+    case homeMove
+    /// A process crashes while one of its replicas is moving between workers.
+    case homeMoveCrash
 }
 
 /// The parameters of a run, derived from its seed: the cluster size and the fault schedule.
@@ -65,11 +69,13 @@ package struct ClusterPlan: Sendable {
         steps = 800 + random.below(1_500)
         load = 2 + random.below(25)
         let isAlone = self.nodes == 1
+        let hasSeveralWorkers = workers > 1
         let possible = ClusterFault.allCases.filter { fault in
             switch fault {
             case .partition, .deafness, .loss, .absence, .snapshotCrash, .members, .damage:
                 !isAlone
             case .crash, .powerCut, .restarts, .pause, .slowDisk, .clockStep, .split, .bitFlip: true
+            case .homeMove, .homeMoveCrash: hasSeveralWorkers
             }
         }
         faults = possible.filter { _ in random.chance(percent: 60) }
@@ -99,6 +105,8 @@ package struct ClusterReport: Sendable {
     /// The number of replicas that were installed from a snapshot, and that nodes had to retire.
     package var snapshots = 0
     package var retired = 0
+    /// The number of replicas that were opened on another worker of their node.
+    package var homeMoves = 0
     /// The number of crashes during a snapshot, by phase.
     package var moments: [SnapshotMoment: Int] = [:]
     package var compared = 0
@@ -124,7 +132,7 @@ package struct ClusterReport: Sendable {
             "simulate-ranges \(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
             + "\(unknown) unknown, \(answered) answered, \(elections) elections, "
             + "\(checkpoints) checkpoints, \(tornWrites) torn writes, \(snapshots) snapshots, "
-            + "\(retired) replicas retired, \(compared) comparisons, "
+            + "\(retired) replicas retired, \(homeMoves) moved, \(compared) comparisons, "
             + "healed after \(healedAfter) ms; " + injected.joined(separator: ", ") + momentsText
         return ([head] + failures.prefix(8).map { "  FAILED: \($0)" }).joined(separator: "\n")
     }

@@ -24,6 +24,11 @@ package final class ClusterRun {
     /// The step of a split in which a process is to be crashed.
     private var splitCrashPoint: SplitStep?
     private var members: MembersDriver
+    private var homeMover: HomeMover
+    /// The step until which replicas are moved between workers.
+    private var homesMoveUntil = 0
+    /// The phases of a move in which a process is to be crashed.
+    private var moveCrashPoints: [HomeMovePhase] = []
     /// The process of each node in the previous step, used to detect processes that have exited.
     private var processes: [NodeID: NodeProcess] = [:]
 
@@ -42,6 +47,7 @@ package final class ClusterRun {
             nodes: net.nodes.map(\.id), voterCountMin: plan.faults.contains(.damage) ? 3 : 1,
             seed: random.next())
         workload = ClusterWorkload(keys: plan.keys, seed: random.next())
+        homeMover = HomeMover(seed: plan.seed ^ 0x403E)
         report = ClusterReport(plan: plan)
         events = plan.events[...]
         end = plan.steps
@@ -84,6 +90,7 @@ package final class ClusterRun {
         trace?.look(at: net)
         crashAtSnapshotMoment()
         crashInSplit()
+        moveHomes()
         if net.step % 20 == 0 { members.drive(net) }
         for node in net.nodes {
             if let ended = processes[node.id], ended !== node.process { recordExit(ended) }
@@ -101,6 +108,7 @@ package final class ClusterRun {
     private func count(_ process: NodeProcess) {
         for worker in process.workers {
             report.checkpoints += Int(worker.host.metrics.checkpoints)
+            report.homeMoves += Int(worker.host.metrics.homeMoves)
         }
         report.counts[.split, default: 0] += Self.splits(of: process)
         report.snapshots += Int(process.consensus.metrics.snapshotsInstalled)
@@ -195,8 +203,28 @@ package final class ClusterRun {
             crashPoints.append(SnapshotMoment.allCases[random.below(SnapshotMoment.allCases.count)])
         case .members: return members.change(net)
         case .damage: return damage(node)
+        case .homeMove: homesMoveUntil = net.step + 200 + random.below(600)
+        case .homeMoveCrash:
+            homesMoveUntil = max(homesMoveUntil, net.step + 200)
+            moveCrashPoints.append(HomeMovePhase.allCases[random.below(HomeMovePhase.allCases.count)])
         }
         return true
+    }
+
+    /// Starts a move now and then, and crashes a process that has reached the first phase in
+    /// `moveCrashPoints`.
+    private func moveHomes() {
+        guard net.step < homesMoveUntil else { return }
+        let workers = net.alive.flatMap { $0.process?.workers ?? [] }
+        if let chosen = homeMover.chooseWorker(of: workers.count, every: 15) {
+            homeMover.moveReplica(of: workers[chosen].host)
+        }
+        guard let phase = moveCrashPoints.first else { return }
+        for node in net.alive
+        where node.process?.workers.flatMap(\.host.homeMovePhases).contains(phase) == true {
+            moveCrashPoints.removeFirst()
+            return stop(node, losesPower: random.chance(percent: 50))
+        }
     }
 
     /// Crashes a process that has reached the first snapshot phase in `crashPoints`.
@@ -311,6 +339,7 @@ package final class ClusterRun {
         healActions = []
         crashPoints = []
         splitCrashPoint = nil
+        homesMoveUntil = 0
         net.network.joinAll()
         net.calm()
         for node in net.nodes {
@@ -320,8 +349,9 @@ package final class ClusterRun {
             node.layerBytesMax = 256
             if node.process == nil { net.start(node) }
         }
+        for _ in 0..<1_000 where isMovingHomes { turn() }
         // Only now are all ranges visible: a range's only replica may have been on a node that was
-        // down.
+        // down, or between two workers.
         members.settle(net)
     }
 
@@ -403,7 +433,11 @@ package final class ClusterRun {
 
     /// Whether every range has the requested replicas, all at the same log index and without
     /// pending timers.
-    private var isSettled: Bool { members.differences(net).isEmpty }
+    private var isSettled: Bool { !isMovingHomes && members.differences(net).isEmpty }
+
+    private var isMovingHomes: Bool {
+        net.alive.contains { $0.process?.workers.contains(where: \.host.isMovingHome) == true }
+    }
 
     private var lists: [[UInt8]: [UInt64]] {
         var all: [[UInt8]: [UInt64]] = [:]
