@@ -206,7 +206,8 @@ package final class ClusterRun {
         case .homeMove: homesMoveUntil = net.step + 200 + random.below(600)
         case .homeMoveCrash:
             homesMoveUntil = max(homesMoveUntil, net.step + 200)
-            moveCrashPoints.append(HomeMovePhase.allCases[random.below(HomeMovePhase.allCases.count)])
+            moveCrashPoints.append(
+                HomeMovePhase.allCases[random.below(HomeMovePhase.allCases.count)])
         }
         return true
     }
