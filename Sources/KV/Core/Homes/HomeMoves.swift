@@ -53,8 +53,6 @@ struct HomeMoves {
     /// The read leases of the replicas that have left, at most one per range. A replica that
     /// returns continues its request numbers, so that it cannot mistake a late grant for a new one.
     private var formerLeases: [RangeID: HeldLease] = [:]
-    /// The inbox ranges of a standalone node that have arrived and not started their owner resync.
-    private var awaitingResync: Set<RangeID> = []
 
     var isActive: Bool { departure != nil || !arrivals.isEmpty }
 
@@ -111,16 +109,12 @@ struct HomeMoves {
     func arrival(of range: RangeID) -> Arrival? { arrivals.first { $0.range == range } }
 
     /// Ends the arrival of a range by giving its new replica the handover and the queued items.
-    mutating func finishArrival(of replica: RangeReplica, needsResync: Bool) {
+    mutating func finishArrival(of replica: RangeReplica) {
         let range = replica.descriptor.id
         guard let arrival = arrival(of: range) else { return }
         arrivals.removeAll { $0 === arrival }
         arrival.handover?.restore(into: replica)
         swap(&replica.queue, &arrival.queue)
         if let lease = formerLeases.removeValue(forKey: range) { replica.lease = lease }
-        if needsResync { awaitingResync.insert(range) }
     }
-
-    /// Returns true once for a range that arrived with `needsResync`.
-    mutating func takeResync(of range: RangeID) -> Bool { awaitingResync.remove(range) != nil }
 }

@@ -135,8 +135,7 @@ extension RangeHost {
     /// Starts a replica that has been loaded. Its Raft group has been running all the time.
     func openArrived(_ replica: RangeReplica) {
         let range = replica.descriptor.id
-        checkpointer.moves.finishArrival(
-            of: replica, needsResync: range.store == .inbox && !isShared(replica))
+        checkpointer.moves.finishArrival(of: replica)
         take(replica)
         replica.machine.rangeChanged(replica.descriptor)
         replica.nextDue = replica.machine.nextDue
@@ -147,30 +146,5 @@ extension RangeHost {
         guard let consensus else { return }
         HomeMoveMessage(.opened, range: range, target: address.worker)
             .send(to: consensus, sendBuffer)
-    }
-
-    // MARK: Owners on a standalone node
-
-    /// Starts an owner resync when a moved replica of a standalone node has become leader. Such a
-    /// node otherwise elects leaders only at startup, before it has clients. Local mail is never
-    /// lost, so the request is sent once.
-    func beginResyncAfterMove(_ replica: RangeReplica) {
-        let range = replica.descriptor
-        guard replica.isLeading, checkpointer.moves.takeResync(of: range.id),
-            replica.ownerResync == nil
-        else { return }
-        replica.ownerResync = OwnerResync(term: range.leaderTerm, startedAt: now)
-        let request = OwnerResyncRequest(
-            range: range.id, bounds: range.bounds, term: range.leaderTerm, leader: address,
-            isRelayed: false)
-        let firstWorker = WorkerAddress(node: address.node, worker: WorkerIndex(0))
-        sendBuffer.send(.ownerResyncRequest, to: firstWorker) { request.encode(into: &$0) }
-    }
-
-    func endResyncIfStandalone(_ replica: RangeReplica) {
-        guard !isShared(replica), replica.ownerResync?.isComplete(address.node) == true else {
-            return
-        }
-        replica.ownerResync = nil
     }
 }

@@ -345,12 +345,9 @@ package final class RangeHost {
             handleRefusedEntry(item, of: replica)
         case .leadership:
             changeLeadership(item, of: replica)
-            beginResyncAfterMove(replica)
             wakeBalancer()
         case .permit: takePermit(item, of: replica)
-        case .ownerResync:
-            takeOwnerResync(item, of: replica)
-            endResyncIfStandalone(replica)
+        case .ownerResync: takeOwnerResync(item, of: replica)
         case .checkpointRequest: takeCheckpointRequest(of: replica)
         case .replacement: takeReplacement(item, of: replica)
         }
