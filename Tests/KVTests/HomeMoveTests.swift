@@ -105,6 +105,16 @@ struct HomeMoveTests {
         #expect(!system[0].host.moveHome(.system, to: Self.target))
     }
 
+    @Test("a replica stays while a request to split it is pending")
+    func staysDuringSplitRequest() throws {
+        let net = try HomeNet()
+        net.append()
+        net.append([0xF0, 0x00, 1])
+        #expect(net.run { net.done.count == 2 })
+        #expect(net[0].host.splitInMiddle(net.range))
+        #expect(!net[0].host.moveHome(net.range, to: Self.target))
+    }
+
     @Test("a replica stays while its snapshot is being sent")
     func staysDuringSnapshot() throws {
         let net = try HomeNet(nodes: 2, voters: 1)

@@ -28,7 +28,7 @@ extension RangeHost {
     package func moveHome(_ range: RangeID, to target: WorkerIndex) -> Bool {
         guard Int(target.rawValue) < workers, target != address.worker, range.store != .system,
             consensus != nil, makeMachine != nil, checkpointer.canBeginDeparture, mayMoveHomes,
-            let replica = replicaByID[range], !replica.opensWhenStored
+            let replica = replicaByID[range], !replica.opensWhenStored, !isChanging(range)
         else { return false }
         checkpointer.moves.beginDeparture(of: range, to: target, index: replica.logIndex)
         // Most changes are written while the replica still runs, which shortens its pause.
