@@ -22,6 +22,8 @@ enum NodeFault: String, CaseIterable {
     case rollingRestart = "rolling restarts"
     /// A node fails permanently and is removed. A node with an empty disk and a new ID joins.
     case replacement = "replacements"
+    /// A store gets another number of voters, often during a crash, and then its usual number.
+    case voterChange = "voter changes"
     /// Injected together with any other fault.
     case clockJump = "clock jumps"
 }
@@ -55,6 +57,7 @@ final class FaultInjector {
         case heal
         case remove(NodeID)
         case join(Int)
+        case setVoters(StoreKind, Int)
         case awaitServing
         /// Waits until every range has its full number of voters, and this node is not among them.
         case awaitPlacement(without: NodeID)
@@ -64,7 +67,7 @@ final class FaultInjector {
         .splitCrash, .splitCrash, .crash, .crash, .crash, .shutdown, .shutdown, .partition,
         .partition, .partition,
         .oneWayPartition, .oneWayPartition, .bridgedPartition, .bridgedPartition, .pause, .pause,
-        .slowLinks, .rollingRestart, .replacement,
+        .slowLinks, .rollingRestart, .replacement, .voterChange, .voterChange,
     ]
     /// The longest duration of a fault. The duration is random, so some faults end before any node
     /// detects them.
@@ -82,6 +85,8 @@ final class FaultInjector {
     private var script: [Action]
     /// The number of steps for which the script's first action has been attempted.
     private var tried = 0
+    /// The last request to change a number of voters.
+    private var votersRequest: (ticket: UInt64, worker: Int, restarts: Int)?
     private(set) var counts: [NodeFault: Int] = [:]
     /// The number of faults that affected several nodes at once.
     private(set) var multipleCount = 0
@@ -116,7 +121,7 @@ final class FaultInjector {
             case .sever(let ways):
                 history.append("\(step) sever \(ways.map { "\($0.from)>\($0.to)" }.sorted())")
             case .beginShutdown, .kill, .revive, .pause, .slow, .heal, .remove, .join,
-                .awaitPlacement:
+                .awaitPlacement, .setVoters:
                 history.append("\(step) \(action)")
             }
             script.removeFirst()
@@ -178,8 +183,20 @@ final class FaultInjector {
             let old = rig.id(of: few[0])
             let change = [Action.remove(old), .join(few[0])].shuffled(using: &random)
             return [.kill(few[0])] + change + [.awaitPlacement(without: old)]
+        case .voterChange:
+            return voterChange(during: [handOver] + (random.chance(percent: 60) ? crash : []))
         case .clockJump: return []
         }
+    }
+
+    /// The usual number is restored, because a replacement could destroy a range's only voter.
+    private func voterChange(during actions: [Action]) -> [Action] {
+        let store = StoreKind.allCases[random.below(StoreKind.allCases.count)]
+        let usual = Placement.voterCount(rig.options.nodes, votersMax: rig.options.votersMax)
+        let others = [1, 3, 5, 7].filter { $0 != usual && $0 <= rig.options.nodes }
+        guard let count = others.randomElement(using: &random) else { return actions }
+        return [.setVoters(store, count)] + actions
+            + [.setVoters(store, usual), .awaitPlacement(without: NodeID(0))]
     }
 
     private func latency() -> Duration {
@@ -217,6 +234,8 @@ final class FaultInjector {
             tell(.healed)
         case .remove(let id): return tried % Self.repeatSteps == 0 && remove(id)
         case .join(let node): return tried % Self.repeatSteps == 0 && rig.replace(node)
+        case .setVoters(let store, let count):
+            return tried % Self.repeatSteps == 0 && setVoters(of: store, to: count)
         case .awaitServing: return (0..<rig.options.nodes).allSatisfy(rig.isServing)
         case .awaitPlacement(let id): return tried % Self.repeatSteps == 0 && isPlaced(without: id)
         }
@@ -251,6 +270,24 @@ final class FaultInjector {
         guard rig.isServing(worker / rig.options.workers) else { return false }
         if rig.rigWorkers[worker].worker.host.nodeRegistry[id]?.standing == .gone { return true }
         _ = admin.post(.nodeRemove(id), to: worker)
+        return false
+    }
+
+    /// Repeats the request until every node has the new number.
+    private func setVoters(of store: StoreKind, to count: Int) -> Bool {
+        if rig.rigWorkers.allSatisfy({ $0.worker.host.nodeRegistry.voters(of: store) == count }) {
+            return true
+        }
+        let worker = random.below(rig.rigWorkers.count)
+        // A delayed duplicate could undo the next change, so only one request is open at a time.
+        if let open = votersRequest, rig.restartCount(of: open.worker) == open.restarts,
+            admin.responses(open.ticket).isEmpty
+        {
+            return false
+        }
+        guard rig.isServing(worker / rig.options.workers) else { return false }
+        let ticket = admin.post(.setVoters(store, count), to: worker)
+        votersRequest = (ticket, worker, rig.restartCount(of: worker))
         return false
     }
 
