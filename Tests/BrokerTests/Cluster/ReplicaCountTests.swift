@@ -59,7 +59,7 @@ struct ReplicaCountTests {
 
     @Test("replicas move until each range spans all zones, but not while the balancer is paused")
     func zones() {
-        let rig = Self.rig(nodes: 4, ranges: 2, zones: ["a", "b", "c", "c"])
+        let rig = Self.rig(nodes: 4, ranges: 2, zones: ["a", "a", "b", "c"])
         func isSpread() -> Bool {
             let registry = rig.rigWorkers[0].worker.host.nodeRegistry
             let replicas = Self.inboxes(rig)

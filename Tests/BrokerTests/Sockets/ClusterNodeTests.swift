@@ -257,7 +257,7 @@ struct ClusterNodeTests {
         let (client, hasSession) = DurabilityTests.resume(cluster[2], "client")
         #expect(hasSession && client.next()?.last == 2)
         for node in cluster {
-            #expect(itself(node)?.rangesVoted == 2 + 6 + 1 + 1)
+            #expect(itself(node)?.rangesVoted == 10, "2 dist, 6 inbox, 1 retain and 1 system")
         }
         for node in cluster { node.handle.stop() }
     }
