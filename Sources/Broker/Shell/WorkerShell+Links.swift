@@ -103,8 +103,8 @@ extension WorkerShell: LinkOwner {
         if let links { nodeRegistryLinks.follow(moved, links) }
     }
 
-    /// Applies the addresses that the seed search has found. A working link is left alone, because
-    /// a seed may be a second address of the same node.
+    /// Applies the addresses that were found by contacting the seeds. A working link is left alone,
+    /// because a seed may be a second address of the same node.
     func followSeeds() {
         guard loop.worker == WorkerIndex(0), let links, let search = options.search else { return }
         for response in search.take() where !links.isReachable(response.node) {

@@ -64,7 +64,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private var deadlineTimer = TimerID.none
     private var armedDeadline = Instant.distantFuture
     private var hasDrained = false
-    /// The deadline until which a stopping node waits for other nodes to take over its leaderships.
+    /// A stopping node waits until this instant for other nodes to take over as leaders.
     private var leadershipTransferDeadline = Instant.zero
     private static let leadershipTransferTimeMax: Duration = .seconds(3)
     /// The number of the final checkpoint of a draining node.
@@ -519,8 +519,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.load.recordDiskSpace(space)
         worker.recordFreeDisk(free: free)
         guard options.load.isOwnDiskFull, loop.now >= nextDiskReclaim else { return }
-        // Do this rarely, because each checkpoint is one more for the store to merge, which itself
-        // needs space.
+        // Do this rarely: the store must compact each checkpoint, and compaction needs disk space
+        // too.
         nextDiskReclaim = loop.now + .seconds(30)
         store.makeRoom(free: free)
     }

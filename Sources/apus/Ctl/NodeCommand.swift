@@ -73,8 +73,8 @@ struct NodeCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
-            // If the target itself stopped responding, a completed leave could not be told from a
-            // crash.
+            // If the target itself stopped responding, a completed leave would be indistinguishable
+            // from a crash.
             if waiting.wait, node.isAnswering {
                 throw CtlError(
                     .usage, "--wait requires the --url of a node other than the one that leaves")

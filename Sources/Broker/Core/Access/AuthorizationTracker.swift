@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// Tracks the checks that wait for the authoriser, and the scan that follows a change of rules.
+/// Tracks the checks that wait for the authorizer, and the scan that follows a change of rules.
 ///
 /// ```
 ///  token of one check:  number of the PendingAuthorization << 16 | position of the action
@@ -42,8 +42,8 @@ struct AuthorizationTracker {
             kind: TimerKind.access.rawValue)
     }
 
-    /// Records a verdict, and returns the authorization if that was its last one. A verdict that
-    /// nobody waits for is ignored.
+    /// Records a verdict, and returns the authorization if that was its last one. A verdict without
+    /// a pending check is ignored.
     mutating func complete(
         token: UInt64, _ verdict: AccessVerdict, _ timers: inout TimerWheel
     ) -> PendingAuthorization? {

@@ -1,7 +1,7 @@
 import Base
 import Policy
 
-/// Actions of one client that were passed to the authoriser together, and their verdicts so far.
+/// Actions of one client that were passed to the authorizer together, and their verdicts so far.
 final class PendingAuthorization {
     /// The step that waits for the verdicts.
     enum Purpose {
@@ -9,7 +9,7 @@ final class PendingAuthorization {
         case connect
         /// The packet at the head of the connection's input is handled again with the verdicts.
         case packet
-        /// The rules have changed under a live session. Its input is not paused.
+        /// A live session is checked again after the rules have changed. Its input is not paused.
         case standing
     }
 

@@ -6,8 +6,8 @@ import Policy
 enum FanOutEnd {
     case nobody
     case publish(TrackerRef)
-    /// The worker that sent the message, and the number under which that worker was told the
-    /// delivery is deferred.
+    /// The worker that sent the message, and the number that identifies the deferred delivery to
+    /// that worker.
     case worker(WorkerAddress, number: UInt32)
 }
 

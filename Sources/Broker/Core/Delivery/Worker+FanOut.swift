@@ -440,7 +440,7 @@ struct DeliveryFlags: OptionSet {
     static let acknowledge = DeliveryFlags(rawValue: 1)
     /// The delivery is for one member of a shared group; see Worker+Share.
     static let groupMember = DeliveryFlags(rawValue: 2)
-    /// The delivery holds a batch of messages; see Worker+Burst.
+    /// The delivery holds a batch of messages; see `Worker+PublishBatch`.
     static let batch = DeliveryFlags(rawValue: 4)
     /// An `OutboxSource` precedes the record.
     static let hasSource = DeliveryFlags(rawValue: 8)

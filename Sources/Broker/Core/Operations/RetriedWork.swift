@@ -30,8 +30,8 @@ enum RetriedWork {
     /// Records in the node registry that other nodes have taken over this node's votes.
     case nodeLeft
 
-    /// Whether the work is retried even beyond `retriesMax`. This applies if publishers were told
-    /// that their messages are safe, or if the node could otherwise never stop.
+    /// Whether the work is retried even beyond `retriesMax`. This applies if the messages have
+    /// already been acknowledged to their publishers, or if the node could otherwise never stop.
     var mustNotBeDropped: Bool {
         if case .returns = self { return true }
         if case .nodeLeft = self { return true }

@@ -48,8 +48,8 @@ extension Worker {
         }
     }
 
-    /// Handles a packet that matches the previous one. Skips the topic checks, the authorization
-    /// and the route lookup.
+    /// Handles a PUBLISH that repeats the topic and flags of the previous one. Skips the topic
+    /// checks, the authorization and the route lookup.
     func handleRepeated(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan,
         _ session: UnsafeMutablePointer<Session>, _ index: Int32

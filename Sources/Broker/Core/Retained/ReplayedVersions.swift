@@ -5,8 +5,8 @@ import Base
 ///
 /// A client that subscribes while a message is being retained may get it twice: once as a retained
 /// message and once live. The second copy is dropped if the first had at least the same QoS and no
-/// older message of the topic was sent between them. `SessionReplays` covers the case where the
-/// live copy comes first, while the client's SUBSCRIBE is in progress.
+/// older message of the topic was sent between them. `ReplayTable` covers the case where the live
+/// copy comes first, while the client's SUBSCRIBE is in progress.
 ///
 /// ```
 ///   route active ---- message committed ---- message matched ----> live copy

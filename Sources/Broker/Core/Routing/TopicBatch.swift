@@ -14,9 +14,9 @@ final class TopicBatch {
     static let topicsMax = 256
     static let bytesMax = 64 << 10
 
-    /// The part of each topic's query that the response fills: 0 for the exact filter, the number
-    /// of a part for a further page of that part, or -1 for wildcard ranges in the order in which
-    /// they respond.
+    /// A topic's result has one part per range. This is the part that the response fills: 0 for the
+    /// exact filter, a part's index for a further page of that part, or -1 for the wildcard ranges,
+    /// whose parts are assigned in the order of their responses.
     let part: Int
     /// The range that held the exact filters of the batch's topics. If it has been split since,
     /// some of them are in another range, and all topics are queried again.

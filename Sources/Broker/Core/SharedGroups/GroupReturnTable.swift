@@ -2,8 +2,9 @@ import Inbox
 
 /// Messages that departed members left unacknowledged, on their way back to their groups' inboxes.
 ///
-/// Owned by one worker. A group has a queue only while it has such messages. Their publishers have
-/// been acknowledged, so they wait for room in a full inbox until they exceed `bytesMax` together.
+/// Owned by one worker. A group has a queue only while it has such messages. The messages have been
+/// acknowledged to their publishers, so they wait for room if the inbox is full. They stop waiting
+/// when their total size exceeds `bytesMax`.
 package struct GroupReturnTable {
     private var queues: [SessionName: GroupReturnQueue] = [:]
     private var byteCount = 0

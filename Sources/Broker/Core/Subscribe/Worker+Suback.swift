@@ -16,7 +16,7 @@ extension Worker {
             return admin.respond(ticket, task)
         }
         let refused = task.refusedByGroup
-        // The connection is gone and cannot be told of the rejection, so the session joins the
+        // The connection is gone, so no SUBACK can report the rejection, so the session joins the
         // group anyway.
         if find(task.session) == nil { deferIntents(task, refused) }
         completeIntents(task)

@@ -8,8 +8,7 @@ package final class LocalRouteRanges {
     /// holds an exact filter, unless a range was split within a bucket.
     private let marks: [UInt32]
     private let starts: [[UInt8]]
-    /// The numbers that distinguish these machines from all others that have ever run on this
-    /// worker.
+    /// The replica number of each machine. A worker never reuses a replica number.
     private let numbers: [UInt32]
     private let machines: [DistMachine]
     /// The first of the ranges that may hold filters with wildcards.

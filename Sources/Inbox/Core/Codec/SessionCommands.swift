@@ -273,7 +273,7 @@ package struct CompleteIntentsCommand: Equatable, Sendable {
     }
 }
 
-/// Ends a session at an administrator's request. The session's owner is told to close its
+/// Ends a session at an administrator's request. The leader asks the session's owner to close its
 /// connection.
 package struct TerminateCommand: Equatable, Sendable {
     package var session: SessionName

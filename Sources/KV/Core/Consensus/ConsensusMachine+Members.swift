@@ -178,7 +178,8 @@ extension ConsensusMachine {
 
     /// Handles a vote request from a replica that does not know yet that the local replica has been
     /// removed. The candidate must not depend on this vote, because the local log may be longer,
-    /// with entries that will never be committed. It is told instead that the removal is committed.
+    /// with entries that will never be committed. Instead, the response says that the removal is
+    /// committed.
     func announceOwnRemoval(of group: RangeGroup, to sender: WorkerAddress) {
         let own = group.node.id
         guard own <= group.members.lastReplica, group.members.node(of: own) == nil else { return }

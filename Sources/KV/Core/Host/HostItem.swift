@@ -17,9 +17,9 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
     case query = 64
     /// Not in the log: kind of message u8, then a `MachineMessage`.
     case message = 65
-    /// Not in the log: an `EntryUpdate`, whose entry is committed.
+    /// Not in the log: a `CommittedEntry`.
     case committed = 66
-    /// Not in the log: an `EntryUpdate`, whose entry was rejected.
+    /// Not in the log: the items of an entry that consensus rejected.
     case refused = 67
     /// Not in the log: a `Leadership`.
     case leadership = 68

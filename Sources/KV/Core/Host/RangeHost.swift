@@ -14,7 +14,7 @@ import Base
 ///
 /// Without `consensus`, a range has one replica and an in-memory log, and every item that `turn`
 /// finds in a queue counts as committed. With `consensus`, a turn's items become one entry per
-/// range, which comes back once it is committed. Without `logPort`, nothing is persisted. Bounded
+/// range, which comes back once it is committed. Without `storePort`, nothing is persisted. Bounded
 /// by `hostQueueBytesMax` per range, by `openQueriesMax` and by `appliedPerTurn`.
 package final class RangeHost {
     package let address: WorkerAddress

@@ -7,7 +7,7 @@ import Base
 /// `RangeHost+Liveness`. Every replica sends the node registry to the loops of its node.
 ///
 /// ```
-///  key:    1 | node u64            value:  version u8 = 2 | node's record (see Roster)
+///  key:    1 | node u64            value:  version u8 = 2 | `NodeRegistry.Node`
 ///          2                               version u8 = 2 | voters of each range u8 | copies u8
 /// ```
 package final class NodeRegistryMachine: RangeMachine {

@@ -32,8 +32,8 @@ package struct Coverage: Equatable, Sendable {
             }
     }
 
-    /// Ranges that survive only in their state before a split, while a part that was split off also
-    /// survives. Only one of the two can continue, and the part is newer.
+    /// Ranges whose only surviving replica predates a split, while a range created by that split
+    /// also survives. The two overlap, so only the newer one, from the split, continues.
     package var superseded: [RangeID] {
         Set(replicas.map(\.id)).subtracting(RangeMap(replicas).all.map(\.id)).sorted()
     }

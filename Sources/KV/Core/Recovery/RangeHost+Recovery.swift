@@ -34,8 +34,8 @@ extension RangeHost {
             replicas: held, highest: highest ?? 0, isChanging: checkpointer.hasReplacements)
     }
 
-    /// Creates an empty range. No log could recreate it, so consensus is told only once it is on
-    /// disk. A crash before that leaves no trace.
+    /// Creates an empty range. No log could recreate it, so the host reports it to consensus only
+    /// once it is on disk. A crash before that leaves no trace.
     private func create(_ range: RangeDescriptor) {
         let isTaken = ranges.contains {
             $0.id == range.id || $0.id.store == range.id.store && $0.bounds.overlaps(range.bounds)

@@ -44,8 +44,8 @@ public enum DropReason: UInt8, CaseIterable, Sendable {
     case storeError
     /// The node is low on memory.
     case memoryPressure
-    /// A QoS 0 message that was shed because the event loop was lagging in its turns or its
-    /// deliveries.
+    /// A QoS 0 message that was shed because the event loop was overloaded: its turns took too
+    /// long, or its deliveries were behind.
     case loopLate
     /// The subscriber rejected the message in PUBACK or PUBREC.
     case receiverRefused
