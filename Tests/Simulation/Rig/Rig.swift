@@ -612,7 +612,7 @@ package final class Rig {
     private func observe(_ rigWorker: RigWorker, _ index: Int) {
         for (ticket, response) in rigWorker.port.adminResponses[rigWorker.observedResponseCount...]
         {
-            runningDigest.add(.adminResponse, step: steps, source: ticket, response)
+            runningDigest.add(adminResponse: response, step: steps, ticket: ticket)
         }
         rigWorker.observedResponseCount = rigWorker.port.adminResponses.count
         guard options.keepsEvents else { return }

@@ -1,4 +1,5 @@
 import Base
+import Broker
 import Policy
 
 /// A running hash of everything that can be observed in a simulated run, in the order of its steps.
@@ -27,6 +28,17 @@ package struct SimulationDigest: Sendable {
 
     mutating func add(_ kind: Kind, step: Int, source: UInt64, _ bytes: [UInt8] = []) {
         bytes.withUnsafeBytes { add(kind, step: step, source: source, $0) }
+    }
+
+    /// Leaves out the memory gauges. They count the capacities of arrays, which depend on the state
+    /// of the allocator.
+    mutating func add(adminResponse bytes: [UInt8], step: Int, ticket: UInt64) {
+        guard case .snapshot(var snapshot) = AdminResponse.decode(bytes) else {
+            return add(.adminResponse, step: step, source: ticket, bytes)
+        }
+        for row in MetricTable.memoryRows { snapshot[row.metric] = 0 }
+        snapshot[.retainedBytes] = 0
+        add(.adminResponse, step: step, source: ticket, AdminResponse.snapshot(snapshot).encoded)
     }
 
     /// Leaves out the explanatory text of the event, so that rewording it keeps the digest.
