@@ -71,9 +71,9 @@ package final class AdminState: Sendable {
     /// Returns a loop's current metrics (`told`), or its last known metrics if it did not respond.
     /// Without this fallback, summed counters would drop and then rise again. Returns nil if the
     /// loop has never responded.
-    func snapshot(of worker: WorkerIndex, told: MetricsSnapshot?) -> MetricsSnapshot? {
+    func snapshot(of worker: WorkerIndex, reported: MetricsSnapshot?) -> MetricsSnapshot? {
         snapshot.withLock { known in
-            if let told { known[worker] = told }
+            if let reported { known[worker] = reported }
             return known[worker]
         }
     }

@@ -38,8 +38,8 @@ enum SessionScenarios {
                 let verdict = holder.machine.receivePublish(
                     packetID: packetID, qos: qos, limit: 100)
                 guard case .publish(let serial, _) = verdict else { return 0 }
-                holder.machine.inbound.complete(serial, .success)
-                while let entry = holder.machine.inbound.popDone() {
+                holder.machine.completeInbound(serial, .success)
+                while let entry = holder.machine.nextAcknowledgement() {
                     sum &+= UInt64(entry.packetID)
                 }
                 if qos == .exactlyOnce {
@@ -82,12 +82,12 @@ enum SessionScenarios {
                 record: record, qos: .atLeastOnce, retain: false, subscriptionIDs: SubscriptionIDs()
             )
         }
-        for _ in 0..<100 { holder.machine.queue.append(message()) }
+        for _ in 0..<100 { holder.machine.enqueue(message()) }
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<count {
-                holder.machine.queue.append(message())
-                let first = holder.machine.queue.removeFirst()
+                holder.machine.enqueue(message())
+                let first = holder.machine.dequeue()
                 sum &+= UInt64(first.qos.rawValue)
                 first.releaseAll()
             }

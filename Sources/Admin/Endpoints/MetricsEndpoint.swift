@@ -11,9 +11,9 @@ enum MetricsEndpoint {
         var snapshot: [MetricsSnapshot] = []
         var silent = 0
         for (position, response) in await request.client.queryAll(.snapshot) {
-            var told: MetricsSnapshot?
-            if case .snapshot(let fresh) = response { told = fresh } else { silent += 1 }
-            if let last = request.admin.snapshot(of: position.worker, told: told) {
+            var reported: MetricsSnapshot?
+            if case .snapshot(let fresh) = response { reported = fresh } else { silent += 1 }
+            if let last = request.admin.snapshot(of: position.worker, reported: reported) {
                 snapshot.append(last)
             }
         }
@@ -101,9 +101,9 @@ struct MetricsPage {
                 line(row.name, [], "\(snapshot.map { $0[row.metric] }.max() ?? 0)")
             case .loopTime:
                 head(row.name, "gauge", row.help)
-                for told in snapshot {
-                    let value = Double(told[row.metric]) / 1e9
-                    line(row.name, [("loop", "\(told.worker.rawValue)")], "\(value)")
+                for reported in snapshot {
+                    let value = Double(reported[row.metric]) / 1e9
+                    line(row.name, [("loop", "\(reported.worker.rawValue)")], "\(value)")
                 }
             case .memory: break
             }

@@ -57,6 +57,16 @@ extension Duration {
     /// The whole span in nanoseconds, clamped to 64 bits (292 years).
     @inlinable
     package var nanoseconds: Int64 {
+        // A billion is 2^9 * 1,953,125. Up to 2.6 hours, the shifted value fits into 64 bits, which
+        // avoids the 128-bit division of `components`.
+        if let shifted = UInt64(exactly: attoseconds >> 9) {
+            return Int64(truncatingIfNeeded: shifted / 1_953_125)
+        }
+        return longNanoseconds
+    }
+
+    @usableFromInline
+    var longNanoseconds: Int64 {
         let (seconds, attoseconds) = components
         let (product, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
         if overflow { return seconds < 0 ? .min : .max }

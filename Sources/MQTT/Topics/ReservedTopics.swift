@@ -1,4 +1,5 @@
 /// The topic names that belong to the broker. Other names that begin with `$` are ordinary topics.
+@usableFromInline
 package enum ReservedTopics {
     /// The prefix of the topic on which mosquitto bridges report their connection state:
     /// `<prefix><client id>/state`.
@@ -13,7 +14,15 @@ package enum ReservedTopics {
     }
 
     /// Whether a client is forbidden to publish to a topic, whatever its access rules say.
+    @inlinable
     package static func forbids(
+        _ topic: some Collection<UInt8>, clientID: some Collection<UInt8>
+    ) -> Bool {
+        topic.first == UInt8(ascii: "$") && forbidsDollarTopic(topic, clientID: clientID)
+    }
+
+    @usableFromInline
+    static func forbidsDollarTopic(
         _ topic: some Collection<UInt8>, clientID: some Collection<UInt8>
     ) -> Bool {
         contains(topic) && !topic.elementsEqual(bridgePrefix + clientID + "/state".utf8)
@@ -21,7 +30,13 @@ package enum ReservedTopics {
 
     /// Returns whether only the broker publishes to a topic. Such topics do not count towards any
     /// quota.
+    @inlinable
     package static func isBrokerStatistic(_ topic: some Collection<UInt8>) -> Bool {
+        topic.first == UInt8(ascii: "$") && isStatisticUnderSys(topic)
+    }
+
+    @usableFromInline
+    static func isStatisticUnderSys(_ topic: some Collection<UInt8>) -> Bool {
         topic.starts(with: "$SYS/".utf8) && !topic.starts(with: bridgePrefix)
     }
 }

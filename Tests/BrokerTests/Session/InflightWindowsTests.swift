@@ -21,9 +21,9 @@ struct InflightWindowsTests {
         }
         #expect(publish() == .publish(serial: 0, isLast: false))
         #expect(publish() == .ignoreRepeat)
-        machine.inbound.complete(0, .success)
+        machine.completeInbound(0, .success)
         #expect(publish() == .ignoreRepeat)
-        same(machine.inbound.popDone()?.packetID, 5)
+        same(machine.nextAcknowledgement()?.packetID, 5)
         #expect(publish() == .respondToRepeat)
         same(machine.receivePubrel(packetID: 5), .success)
         same(machine.receivePubrel(packetID: 5), .packetIdentifierNotFound)
@@ -34,8 +34,8 @@ struct InflightWindowsTests {
     func refusedQoS2() {
         var machine = machine()
         _ = machine.receivePublish(packetID: 5, qos: .exactlyOnce, limit: 10)
-        machine.inbound.complete(0, .quotaExceeded)
-        same(machine.inbound.popDone()?.reasonCode, .quotaExceeded)
+        machine.completeInbound(0, .quotaExceeded)
+        same(machine.nextAcknowledgement()?.reasonCode, .quotaExceeded)
         same(machine.receivePubrel(packetID: 5), .packetIdentifierNotFound)
         let again = machine.receivePublish(packetID: 5, qos: .exactlyOnce, limit: 10)
         #expect(again == .publish(serial: 1, isLast: false))
@@ -54,8 +54,8 @@ struct InflightWindowsTests {
         // A duplicate does not count towards the limit.
         let again = machine.receivePublish(packetID: 2, qos: .exactlyOnce, limit: 3)
         #expect(again == .ignoreRepeat)
-        machine.inbound.complete(0, .success)
-        _ = machine.inbound.popDone()
+        machine.completeInbound(0, .success)
+        _ = machine.nextAcknowledgement()
         let fifth = machine.receivePublish(packetID: 4, qos: .atLeastOnce, limit: 3)
         #expect(fifth == .publish(serial: 3, isLast: false))
     }
@@ -139,7 +139,7 @@ struct InflightWindowsTests {
     @Test("a publish with an unreleased packet ID of a resumed session is a duplicate")
     func restore() {
         var machine = machine(isStored: true)
-        machine.inbound.restore(unreleased: 77)
+        machine.restoreInbound(unreleased: 77)
         let verdict = machine.receivePublish(packetID: 77, qos: .exactlyOnce, limit: 10)
         #expect(verdict == .respondToRepeat)
         same(machine.receivePubrel(packetID: 77), .success)

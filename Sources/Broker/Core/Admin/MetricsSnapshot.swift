@@ -58,11 +58,11 @@ package struct MetricsSnapshot: Equatable, Sendable {
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         self.init(worker: WorkerIndex(try reader.readUInt16(bytes)))
-        let told = try reader.list(bytes) { reader throws(ByteShortage) in
+        let received = try reader.list(bytes) { reader throws(ByteShortage) in
             try reader.readUInt64(bytes)
         }
         // Another release may have fewer or more metrics.
-        for index in values.indices where index < told.count { values[index] = told[index] }
+        for index in values.indices where index < received.count { values[index] = received[index] }
         tenants = try reader.list(bytes) { reader throws(ByteShortage) in
             var tenant = Tenant(name: try reader.text(bytes))
             tenant.connections = try reader.readUInt64(bytes)

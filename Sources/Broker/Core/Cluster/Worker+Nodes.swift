@@ -47,14 +47,14 @@ extension Worker {
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
         guard host.isKnown else { return }
-        for (node, life) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
+        for (node, entry) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
         where node != address.node {
             let known = cluster.epoch(of: node)
-            if let known, known > life.ended { continue }
-            if known != nil || life.isOver, !cluster.isLost(node) {
-                peerEnded(node, life.ended)
+            if let known, known > entry.ended { continue }
+            if known != nil || entry.isOver, !cluster.isLost(node) {
+                peerEnded(node, entry.ended)
             }
-            if !life.isOver { peerChanged(node, to: life.epoch) }
+            if !entry.isOver { peerChanged(node, to: entry.epoch) }
         }
     }
 

@@ -68,6 +68,8 @@ struct OutputWriter<Port: WorkerPort>: ~Copyable {
         let (before, room) = port._withUnsafeGuaranteedRef {
             ($0.outputCount(connection), $0.claimOutput(connection, atLeast: count))
         }
+        // The client has read everything, so its later writes need not be counted for the timeout.
+        if before == 0 { stopWatching(session) }
         let destination = room.baseAddress.unsafelyUnwrapped
         session.pointee.cursor = cursors.add(
             OutputCursors.Cursor(

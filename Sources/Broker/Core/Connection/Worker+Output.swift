@@ -66,6 +66,14 @@ extension Worker {
         metrics.packetsOut &+= UInt64(count)
     }
 
+    @inline(__always)
+    func sendPingResponse(_ session: UnsafeMutablePointer<Session>) {
+        let packet = (PacketType.pingresp.rawValue << 4, UInt8(0))
+        output.reserve(2, session).storeBytes(of: packet, as: (UInt8, UInt8).self)
+        output.wrote(2, session)
+        metrics.packetsOut &+= 1
+    }
+
     func writeConnack(
         _ session: UnsafeMutablePointer<Session>, _ version: ProtocolVersion,
         _ reasonCode: ReasonCode, reason: String? = nil, serverReference: [UInt8]? = nil

@@ -198,7 +198,7 @@ extension Worker {
             handleUnsubscribe(packet, bytes, session, index)
         case .pingreq:
             try PingPacket.check(header, options)
-            send(session) { PingEncoding.pingresp(into: &$0) }
+            sendPingResponse(session)
             report(.pingReq, session) { .packet(.pingReq(answered: true)) }
         case .disconnect:
             let packet = try DisconnectPacket.decode(header, bytes, options)

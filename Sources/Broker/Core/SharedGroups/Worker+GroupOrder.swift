@@ -106,25 +106,25 @@ extension Worker {
     func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress) {
         guard let subscriber = filters.subscribers(token).first else { return }
         let session = sessions[pointer: subscriber.session]
-        let told = RemoteMember(address: sender, token: token.rawValue)
+        let notified = RemoteMember(address: sender, token: token.rawValue)
         guard !canSendNow(session), let share = session.pointee.cold?.share,
-            !share.workersNotifiedBusy.contains(told)
+            !share.workersNotifiedBusy.contains(notified)
         else { return }
-        share.workersNotifiedBusy.append(told)
-        sendRoom(false, told)
+        share.workersNotifiedBusy.append(notified)
+        sendRoom(false, notified)
     }
 
     /// Tells the workers that skip this member to stop doing so, because it has room again or is
     /// leaving.
     func announceRoom(_ share: ShareState) {
-        for told in share.workersNotifiedBusy { sendRoom(true, told) }
+        for notified in share.workersNotifiedBusy { sendRoom(true, notified) }
         share.workersNotifiedBusy = []
     }
 
-    private func sendRoom(_ hasRoom: Bool, _ told: RemoteMember) {
-        guard !cluster.isLost(told.address.node) else { return }
-        sendBuffer.send(.memberRoom, to: told.address) { writer in
-            writer.append(bigEndian: told.token)
+    private func sendRoom(_ hasRoom: Bool, _ notified: RemoteMember) {
+        guard !cluster.isLost(notified.address.node) else { return }
+        sendBuffer.send(.memberRoom, to: notified.address) { writer in
+            writer.append(bigEndian: notified.token)
             writer.append(hasRoom ? 1 : 0)
         }
     }

@@ -141,9 +141,11 @@ package struct SysTopicMachine {
         var connects: UInt64 = 0
 
         init(_ snapshot: [MetricsSnapshot]) {
-            for told in snapshot {
-                for metric in MetricID.allCases { values[Int(metric.rawValue)] &+= told[metric] }
-                for tenant in told.tenants {
+            for reported in snapshot {
+                for metric in MetricID.allCases {
+                    values[Int(metric.rawValue)] &+= reported[metric]
+                }
+                for tenant in reported.tenants {
                     for count in tenant.drops.values { dropped &+= count }
                     connects &+= tenant.events[EventKind.clientConnected.rawValue] ?? 0
                 }

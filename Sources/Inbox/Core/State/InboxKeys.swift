@@ -10,6 +10,7 @@ import KV
 /// Strings use the `KeySchema` encoding, so no key of one session is a prefix of another session's
 /// key. A range is split only between buckets, so the sessions and bodies of one bucket stay
 /// together.
+@usableFromInline
 package enum InboxKeys {
     static let sessionArea: UInt8 = 1
     package static let bodyArea: UInt8 = 2
@@ -61,6 +62,7 @@ package enum InboxKeys {
     }
 
     /// Calls `body` with the routing key of a bucket. The key is valid only during the call.
+    @inlinable
     package static func withRoutingKey<R>(_ bucket: UInt16, _ body: (RawSpan) -> R) -> R {
         withUnsafeBytes(of: bucket.bigEndian) { body(RawSpan(_unsafeBytes: $0)) }
     }

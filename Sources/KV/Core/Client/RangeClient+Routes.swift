@@ -103,7 +103,11 @@ extension RangeClient {
     }
 
     func newerTiles(of route: ClientRoute) -> [RangeDescriptor]? {
-        guard let tiles = map.tiling(route.descriptor.id.store, route.descriptor.bounds),
+        // This runs whenever a lane becomes idle, so the usual case allocates nothing.
+        let store = route.descriptor.id.store
+        guard let first = map.boundaryVersion(store, at: route.descriptor.bounds.start),
+            first > route.descriptor.boundaryVersion,
+            let tiles = map.tiling(store, route.descriptor.bounds),
             tiles.allSatisfy({ $0.boundaryVersion > route.descriptor.boundaryVersion })
         else { return nil }
         return tiles

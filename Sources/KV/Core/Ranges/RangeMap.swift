@@ -43,6 +43,11 @@ package struct RangeMap: Sendable {
         index(store, at: key).map { stores[Int(store.rawValue)][$0].id }
     }
 
+    /// The boundary version of the range that holds `key`, without copying the descriptor.
+    func boundaryVersion(_ store: StoreKind, at key: [UInt8]) -> UInt64? {
+        index(store, at: key.span.bytes).map { stores[Int(store.rawValue)][$0].boundaryVersion }
+    }
+
     private func index(_ store: StoreKind, at key: RawSpan) -> Int? {
         let list = stores[Int(store.rawValue)]
         let index = firstAfter(key, in: list) - 1

@@ -330,7 +330,7 @@ extension ConfigurationDecoder {
         }
         warnIfCleared(
             "authorisation.file", configuration.authorisation.file, "everything is allowed")
-        warnIfCleared("authentication.banFile", authentication.banFile, "nobody is banned")
+        warnIfCleared("authentication.banFile", authentication.banFile, "no client is banned")
         checkTenants(configuration.tenancy)
         checkKeys(configuration)
         for (option, problem) in ClusterRules.problems(configuration) {
