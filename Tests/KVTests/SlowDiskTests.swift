@@ -38,7 +38,7 @@ struct SlowDiskTests {
             range = list[0].id
             host = RangeHost(
                 address: address, workers: 1, sendBuffer: sendBuffer, map: RangeMap(list), seed: 1,
-                consensus: consensus, logPort: logPort)
+                consensus: consensus, storePort: logPort)
             host.layerBytesMax = 10_000
             host.makeMachine = { _ in JournalMachine() }
             host.open(AppliedState(list[0]), machine: machine)

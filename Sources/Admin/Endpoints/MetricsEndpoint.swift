@@ -10,10 +10,10 @@ enum MetricsEndpoint {
     static func metrics(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         var snapshot: [MetricsSnapshot] = []
         var silent = 0
-        for (position, response) in await request.client.queryAll(.snapshot) {
+        for (address, response) in await request.client.queryAll(.snapshot) {
             var reported: MetricsSnapshot?
             if case .snapshot(let fresh) = response { reported = fresh } else { silent += 1 }
-            if let last = request.admin.snapshot(of: position.worker, reported: reported) {
+            if let last = request.admin.snapshot(of: address.worker, reported: reported) {
                 snapshot.append(last)
             }
         }

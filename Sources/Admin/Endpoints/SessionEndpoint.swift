@@ -55,10 +55,10 @@ enum SessionEndpoint {
 
     /// Returns the cursor of the next page, or nil after the last page.
     private static func next(
-        _ position: PageCursor, _ inner: [UInt8], _ presence: AdminList.Presence,
+        _ pageCursor: PageCursor, _ inner: [UInt8], _ presence: AdminList.Presence,
         _ client: AdminClient
     ) async throws(Problem) -> PageCursor? {
-        if !inner.isEmpty { return PageCursor(node: position.node, inner: inner) }
+        if !inner.isEmpty { return PageCursor(node: pageCursor.node, inner: inner) }
         guard presence != .offline else { return nil }
         guard case .nodes(let nodes) = try await client.queryOrThrow(.nodes) else {
             throw Problem(.unavailable)
@@ -66,7 +66,7 @@ enum SessionEndpoint {
         // Visit nodes in ID order. Skip nodes that are down, because their connections no longer
         // exist.
         let next = nodes.first { node in
-            node.state != .down && position.node.map { $0 < node.node } ?? true
+            node.state != .down && pageCursor.node.map { $0 < node.node } ?? true
         }
         return next.map { PageCursor(node: $0.node, inner: []) }
     }
