@@ -49,7 +49,7 @@ struct TakeoverTests {
         _ response: @escaping @Sendable (AccessVerdict) -> ScriptedAuthoriser.Response
     ) throws -> (wills: [String], waited: Duration) {
         let authoriser = ScriptedAuthoriser {
-            if case .subscribe("slow", _) = $0 { return respond(ScriptedAuthoriser.free) }
+            if case .subscribe("slow", _) = $0 { return response(ScriptedAuthoriser.free) }
             return .now(ScriptedAuthoriser.free)
         }
         let stage = try RigStage(authoriser)

@@ -114,7 +114,7 @@ struct ClosureAuthenticator: Authenticator {
 
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
-    ) -> AuthenticationResult? { respond(request) }
+    ) -> AuthenticationResult? { response(request) }
 }
 
 /// An authentication exchange that never ends.
