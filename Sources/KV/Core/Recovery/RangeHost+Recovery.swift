@@ -35,8 +35,8 @@ extension RangeHost {
             isChanging: checkpointer.hasReplacements || isMovingHome)
     }
 
-    /// Creates an empty range. No log could recreate it, so consensus is told only once it is on
-    /// disk. A crash before that leaves no trace.
+    /// Creates an empty range. No log could recreate it, so the host reports it to consensus only
+    /// once it is on disk. A crash before that leaves no trace.
     private func create(_ range: RangeDescriptor) {
         let isTaken = ranges.contains {
             $0.id == range.id || $0.id.store == range.id.store && $0.bounds.overlaps(range.bounds)
