@@ -207,7 +207,7 @@ extension EventRow {
             play: { _ = $0.client("client").unsubscribe(["a"]) }),
         EventRow(
             "[event accessControlError] an authoriser that does not respond",
-            .access(.accessControlError(cause: "timed out")),
+            .access(.accessControlError(cause: "the authoriser did not respond in time")),
             change: { options in
                 options.authoriser = ScriptedAuthoriser { action in
                     if case .publish = action { .never } else { .now(ScriptedAuthoriser.free) }
