@@ -116,6 +116,7 @@ enum Serve {
         options.itself = PeerDirectory.Node(
             version: Release.version, clientAddress: configuration.cluster.clientAddress)
         options.votersMax = configuration.cluster.voters
+        options.balancer = configuration.cluster.balancer.options
         options.copiesMax = configuration.cluster.replicas
         options.nodeWasFenced = {
             SelfRestart.begin(log, "the other nodes have declared this node dead")

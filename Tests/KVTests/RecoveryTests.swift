@@ -58,8 +58,8 @@ struct RecoveryTests {
     func bestReplica() {
         let long = view(2, applied: 3, EntryID(term: 2, index: 12))
         let late = view(3, applied: 3, EntryID(term: 2, index: 5), EntryID(term: 3, index: 9))
-        #expect(RangeSurvivors([view(1, applied: 5), long, late], lost: []).transferee == late)
-        #expect(RangeSurvivors([view(1, applied: 6), long, late], lost: []).transferee == long)
+        #expect(RangeSurvivors([view(1, applied: 5), long, late], lost: []).bestReplica == late)
+        #expect(RangeSurvivors([view(1, applied: 6), long, late], lost: []).bestReplica == long)
     }
 
     @Test("recovery does not intervene in a range that can elect a leader")

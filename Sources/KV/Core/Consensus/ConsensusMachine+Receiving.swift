@@ -6,17 +6,17 @@ extension ConsensusMachine {
     func receivePart(_ message: SnapshotPartMessage, from sender: WorkerAddress) {
         let part = message.part
         guard isWanted(message, from: sender) else { return }
-        if let address = traffic.receivingIndex(message.range) {
-            let known = traffic.receiving[address]
+        if let position = traffic.receivingIndex(message.range) {
+            let known = traffic.receiving[position]
             if known.number == message.number {
-                traffic.receiving[address].silentTicks = 0
-                if known.step == .asks, part.offset == known.offset { write(part, address) }
+                traffic.receiving[position].silentTicks = 0
+                if known.step == .asks, part.offset == known.offset { write(part, position) }
                 return
             }
             // This part is from another leader's transfer. Keep the current transfer while it makes
             // progress.
             guard known.step == .asks, known.silentTicks >= retryTicks else { return }
-            traffic.receiving.remove(at: address)
+            traffic.receiving.remove(at: position)
         }
         guard part.offset == 0, traffic.receiving.count < SnapshotLimits.receivingMax else {
             return

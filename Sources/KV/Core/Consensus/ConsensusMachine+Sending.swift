@@ -47,13 +47,13 @@ extension ConsensusMachine {
 
     /// Called when a part has been read. `part` is nil if the store has no such part.
     package func completeRead(_ number: UInt64, _ part: SnapshotPart?) {
-        guard let address = traffic.sendingIndex(number) else { return }
-        guard let part else { return endSending(address, isDelivered: false) }
-        traffic.sending[address].step = .sent
-        traffic.sending[address].index = part.position.index
+        guard let position = traffic.sendingIndex(number) else { return }
+        guard let part else { return endSending(position, isDelivered: false) }
+        traffic.sending[position].step = .sent
+        traffic.sending[position].index = part.position.index
         traffic.budget -= part.bytes.count
         metrics.snapshotBytes += UInt64(part.bytes.count)
-        let sending = traffic.sending[address]
+        let sending = traffic.sending[position]
         sendBuffer.send(.snapshotPart, to: WorkerAddress(node: sending.node, worker: .consensus)) {
             writer in
             SnapshotPartMessage(

@@ -214,15 +214,15 @@ extension ConsensusMachine {
     /// Forces the change only if the replica is still in exactly the state that was chosen, because
     /// orders can be duplicated or late.
     private func force(_ order: RecoveryOrder, without lost: Set<NodeID>) {
-        guard order.transferee.node == address.node, let group = groups[order.transferee.range],
-            ReplicaView(group, on: address.node) == order.transferee
+        guard order.bestReplica.node == address.node, let group = groups[order.bestReplica.range],
+            ReplicaView(group, on: address.node) == order.bestReplica
         else { return }
         let forced = ForcedConfigurationChange(
             replica: group.node.id, node: address.node, lost: lost)
         group.node.force(forced.change, term: order.term)
         group.forcedIndex = group.node.lastEntry.index
         markDirty(group)
-        tell(.recovered(group.range, lastIndex: order.transferee.last.index), to: firstWorker)
+        tell(.recovered(group.range, lastIndex: order.bestReplica.last.index), to: firstWorker)
     }
 
     private func endParticipation() {

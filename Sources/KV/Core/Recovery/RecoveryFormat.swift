@@ -124,7 +124,7 @@ extension RecoveryPoll {
         writer.append(hasForced ? 1 : 0)
         writer.append(bigEndian: UInt32(orders.count))
         for order in orders {
-            order.transferee.encode(into: &writer)
+            order.bestReplica.encode(into: &writer)
             writer.append(bigEndian: order.term)
         }
         writer.append(bigEndian: UInt32(superseded.count))
@@ -139,10 +139,10 @@ extension RecoveryPoll {
         lost = try reader.readNodes(bytes)
         hasForced = try reader.readUInt8(bytes) == 1
         for _ in 0..<(try reader.readUInt32(bytes)) {
-            let transferee = try ReplicaView(bytes, &reader)
+            let bestReplica = try ReplicaView(bytes, &reader)
             let term = try reader.readTerm(bytes)
-            guard term > transferee.term else { throw ByteShortage() }
-            orders.append(RecoveryOrder(transferee: transferee, term: term))
+            guard term > bestReplica.term else { throw ByteShortage() }
+            orders.append(RecoveryOrder(bestReplica: bestReplica, term: term))
         }
         for _ in 0..<(try reader.readUInt32(bytes)) {
             superseded.append(try reader.readRangeID(bytes))

@@ -83,7 +83,7 @@ package struct RecoveryPoll: Equatable, Sendable {
 
 /// Orders a replica to force an entry in `term`, which is higher than its own term.
 struct RecoveryOrder: Equatable {
-    var transferee: ReplicaView
+    var bestReplica: ReplicaView
     var term: UInt64
 }
 

@@ -114,13 +114,13 @@ package struct RangeSurvivors: Equatable {
     /// The replica to recover from: the most up-to-date one among those that contain every entry
     /// applied by any survivor. The last term alone is not enough, because that term's entries may
     /// never have reached a quorum.
-    package var transferee: ReplicaView? {
+    package var bestReplica: ReplicaView? {
         guard let applied = furthest?.applied else { return nil }
         return views.filter { $0.contains(applied) }.max { !$0.isUpToDate(with: $1) }
     }
 
     var order: RecoveryOrder? {
         let term = (views.map(\.term).max() ?? 0) + RecoveryLimits.termLeap
-        return transferee.map { RecoveryOrder(transferee: $0, term: term) }
+        return bestReplica.map { RecoveryOrder(bestReplica: $0, term: term) }
     }
 }
