@@ -50,8 +50,9 @@ struct BalancerCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Stop automatic splits and the spreading of leaders and homes.",
             discussion: """
-                The balancer stays paused until 'resume', even across restarts. Replicas still \
-                move when nodes join, leave or die, and 'apus ctl range' still works.
+                The balancer stays paused until 'resume', even across restarts. Until then, a \
+                node that joins does not take over its share of the replicas. The replicas of \
+                nodes that leave or die are still replaced, and 'apus ctl range' still works.
                 """)
 
         @OptionGroup var options: CtlOptions
