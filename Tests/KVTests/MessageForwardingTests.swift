@@ -71,13 +71,13 @@ struct MessageForwardingTests {
         hear(.inboxUnlogged, 103, of: addresses[1], by: addresses[2])
         #expect(machine.messages == 2)
         hear(.inboxUnlogged, 102, of: addresses[1], by: addresses[3])
-        #expect(machine.messages == 2 && host.metrics.overtaken == 1)
+        #expect(machine.messages == 2 && host.metrics.qos0Lost == 1)
         hear(.inboxUnlogged, 101, of: addresses[2], by: addresses[3])
         hear(.inboxCredit, 0, of: addresses[1], by: addresses[3])
         #expect(machine.messages == 4)
         // The author's node has restarted, so its serial numbers start again.
         hear(.inboxUnlogged, 201, of: addresses[1], by: addresses[1])
-        #expect(machine.messages == 5 && host.metrics.overtaken == 1)
+        #expect(machine.messages == 5 && host.metrics.qos0Lost == 1)
     }
 
     /// Builds a message with a payload of `byteCount` bytes, one megabyte by default.
@@ -186,7 +186,7 @@ struct MessageForwardingTests {
         _ = SendBuffer.forEachFrame(in: sendBuffer.block(to: heir).bytes.bytes) { kind, _ in
             if kind == .inboxUnlogged { passedOn += 1 }
         }
-        #expect(machine.messages == 1 && host.metrics.overtaken == 1 && passedOn == 1)
+        #expect(machine.messages == 1 && host.metrics.qos0Lost == 1 && passedOn == 1)
     }
 
     @Test(

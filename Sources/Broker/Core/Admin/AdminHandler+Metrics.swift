@@ -50,7 +50,7 @@ extension AdminHandler {
         snapshot[.strayAcknowledgements] = worker.metrics.strayAcknowledgements
         snapshot[.deliveriesSent] = worker.metrics.deliveriesSent
         snapshot[.deliveriesReceived] = worker.metrics.deliveriesReceived
-        snapshot[.deliveriesLost] = worker.metrics.deliveriesLost &+ worker.host.metrics.overtaken
+        snapshot[.deliveriesLost] = worker.metrics.deliveriesLost &+ worker.host.metrics.qos0Lost
         snapshot[.publishesStale] = worker.metrics.publishesStale
         snapshot[.groupPushes] = worker.metrics.groupPushes
         snapshot[.staleRoutes] = worker.metrics.staleRoutes

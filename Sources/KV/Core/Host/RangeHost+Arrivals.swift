@@ -152,28 +152,32 @@ extension RangeHost {
         if kind == .routePatchApplied { return }
         let key = body.array(message.key)
         guard message.hops < RangeLimits.messageHopsMax,
-            let transferee = map.descriptor(message.range.store, at: key),
-            let leader = leader(of: transferee.id)
+            let target = map.descriptor(message.range.store, at: key),
+            let leader = leader(of: target.id)
         else {
-            droppedMessages += 1
-            return
+            return countDropped(kind)
         }
-        if let replica = replicaByID[transferee.id], replica.isLeading || !kind.isForLeader {
+        if let replica = replicaByID[target.id], replica.isLeading || !kind.isForLeader {
             guard hasRoom(for: kind, replica) else {
-                droppedMessages += 1
-                return
+                return countDropped(kind)
             }
             enqueue(.message, from: author, replica) { writer in
                 writer.append(kind.rawValue)
-                Self.write(message, body, by: author, to: transferee, into: &writer)
+                Self.write(message, body, by: author, to: target, into: &writer)
             }
         } else if leader != address {
             sendBuffer.send(kind, to: leader) {
-                Self.write(message, body, by: author, to: transferee, into: &$0)
+                Self.write(message, body, by: author, to: target, into: &$0)
             }
         } else {
-            droppedMessages += 1
+            countDropped(kind)
         }
+    }
+
+    /// Other kinds of message are repeated by their senders, but a QoS 0 delivery is lost.
+    private func countDropped(_ kind: MessageKind) {
+        droppedMessages += 1
+        if kind.isOrderedOnce { metrics.qos0Lost += 1 }
     }
 
     static func write(

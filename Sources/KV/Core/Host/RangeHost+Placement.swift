@@ -21,6 +21,6 @@ extension RangeHost {
 
     /// Whether no range homed here needs this node's vote, so that the node may leave.
     package var isVoterInNoRange: Bool {
-        replicas.allSatisfy { !$0.members.needsVote(of: address.node) }
+        !isMovingHome && replicas.allSatisfy { !$0.members.needsVote(of: address.node) }
     }
 }

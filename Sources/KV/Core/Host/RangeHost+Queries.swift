@@ -145,7 +145,7 @@ extension RangeHost {
             // Check this even if the message is only forwarded: the next leader does not know which
             // messages this one received.
             if isForRange, kind.isOrderedOnce, replica.isOvertaken(message, by: item.from) {
-                metrics.overtaken += 1
+                metrics.qos0Lost += 1
                 return
             }
             guard isForRange, replica.isLeading || !wantsLeader else {

@@ -376,6 +376,7 @@ package struct RangeHostMetrics: Sendable {
     package var removals: UInt64 = 0
     /// Replicas that have moved here from another worker.
     package var homeMoves: UInt64 = 0
-    /// QoS 0 messages dropped because a newer message from the same sender arrived first.
-    package var overtaken: UInt64 = 0
+    /// QoS 0 messages dropped because their range had no leader or no room, or because a newer
+    /// message from the same sender arrived first.
+    package var qos0Lost: UInt64 = 0
 }
