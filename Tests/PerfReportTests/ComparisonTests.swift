@@ -167,7 +167,10 @@ struct ComparisonTests {
         let child = try #require(Int32(broker.log))
         #expect(!Self.isGone(child))
         broker.end()
-        #expect(!broker.isRunning && Self.isGone(broker.pid) && Self.isGone(child))
+        #expect(!broker.isRunning && Self.isGone(broker.pid))
+        // The child has been sent SIGKILL, but only its parent can wait for it.
+        for _ in 0..<1_000 where !Self.isGone(child) { usleep(10_000) }
+        #expect(Self.isGone(child))
         broker.end()
         #expect(Self.contents(directory) == [])
     }

@@ -202,7 +202,8 @@ package struct Journal: Sendable {
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) after "
-                        + "\(newest[orderingKey, default: -1]): sent at \(original.step), came at \(step)"
+                        + "\(newest[orderingKey, default: -1]): "
+                        + "sent at \(original.step), came at \(step)"
                 )
             }
             newest[orderingKey] = max(serial, newest[orderingKey, default: -1])

@@ -26,7 +26,8 @@ extension Worker {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
             var receivers = StoredReceivers(
-                plan, publisherHash: message.publisherHash, tenant: tenants.name(of: message.tenant)
+                plan, publisherHash: message.publisherHash,
+                tenant: tenants.nameBytes(of: message.tenant)
             )
             var list = receiverList
             receiverList = []

@@ -6,7 +6,7 @@ import Policy
 /// Owned by one worker. It keeps a copy of the node's limits and memory pressure, which `refresh`
 /// renews once per turn, so that a publish reads no shared memory. `slowed` has at most one entry
 /// per connection, and at most one timer is set.
-struct OverloadController {
+struct OverloadController: ~Copyable {
     /// The decision about a new client.
     enum Admission {
         /// The client now counts towards `limits.connections`.

@@ -20,10 +20,10 @@ struct StoredReceivers {
     private let plan: RoutePlan
     /// The hash of the message's publisher. The publisher's own No Local subscriptions are skipped.
     private let publisherHash: UInt64
-    private let tenant: [UInt8]
+    private let tenant: UnsafeRawBufferPointer
     private var position = 0
 
-    init(_ plan: RoutePlan, publisherHash: UInt64, tenant: [UInt8]) {
+    init(_ plan: RoutePlan, publisherHash: UInt64, tenant: UnsafeRawBufferPointer) {
         self.plan = plan
         self.publisherHash = publisherHash
         self.tenant = tenant
@@ -68,7 +68,8 @@ struct StoredReceivers {
     }
 
     private func isPublisher(_ clientID: UnsafeRawBufferPointer) -> Bool {
-        MessageRecord.publisherHash(tenant: tenant, clientID: [UInt8](clientID)) == publisherHash
+        MessageRecord.publisherHash(tenant: [UInt8](tenant), clientID: [UInt8](clientID))
+            == publisherHash
     }
 
     private func same(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
@@ -170,33 +171,5 @@ final class InsertBatches {
             message.appendRecord(into: &$0)
         }
         return batch
-    }
-}
-
-/// The client IDs of a command's receivers, in command order. Uses one allocation for a single
-/// receiver and two for any larger number.
-struct ReceiverNames {
-    private var bytes: [UInt8] = []
-    /// The offsets in `bytes` of the second and later client IDs.
-    private var starts: [Int32] = []
-    private(set) var count = 0
-
-    mutating func append(_ clientID: UnsafeRawBufferPointer) {
-        if count > 0 { starts.append(Int32(truncatingIfNeeded: bytes.count)) }
-        bytes.append(contentsOf: clientID)
-        count += 1
-    }
-
-    /// The client IDs at the given indices.
-    func chosen(_ positions: [Int]) -> ReceiverNames {
-        var names = ReceiverNames()
-        for position in positions { self[position].withUnsafeBytes { names.append($0) } }
-        return names
-    }
-
-    subscript(index: Int) -> ArraySlice<UInt8> {
-        let start = index == 0 ? 0 : Int(starts[index - 1])
-        let end = index < starts.count ? Int(starts[index]) : bytes.count
-        return bytes[start..<end]
     }
 }

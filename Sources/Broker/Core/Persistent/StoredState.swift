@@ -21,7 +21,7 @@ final class StoredState {
     var bytesGranted = 0
     /// The sizes of the entries that the client has not acknowledged, keyed by sequence. Bounded by
     /// the credit.
-    var openSizes: [UInt64: Int] = [:]
+    var openSizes = OpenEntrySizes()
     /// The sequences whose PUBREC has arrived and whose PUBREL has not been sent, in PUBREC order.
     /// `committed` holds those that the inbox has committed. Bounded by the Receive Maximum.
     var unreleased: [UInt64] = []

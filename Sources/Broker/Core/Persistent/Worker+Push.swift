@@ -208,7 +208,7 @@ extension Worker {
                     session.pointee.windows.finishOutbound(sequence)
                     finishStored(sequence, size: record.count, session, index)
                 } else {
-                    stored.openSizes[sequence] = record.count
+                    stored.openSizes.insert(sequence, size: record.count)
                 }
             }
         }

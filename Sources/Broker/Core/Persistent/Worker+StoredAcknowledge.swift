@@ -17,7 +17,7 @@ extension Worker {
         guard let stored = session.pointee.cold?.stored else { return }
         switch kind {
         case .finished:
-            let size = stored.openSizes.removeValue(forKey: sequence) ?? 0
+            let size = stored.openSizes.remove(sequence) ?? 0
             finishStored(sequence, size: size, session, index)
         case .received:
             stored.unreleased.append(sequence)

@@ -75,7 +75,7 @@ struct RetainOrdering {
 
     /// Defers the release of a client ID until the queue is empty. Returns false if it is empty.
     mutating func deferRelease(_ owner: OwnerAnnounceMessage, _ key: RetainQueueKey) -> Bool {
-        queues[key]?.owners.append(owner) != nil
+        contains(key) && queues[key]?.owners.append(owner) != nil
     }
 
     /// Removes a queue that has become empty, and returns the client IDs to release.

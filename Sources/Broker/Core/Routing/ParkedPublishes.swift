@@ -60,11 +60,11 @@ struct ParkedPublishes {
 
     /// Defers a detach until the publisher's messages are routed. Returns false if none waits.
     mutating func deferDeparture(_ task: DepartureTask, of publisher: UInt64) -> Bool {
-        publishers[publisher]?.departures.append(task) != nil
+        !publishers.isEmpty && publishers[publisher]?.departures.append(task) != nil
     }
 
     /// Defers the release of a client ID likewise. Returns false if no message waits.
     mutating func deferRelease(_ owner: OwnerAnnounceMessage, of publisher: UInt64) -> Bool {
-        publishers[publisher]?.owners.append(owner) != nil
+        !publishers.isEmpty && publishers[publisher]?.owners.append(owner) != nil
     }
 }

@@ -104,6 +104,7 @@ package struct InboundWindow: ~Copyable {
     }
 
     /// Records the outcome of the publish with this serial. Stale serials are ignored.
+    @inline(__always)
     package mutating func complete(_ serial: UInt32, _ reasonCode: ReasonCode) {
         let position = Int(serial &- base)
         guard position < entries.count else { return }
@@ -112,6 +113,7 @@ package struct InboundWindow: ~Copyable {
     }
 
     /// Removes and returns the oldest entry if it is done, so that its acknowledgement can be sent.
+    @inline(__always)
     package mutating func popDone() -> Entry? {
         guard !entries.isEmpty, entries[0].isDone else { return nil }
         let entry = entries.removeFirst()

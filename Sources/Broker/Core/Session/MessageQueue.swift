@@ -18,12 +18,14 @@ package struct MessageQueue: ~Copyable {
     package var isEmpty: Bool { items.isEmpty }
     package var first: QueuedMessage { items[0] }
 
+    @inline(__always)
     package mutating func append(_ message: QueuedMessage) {
         items.append(message)
         byteCount += message.record.count
     }
 
     /// The caller takes over the references.
+    @inline(__always)
     package mutating func removeFirst() -> QueuedMessage {
         let message = items.removeFirst()
         byteCount -= message.record.count

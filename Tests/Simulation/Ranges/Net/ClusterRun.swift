@@ -328,7 +328,7 @@ package final class ClusterRun {
         report.healedAfter = net.step - begin
         if net.step >= limit {
             report.failures.append(
-                "after \(report.healedAfter) ms without faults: \(workload.open.count) commands and "
+                "\(report.healedAfter) ms after healing: \(workload.open.count) commands and "
                     + "\(workload.openQueryCount) queries are pending, "
                     + (isSettled ? "replicas are equal" : "replicas differ")
                     + (isFenced ? "" : ", fenced epochs still have lanes"))
@@ -365,7 +365,7 @@ package final class ClusterRun {
     private func check(atEnd last: [UInt64]) {
         for token in last where workload.done[token] == nil {
             report.failures.append(
-                "command \(token) of the healed cluster was not applied: \(workload.outcome(of: token))"
+                "command \(token) was not applied after healing: \(workload.outcome(of: token))"
             )
         }
         for node in net.alive {
