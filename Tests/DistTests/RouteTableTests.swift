@@ -327,8 +327,7 @@ struct RouteTableTests {
             let again = bench.reloaded(seed: 77)
             #expect(again.machine.routeCount == bench.machine.routeCount)
         }
-        #expect(
-            left.machine.routeCount + right.machine.routeCount == naive.count)
+        #expect(left.machine.routeCount + right.machine.routeCount == naive.count)
     }
 
     @Test("a response is held until every worker of the node has applied the patch")

@@ -600,6 +600,8 @@ struct SharedGroupTests {
             publisher.sending.isEmpty
                 && wanted.isSubset(of: all.flatMap(\.received).map(\.payload))
         }
+        // A QoS 2 message is acknowledged when it is in its publisher's outbox, before its fan-out.
+        _ = rig.settle(all, 3_000) { false }
         let got = all.flatMap(\.received).map(\.payload)
         let exactlyOnce = all.flatMap(\.received).filter { $0.qos == .exactlyOnce }.map(\.payload)
         let twice = Dictionary(grouping: exactlyOnce) { $0 }.filter { $0.value.count > 1 }.keys

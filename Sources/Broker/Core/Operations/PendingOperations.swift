@@ -9,8 +9,6 @@ import KV
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
     private var retries: [RetriedWork] = []
-    /// `RangeClient` adds results here, and `Worker.drainCompletions` removes them.
-    let completions = CompletionList()
 
     // MARK: Requests in flight
 

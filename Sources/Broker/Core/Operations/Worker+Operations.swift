@@ -51,10 +51,9 @@ extension Worker {
 
     /// Handles the responses that have arrived in this turn.
     func drainCompletions() {
-        while !operations.completions.isEmpty {
+        while !completions.isEmpty {
             // Handling a response never adds to this list. New completions appear only in the range
             // client's next call.
-            let completions = operations.completions
             completions.forEach { completion, result in
                 complete(operations.take(for: completion), completion, result)
             }

@@ -31,7 +31,7 @@ extension Worker {
         _ start: PublishBatchStart, _ bytes: RawSpan, _ session: UnsafeMutablePointer<Session>,
         _ index: Int32
     ) -> Int? {
-        guard let plan = run.plan, run.changes == routing.changes, allowsBatching,
+        guard let plan = run.plan, !plan.isEmpty, run.changes == routing.changes, allowsBatching,
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {

@@ -26,10 +26,10 @@ extension Worker {
             .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
             host.receive(kind, body, from: sender, now: now)
         case .proposalResponse, .queryResponse:
-            client.receive(kind, body, from: sender, now: now, completions: operations.completions)
+            client.receive(kind, body, from: sender, now: now, completions: completions)
         case .rangeMap:
             host.receive(kind, body, from: sender, now: now)
-            client.receive(kind, body, from: sender, now: now, completions: operations.completions)
+            client.receive(kind, body, from: sender, now: now, completions: completions)
             hasRangeUpdates = true
             routeLease.requestReview()
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)

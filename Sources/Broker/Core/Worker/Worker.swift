@@ -45,6 +45,9 @@ package final class Worker<Port: WorkerPort> {
     var tenants: TenantRegistry
     package var events: EventReporter
     var operations = PendingOperations()
+    /// `client` adds results here, and `drainCompletions` removes them. It is a constant of the
+    /// worker, because a reference inside a mutable component is retained for every call.
+    let completions = CompletionList()
 
     // Ranges and the cluster.
     package let sendBuffer: SendBuffer
@@ -176,7 +179,7 @@ package final class Worker<Port: WorkerPort> {
     package var wallTime: WallTime { clock.wallTime }
     var messageTime: WallTime { clock.messageTime }
     package var limits: NodeLimits { overload.limits }
-    var nodeLoad: NodeLoad { overload.nodeLoad }
+    var nodeLoad: NodeLoad { options.load }
 
     @inline(__always)
     func withPort<Result>(_ body: (Port) -> Result) -> Result {
@@ -215,7 +218,7 @@ package final class Worker<Port: WorkerPort> {
         let hasMore =
             host.turn(now: now, wallTime: wallTime) || isAuthorizing || isSweeping || isFanningOut
         if host.hasOutcomes { admin.respondToRangeChanges() }
-        client.tick(now: now, completions: operations.completions)
+        client.tick(now: now, completions: completions)
         drainCompletions()
         failRefusedInserts()
         reviewInputGates()

@@ -82,6 +82,13 @@ extension RangeClient {
     }
 
     func follow(_ route: ClientRoute) {
+        // This runs whenever a lane becomes idle, and the range has rarely changed.
+        if map.hasNothingNewer(
+            than: route.descriptor.recency, of: route.descriptor.id,
+            at: route.descriptor.bounds.start)
+        {
+            return
+        }
         let store = route.descriptor.id.store
         if let known = map.descriptor(of: route.descriptor).flatMap(route.update(in:)) {
             // If the leader was guessed before it was elected, it rejected or dropped what it was
@@ -115,11 +122,7 @@ extension RangeClient {
     }
 
     func newerTiles(of route: ClientRoute) -> [RangeDescriptor]? {
-        // This runs whenever a lane becomes idle, so the usual case allocates nothing.
-        let store = route.descriptor.id.store
-        guard let first = map.boundaryVersion(store, at: route.descriptor.bounds.start),
-            first > route.descriptor.boundaryVersion,
-            let tiles = map.tiling(store, route.descriptor.bounds),
+        guard let tiles = map.tiling(route.descriptor.id.store, route.descriptor.bounds),
             tiles.allSatisfy({ $0.boundaryVersion > route.descriptor.boundaryVersion })
         else { return nil }
         return tiles

@@ -24,10 +24,10 @@ extension RangeHost {
     /// The range that holds a key, if it is homed here and cannot have another leader unknown to
     /// this replica. Otherwise nil. The result is valid until `homeChanges` changes.
     package func home(of store: StoreKind, at key: [UInt8]) -> HomeRange? {
-        let replica = replicas.first {
-            $0.descriptor.id.store == store && $0.descriptor.bounds.contains(key)
-        }
-        return replica.flatMap { home($0) }
+        guard let range = map.range(store, at: key), let replica = replicaByID[range],
+            replica.descriptor.bounds.contains(key)
+        else { return nil }
+        return home(replica)
     }
 
     /// Whether the range that holds a key is homed here and the local replica believes that it is

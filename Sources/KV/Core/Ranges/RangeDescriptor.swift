@@ -39,12 +39,14 @@ package struct RangeDescriptor: Equatable, Sendable {
     }
 
     /// Whether this descriptor is more recent than `other`, which describes the same range.
-    package func isNewer(than other: RangeDescriptor) -> Bool {
+    package func isNewer(than other: RangeDescriptor) -> Bool { recency > other.recency }
+
+    /// Orders the descriptors of one range.
+    typealias Recency = (boundary: UInt64, configuration: UInt64, term: UInt64, hasLeader: Int)
+
+    @inline(__always)
+    var recency: Recency {
         (boundaryVersion, configurationVersion, leaderTerm, leader == nil ? 0 : 1)
-            > (
-                other.boundaryVersion, other.configurationVersion, other.leaderTerm,
-                other.leader == nil ? 0 : 1
-            )
     }
 }
 

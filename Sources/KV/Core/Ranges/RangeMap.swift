@@ -43,9 +43,14 @@ package struct RangeMap: Sendable {
         index(store, at: key).map { stores[Int(store.rawValue)][$0].id }
     }
 
-    /// The boundary version of the range that holds `key`, without copying the descriptor.
-    func boundaryVersion(_ store: StoreKind, at key: [UInt8]) -> UInt64? {
-        index(store, at: key.span.bytes).map { stores[Int(store.rawValue)][$0].boundaryVersion }
+    /// Whether the map's entry at `start` is the range `id` and is no newer than `recency`. This
+    /// copies no descriptor.
+    func hasNothingNewer(
+        than recency: RangeDescriptor.Recency, of id: RangeID, at start: [UInt8]
+    ) -> Bool {
+        guard let index = index(id.store, at: start.span.bytes) else { return false }
+        let store = Int(id.store.rawValue)
+        return stores[store][index].id == id && stores[store][index].recency <= recency
     }
 
     private func index(_ store: StoreKind, at key: RawSpan) -> Int? {
