@@ -5,8 +5,9 @@ package enum SplitLimits {
     /// A store with this many ranges is not split further. The descriptors of all stores then
     /// still fit in one message (`RangeLimits.descriptorsPerMessage`).
     package static let rangesPerStoreMax = 1_024
-    /// The records, owners, topics or routes that a split examines in one turn.
-    package static let stepsPerTurn = 4_096
+    /// The records, owners, topics or routes that a split examines in one turn. Moving a session
+    /// takes about 4 µs, and a request to another range of the loop needs a dozen turns.
+    package static let stepsPerTurn = 256
     /// A split that has not been applied within this time ends with an unknown outcome.
     package static let splitTimeMax: Duration = .seconds(10)
     /// A transfer is attempted at this interval, at most `transferAttemptsMax` times.
