@@ -169,8 +169,7 @@ struct ComparisonTests {
         broker.end()
         #expect(!broker.isRunning && Self.isGone(broker.pid))
         // The child has been sent SIGKILL, but only its parent can wait for it.
-        for _ in 0..<1_000 where !Self.isGone(child) { usleep(10_000) }
-        #expect(Self.isGone(child))
+        #expect(Patience.waits { Self.isGone(child) })
         broker.end()
         #expect(Self.contents(directory) == [])
     }
