@@ -7,7 +7,7 @@ import EventLoops
 ///   let tls = try LinkTLS(clusterKeys: [key])  // or LinkTLS(accepting:opening:serverName:)
 ///   var listener = ListenerOptions(address: …)
 ///   listener.tls = tls.accepting               // the links listener
-///   links = LinkDesk(…, tls: tls)              // on every loop
+///   links = LinkEndpoint(…, tls: tls)          // on every loop
 /// ```
 package struct LinkTLS: Sendable {
     /// The context for the links listener.
