@@ -28,7 +28,7 @@ package struct LinkMailFraming: Sendable {
 ///
 /// ```swift
 /// // made on the loop's thread; one more listener of the loop group is the links'
-/// links = LinkDesk(loop: loop, owner: self, node: node, incarnation: epoch, cluster: cluster,
+/// links = LinkEndpoint(loop: loop, owner: self, node: node, incarnation: epoch, cluster: cluster,
 ///                  framing: LinkMailFraming(kind: 60))
 /// links.setPeer(other, at: .ip(address))            // again for a new address; removePeer(other)
 ///
@@ -44,7 +44,7 @@ package struct LinkMailFraming: Sendable {
 /// func outputDrained(_ id: ConnectionID) {
 ///     if links.owns(id) { return links.outputDrained(id) }
 /// func fired(_ token: UInt64) {
-///     if token == LinkDesk.timerToken { return links.fired() }
+///     if token == LinkEndpoint.timerToken { return links.fired() }
 /// func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
 ///     links.takeMail(bytes) { rest in … }           // not for mail from `outside`
 /// func turnEnding() {

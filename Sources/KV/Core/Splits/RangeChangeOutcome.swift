@@ -2,7 +2,8 @@ import Base
 
 /// Identifies a request to split a range or to transfer its leadership.
 package struct RangeChangeTicket: Hashable, Sendable {
-    /// The component that made a request. Each requester numbers its own tickets and collects its own outcomes.
+    /// The component that made a request. Each requester numbers its own tickets and collects its
+    /// own outcomes.
     package enum Requester: Hashable, Sendable {
         case admin, balancer, test
     }
