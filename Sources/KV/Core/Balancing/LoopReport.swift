@@ -2,7 +2,7 @@ import Base
 
 /// The load of one loop and of the replicas homed on it, as that loop last measured it.
 package struct LoopReport: Equatable, Sendable {
-    /// One replica. Other nodes are told only about leaders.
+    /// One replica. Reports to other nodes list only leaders.
     package struct Replica: Equatable, Sendable {
         package var range: RangeID
         /// The leader's term. If two loops claim to lead a range, the higher term is right.
