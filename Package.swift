@@ -180,13 +180,14 @@ if !coreOnly {
     dependencies += [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
-        // Only the core is used: an HTTP/1.1 server on NIO, without TLS, router, tracing or
-        // metrics.
         .package(
             url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
+        .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
+        .package(url: "https://github.com/vapor/jwt-kit", from: "5.7.1"),
         // Used only by Perf.
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ]
@@ -196,7 +197,10 @@ if !coreOnly {
             name: "Admin",
             dependencies: [
                 "Base", "MQTT", "KV", "Policy", "Broker",
+                .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
+                .product(name: "HummingbirdTLS", package: "hummingbird"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -207,6 +211,13 @@ if !coreOnly {
             name: "AdminTests",
             dependencies: ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Admin", "TestKit"],
             path: "Tests/AdminTests", swiftSettings: swiftSettings),
+        .target(
+            name: "Integrations",
+            dependencies: [
+                "Base", "MQTT", "Policy",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "JWTKit", package: "jwt-kit"),
+            ], path: "Sources/Integrations", swiftSettings: swiftSettings),
         .target(
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", .product(name: "Yams", package: "Yams")],
