@@ -217,6 +217,9 @@ if !coreOnly {
                 "Base", "MQTT", "Policy",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "JWTKit", package: "jwt-kit"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
         .target(
             name: "ConfigurationFiles",
@@ -228,7 +231,7 @@ if !coreOnly {
             name: "apus",
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "Broker", "Admin",
-                "ConfigurationFiles",
+                "ConfigurationFiles", "Integrations",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),

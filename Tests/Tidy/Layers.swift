@@ -34,12 +34,14 @@ enum Layers {
         Row(
             module: "Admin", layer: 8,
             imports: ["Base", "MQTT", "Cluster", "KV", "Policy", "Broker"]),
+        Row(module: "Integrations", layer: 8, imports: ["Base", "MQTT", "Policy"]),
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
         Row(
             module: "apus", layer: 9,
             imports: [
                 "Base", "MQTT", "WebSocket", "Raft", "EventLoops", "Cluster", "KV", "Dist",
                 "Retain", "Inbox", "Policy", "Broker", "Admin", "ConfigurationFiles",
+                "Integrations",
             ]),
     ]
 
