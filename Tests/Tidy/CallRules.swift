@@ -30,7 +30,7 @@ enum CallRules {
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore",
-        "Sources/Admin/", "Sources/apus/",
+        "Sources/Admin/", "Sources/apus/", "Sources/Integrations/",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/Broker/Shell/SeedSearch",
     ]
