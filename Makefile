@@ -67,6 +67,18 @@ compatibility: deps ## check released data directories and the released interfac
 	$(SWIFT) build -c release --product apus
 	Tests/Compatibility/released.py .build/release/apus
 
+.PHONY: end-to-end
+end-to-end: deps .build-python/installed ## test the binary with Tests/EndToEnd [FILTER=test_name.py]
+	$(SWIFT) build -c release --product apus
+	.build-python/bin/python -B -m unittest discover --start-directory Tests/EndToEnd \
+		$(if $(FILTER),--pattern '$(FILTER)')
+
+.build-python/installed: Tests/EndToEnd/requirements.txt
+	Packaging/install-deps.sh --lint
+	python3 -m venv --clear .build-python
+	.build-python/bin/pip install --quiet --disable-pip-version-check --requirement $<
+	touch $@
+
 differential: ## compare random ACL files with mosquitto [ARGS="--rounds 20"]
 	Packaging/install-deps.sh --mosquitto
 	$(SWIFT) build -c release --product apus
