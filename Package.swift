@@ -68,6 +68,7 @@ var targets: [Target] = [
     cShim("CArgon2", links: ["argon2"]),
     cShim("CRocksDB", links: ["rocksdb"]),
     cShim("CMallocCount"),
+    cShim("CResources"),
 
     module("Base", ["CLinux", "COpenSSL", "CArgon2"]),
     module("MQTT", ["Base"]),
@@ -196,7 +197,7 @@ if !coreOnly {
         .target(
             name: "Admin",
             dependencies: [
-                "Base", "MQTT", "KV", "Policy", "Broker",
+                "Base", "MQTT", "KV", "Policy", "Broker", "CResources",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
@@ -205,8 +206,7 @@ if !coreOnly {
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Logging", package: "swift-log"),
-            ], path: "Sources/Admin", resources: [.embedInCode("Resources/openapi.json")],
-            swiftSettings: swiftSettings),
+            ], path: "Sources/Admin", exclude: ["Resources"], swiftSettings: swiftSettings),
         .testTarget(
             name: "AdminTests",
             dependencies: ["Base", "MQTT", "EventLoops", "Policy", "Broker", "Admin", "TestKit"],

@@ -1,4 +1,5 @@
 import Base
+import Foundation
 import HTTPTypes
 
 /// An HTTP response: the status, a few headers and the complete body.
@@ -17,11 +18,29 @@ struct APIResponse: Sendable {
         APIResponse(status: status, contentType: "application/json", body: value.encoded)
     }
 
+    /// Encodes `value` as JSON. Properties that are nil are omitted.
+    static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok) -> APIResponse {
+        guard let body = try? JSONEncoder.api.encode(value) else {
+            return Problem(.internalServerError, "internal", "the response could not be encoded")
+                .response
+        }
+        return APIResponse(status: status, contentType: "application/json", body: Array(body))
+    }
+
     static func text(_ text: String, contentType: String) -> APIResponse {
         APIResponse(status: .ok, contentType: contentType, body: Array(text.utf8))
     }
 
     static let nothing = APIResponse(status: .noContent, contentType: nil)
+}
+
+extension JSONEncoder {
+    /// The encoder of all response bodies. Keys are sorted, so that equal values give equal bytes.
+    static var api: JSONEncoder {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        return encoder
+    }
 }
 
 /// An API error, sent as `application/problem+json` (RFC 9457).

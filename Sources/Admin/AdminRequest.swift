@@ -10,19 +10,33 @@ struct AdminRequest: Sendable {
     /// The decoded path segments that correspond to the route's parameters.
     var parameters: [String] = []
     let body: [UInt8]
-    let contentType: String?
+    let headers: HTTPFields
+    let caller: Caller
     let client: AdminClient
     let admin: AdminState
+    /// What the audit event of a change will say. `audit.describe` adds to it.
+    let audit: AuditNote
 
-    /// Returns the tenant named in the query string, or the default tenant.
-    func tenant() throws(Problem) -> TenantName {
-        guard let text = query("tenant") else { return .standard }
-        guard let tenant = TenantName(text) else {
-            throw .badRequest(
-                "tenantInvalid",
-                "'tenant' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' and "
-                    + "'.'")
+    /// Returns the tenant named in the query string. See `tenant(named:)`.
+    func tenant() throws(Problem) -> TenantName { try tenant(named: query("tenant")) }
+
+    /// Returns the tenant that a path, body or header names, if the caller may access it. Without a
+    /// name, returns the tenant of the caller's key, or else the default tenant.
+    ///
+    /// Every tenant that an endpoint reads or changes must come from this method.
+    func tenant(named text: String?) throws(Problem) -> TenantName {
+        var tenant = caller.tenant ?? .standard
+        if let text {
+            guard let named = TenantName(text) else {
+                throw .badRequest(
+                    "tenantInvalid",
+                    "'tenant' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' "
+                        + "and '.'")
+            }
+            tenant = named
         }
+        try caller.require(tenant: tenant)
+        audit.note(tenant)
         return tenant
     }
 
@@ -52,12 +66,17 @@ struct AdminRequest: Sendable {
         }
     }
 
-    /// Parses the body as a JSON object that may have only the members in `names`. Null members are
-    /// dropped.
-    func object(_ names: Set<String>) throws(Problem) -> JSONValue {
-        // This prevents cross-site requests: a browser sends this content type to another origin
-        // only after a CORS preflight, which the server rejects.
-        let type = contentType?.split(separator: ";").first.map {
+    /// Decodes the body. Unknown and duplicate members are rejected at every depth, and a null
+    /// member counts as absent.
+    func decode<Body: Decodable>(_ type: Body.Type = Body.self) throws(Problem) -> Body {
+        try requireJSON()
+        return try RequestBody.decode(type, from: body)
+    }
+
+    /// This prevents cross-site requests: a browser sends this content type to another origin only
+    /// after a CORS preflight, which the server rejects.
+    private func requireJSON() throws(Problem) {
+        let type = headers[.contentType]?.split(separator: ";").first.map {
             $0.filter { $0 != " " }.lowercased()
         }
         guard type == "application/json" else {
@@ -65,6 +84,12 @@ struct AdminRequest: Sendable {
                 .unsupportedMediaType, "contentTypeInvalid",
                 "the body must be sent as application/json")
         }
+    }
+
+    /// Parses the body as a JSON object that may have only the members in `names`. Null members are
+    /// dropped. Being replaced by `decode`.
+    func object(_ names: Set<String>) throws(Problem) -> JSONValue {
+        try requireJSON()
         let document: JSONValue
         do throws(JSONError) {
             document = try JSONReader.decode(body)

@@ -86,7 +86,7 @@ struct AdminResponder: Sendable {
         try checkHeaderSize(request)
         let target = try RequestTarget(request.head.path ?? "")
         let method = request.method == .head ? "GET" : request.method.rawValue
-        switch RouteTable.match(method, target.segments) {
+        switch RouteTable.match(method, target.segments, options) {
         case .nothing:
             throw Problem(
                 .notFound, "pathUnknown", "unknown path; /api/v1/openapi.json lists all paths"
@@ -102,9 +102,11 @@ struct AdminResponder: Sendable {
             guard !route.isOpen else {
                 return try await route.handle(
                     AdminRequest(
-                        target: target, body: [], contentType: nil, client: client, admin: state))
+                        target: target, body: [], headers: request.headers, caller: .anonymous,
+                        client: client, admin: state, audit: AuditNote()))
             }
-            try authorise(request, route, origin)
+            let caller = try authorise(request, route, origin)
+            try caller.require(route)
             guard state.begin() else { throw Problem.busy.endingConnection }
             defer { state.end() }
             var isLarge = false
@@ -113,7 +115,8 @@ struct AdminResponder: Sendable {
             return try await route.handle(
                 AdminRequest(
                     target: target, parameters: parameters, body: body,
-                    contentType: request.headers[.contentType], client: client, admin: state))
+                    headers: request.headers,
+                    caller: caller, client: client, admin: state, audit: AuditNote()))
         }
     }
 
@@ -132,14 +135,16 @@ struct AdminResponder: Sendable {
 
     private func authorise(
         _ request: Request, _ route: Route, _ origin: RequestOrigin
-    ) throws(Problem) {
-        if needsNoKey, !origin.isProxied { return }
+    ) throws(Problem) -> Caller {
+        if needsNoKey, !origin.isProxied { return .local }
         let keys = state.keyTable
         let bearer = request.headers[.authorization].flatMap { value -> String? in
             let parts = value.split(separator: " ", maxSplits: 1)
             return parts.count == 2 && parts[0].lowercased() == "bearer" ? String(parts[1]) : nil
         }
-        if let key = bearer ?? request.headers[.apiKey], keys.name(of: key) != nil { return }
+        if let key = bearer ?? request.headers[.apiKey], let name = keys.name(of: key) {
+            return Caller(name: name, source: .file, role: .admin, tenant: nil)
+        }
         refusals.note(route, origin)
         let detail =
             needsNoKey

@@ -19,6 +19,8 @@ package struct AdminOptions: Sendable {
     package var proxyProtocol = false
     /// Proxies whose PROXY header or `X-Forwarded-For` names the client.
     package var trustedNetworks: [IPNetwork] = []
+    /// Also serve BifroMQ's API (`admin.bifromqAPI`).
+    package var servesBifroMQ = false
     /// Logs a request that has no valid key. May be called on any thread.
     package var logRefusal: @Sendable (String) -> Void = { _ in }
 
@@ -61,7 +63,7 @@ package final class AdminServer {
     package let address: String
 
     /// The OpenAPI document.
-    package static var openAPI: [UInt8] { PackageResources.openapi_json }
+    package static var openAPI: [UInt8] { OpenAPIDocument.bytes }
 
     /// Binds the address and starts serving. Blocks until the port is open.
     package init(

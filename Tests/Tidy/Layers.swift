@@ -33,7 +33,7 @@ enum Layers {
             ]),
         Row(
             module: "Admin", layer: 8,
-            imports: ["Base", "MQTT", "Cluster", "KV", "Policy", "Broker"]),
+            imports: ["Base", "MQTT", "Cluster", "KV", "Policy", "Broker", "CResources"]),
         Row(module: "Integrations", layer: 8, imports: ["Base", "MQTT", "Policy"]),
         Row(module: "ConfigurationFiles", layer: 8, imports: ["Base", "Policy"]),
         Row(
@@ -45,7 +45,9 @@ enum Layers {
             ]),
     ]
 
-    static let shims: Set<String> = ["CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount"]
+    static let shims: Set<String> = [
+        "CLinux", "COpenSSL", "CArgon2", "CRocksDB", "CMallocCount", "CResources",
+    ]
 
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
     /// reach the C library only through CLinux, so that all calls are in one place.
@@ -53,7 +55,7 @@ enum Layers {
         "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization", "Logging",
         "Hummingbird", "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
         "AsyncHTTPClient", "JWTKit", "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
-        "NIOFoundationCompat", "NIOSSL", "Yams",
+        "NIOFoundationCompat", "NIOSSL", "HummingbirdTLS", "Yams",
     ]
     static let librariesOfExecutable: Set<String> = ["ArgumentParser"]
 

@@ -4,6 +4,12 @@ import KV
 
 /// Endpoints that show, pause and resume the balancer of the whole cluster.
 enum BalancerEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/cluster/balancer", role: .viewer, scope: .cluster, status),
+        Route("POST", "/api/v1/cluster/balancer/pause", role: .operator, scope: .cluster, pause),
+        Route("DELETE", "/api/v1/cluster/balancer/pause", role: .operator, scope: .cluster, resume),
+    ]
+
     static func status(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         guard case .balancer(let status) = try await request.client.queryOrThrow(.balancer) else {

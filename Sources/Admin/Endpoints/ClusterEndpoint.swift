@@ -3,6 +3,18 @@ import Broker
 
 /// Endpoints that list the cluster's nodes, and that drain and remove nodes.
 enum ClusterEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/cluster/nodes", role: .viewer, scope: .cluster, list),
+        Route("POST", "/api/v1/cluster/init", role: .admin, scope: .cluster, initialize),
+        Route(
+            "POST", "/api/v1/cluster/nodes/{node}/drain", role: .operator, scope: .cluster, drain),
+        Route(
+            "DELETE", "/api/v1/cluster/nodes/{node}/drain", role: .operator, scope: .cluster,
+            undrain),
+        Route("POST", "/api/v1/cluster/nodes/{node}/leave", role: .admin, scope: .cluster, leave),
+        Route("DELETE", "/api/v1/cluster/nodes/{node}", role: .admin, scope: .cluster, remove),
+    ]
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         guard case .nodes(let nodes) = try await request.client.queryOrThrow(.nodes),

@@ -3,6 +3,11 @@ import Broker
 
 /// The liveness and readiness endpoints.
 enum HealthEndpoint {
+    static let routes = [
+        Route.open("/healthz", live),
+        Route.open("/readyz", ready),
+    ]
+
     /// Liveness: succeeds if the process responds at all. It does not query the loops.
     static func live(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         .json(["status": "ok"])

@@ -5,6 +5,10 @@ import Policy
 
 /// Serves the metrics of all loops in the Prometheus text format.
 enum MetricsEndpoint {
+    static let routes = [
+        Route("GET", "/metrics", role: .viewer, scope: .cluster, metrics)
+    ]
+
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
     static func metrics(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -9,6 +9,10 @@ import NIOCore
 /// enough ranges. The caller repeats it until then. No job outlives the request, so a repeated
 /// request is safe and may go to any node.
 enum PresplitEndpoint {
+    static let routes = [
+        Route("POST", "/api/v1/cluster/presplit", role: .operator, scope: .cluster, presplit)
+    ]
+
     static func presplit(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let document = try request.object(["store", "count"])

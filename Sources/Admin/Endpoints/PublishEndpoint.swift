@@ -6,6 +6,10 @@ import Policy
 /// Publishes a message through the API. The response is sent when the outcome is known. For QoS 1
 /// and 2, the message has by then been stored or queued for every receiver.
 enum PublishEndpoint {
+    static let routes = [
+        Route("POST", "/api/v1/publish", role: .operator, scope: .tenant, publish)
+    ]
+
     private static let members: Set<String> = [
         "tenant", "topic", "qos", "retain", "payload", "payloadBase64", "messageExpiryInterval",
         "payloadFormatIndicator", "contentType", "responseTopic", "correlationDataBase64",
@@ -15,7 +19,8 @@ enum PublishEndpoint {
     static func publish(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let document = try request.object(members)
-        let publish = try AdminPublish(document)
+        let tenant = try request.tenant(named: try document.text("tenant"))
+        let publish = try AdminPublish(document, tenant: tenant)
         // Choose the worker by topic, so that messages published in order are delivered in order.
         let topic = BucketHash.hash(publish.message.topic)
         guard
@@ -31,14 +36,7 @@ enum PublishEndpoint {
 }
 
 extension AdminPublish {
-    init(_ document: JSONValue) throws(Problem) {
-        guard let tenant = TenantName(try document.text("tenant") ?? TenantName.standard.text)
-        else {
-            throw .badRequest(
-                "tenantInvalid",
-                "'tenant' is not a valid tenant name; use 1 to 64 letters, digits, '-', '_' and '.'"
-            )
-        }
+    init(_ document: JSONValue, tenant: TenantName) throws(Problem) {
         guard let topic = try document.text("topic") else {
             throw .badRequest("memberMissing", "'topic' is missing")
         }

@@ -4,6 +4,15 @@ import KV
 
 /// Endpoints that list ranges, split one, and transfer its leadership.
 enum RangeEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/cluster/ranges", role: .viewer, scope: .cluster, list),
+        Route(
+            "POST", "/api/v1/cluster/ranges/{range}/split", role: .operator, scope: .cluster, split),
+        Route(
+            "POST", "/api/v1/cluster/ranges/{range}/transfer", role: .operator, scope: .cluster,
+            transfer),
+    ]
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("store")
         var ranges = try await request.client.ranges()

@@ -4,6 +4,10 @@ import KV
 
 /// Recovers ranges that have permanently lost their majority.
 enum RecoveryEndpoint {
+    static let routes = [
+        Route("POST", "/api/v1/cluster/recover", role: .admin, scope: .cluster, recover)
+    ]
+
     private static let warning =
         "The listed ranges continue from their most up-to-date surviving replica. Data that only "
         + "the lost nodes had is lost, even if it was acknowledged, and messages may be "

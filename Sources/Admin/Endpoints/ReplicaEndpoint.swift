@@ -4,6 +4,11 @@ import KV
 
 /// Endpoints that show and change the number of voters of each store.
 enum ReplicaEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/cluster/replicas", role: .viewer, scope: .cluster, list),
+        Route("PUT", "/api/v1/cluster/replicas/{store}", role: .admin, scope: .cluster, setVoters),
+    ]
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         let counts = try await counts(request.client)

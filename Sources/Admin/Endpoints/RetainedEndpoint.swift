@@ -4,6 +4,12 @@ import Policy
 
 /// Endpoints that list, show and delete retained messages.
 enum RetainedEndpoint {
+    static let routes = [
+        Route("GET", "/api/v1/retained", role: .viewer, scope: .tenant, list),
+        Route("GET", "/api/v1/retained/{topic}", role: .viewer, scope: .tenant, show),
+        Route("DELETE", "/api/v1/retained/{topic}", role: .operator, scope: .tenant, clear),
+    ]
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "filter", "limit", "cursor")
         var list = AdminList(tenant: try request.tenant())

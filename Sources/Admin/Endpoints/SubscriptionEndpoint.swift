@@ -5,6 +5,15 @@ import Policy
 
 /// Endpoints that subscribe and unsubscribe on behalf of a session.
 enum SubscriptionEndpoint {
+    static let routes = [
+        Route(
+            "POST", "/api/v1/sessions/{clientID}/subscriptions", role: .operator, scope: .tenant,
+            subscribe),
+        Route(
+            "DELETE", "/api/v1/sessions/{clientID}/subscriptions", role: .operator, scope: .tenant,
+            unsubscribe),
+    ]
+
     private static let members: Set<String> = [
         "filter", "qos", "noLocal", "retainAsPublished", "subscriptionIdentifier",
     ]

@@ -1,0 +1,17 @@
+#include "CResources.h"
+
+#pragma clang diagnostic ignored "-Wc23-extensions"
+
+// One line for each file of the folder. common.json comes first.
+static const unsigned char openapi_fragments[] = {
+#embed "../../Sources/Admin/Resources/OpenAPI/common.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/health.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/messages.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/sessions.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/subscriptions.json" suffix(, 0, )
+#embed "../../Sources/Admin/Resources/OpenAPI/cluster.json" suffix(, 0, )
+};
+
+apus_resource apus_openapi_fragments(void) {
+    return (apus_resource){openapi_fragments, sizeof openapi_fragments};
+}

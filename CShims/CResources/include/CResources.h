@@ -1,0 +1,16 @@
+// The files of Sources/Admin/Resources, compiled into the binary.
+#ifndef APUS_RESOURCES_H
+#define APUS_RESOURCES_H
+
+#include <stddef.h>
+
+/// The contents of an embedded resource. They stay valid until the process exits.
+typedef struct {
+    const unsigned char *_Nonnull bytes;
+    size_t count;
+} apus_resource;
+
+/// The fragments of the OpenAPI document. Each one is followed by a zero byte.
+apus_resource apus_openapi_fragments(void);
+
+#endif

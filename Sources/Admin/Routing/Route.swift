@@ -1,0 +1,62 @@
+import Policy
+
+/// One operation of the HTTP API, and who may call it.
+///
+/// Before the handler runs, the server checks the key, its role and the scope. After a handler for
+/// any method but GET has run, the server writes the audit event.
+package struct Route: Sendable {
+    /// What a route reads or changes.
+    package enum Scope: String, Sendable {
+        /// The data of one tenant. The handler must obtain it from `AdminRequest.tenant`, which
+        /// refuses the key of another tenant.
+        case tenant
+        /// The node, the cluster or all tenants. A key that is limited to a tenant is refused.
+        case cluster
+        /// Nothing that belongs to a tenant or the cluster.
+        case anyKey
+    }
+
+    typealias Handler = @Sendable (AdminRequest) async throws(Problem) -> APIResponse
+
+    package let method: String
+    /// The path template, with `{name}` for each parameter.
+    package let path: String
+    /// The lowest role that may call the route.
+    package let role: APIRole
+    package let scope: Scope
+    /// True if the route needs no API key. Such routes reveal only whether the node is serving.
+    package private(set) var isOpen = false
+    let handle: Handler
+
+    init(_ method: String, _ path: String, role: APIRole, scope: Scope, _ handle: @escaping Handler)
+    {
+        self.method = method
+        self.path = path
+        self.role = role
+        self.scope = scope
+        self.handle = handle
+    }
+
+    /// A GET route that needs no API key.
+    static func open(_ path: String, _ handle: @escaping Handler) -> Route {
+        var route = Route("GET", path, role: .viewer, scope: .anyKey, handle)
+        route.isOpen = true
+        return route
+    }
+
+    /// Returns the values of the path parameters, or nil if the path does not match this route.
+    func parameters(of segments: [String]) -> [String]? {
+        let pattern = path.split(separator: "/")
+        guard pattern.count == segments.count else { return nil }
+        var found: [String] = []
+        for (part, segment) in zip(pattern, segments) {
+            if part.hasPrefix("{") {
+                guard !segment.isEmpty else { return nil }
+                found.append(segment)
+            } else if part != segment {
+                return nil
+            }
+        }
+        return found
+    }
+}

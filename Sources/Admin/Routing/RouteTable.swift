@@ -1,0 +1,55 @@
+/// The routes of the HTTP API.
+///
+/// To add a feature, add its list of routes here, describe them in a new file of
+/// `Resources/OpenAPI`, and name that file in `CResources.c`. A test checks that the routes and the
+/// OpenAPI document agree.
+package enum RouteTable {
+    package static let routes: [Route] = features.flatMap { $0 }
+
+    private static let features: [[Route]] = [
+        HealthEndpoint.routes,
+        MetricsEndpoint.routes,
+        OpenAPIEndpoint.routes,
+        PublishEndpoint.routes,
+        RetainedEndpoint.routes,
+        [
+            Route("GET", "/api/v1/sessions", role: .viewer, scope: .tenant, SessionEndpoint.list),
+            Route(
+                "GET", "/api/v1/sessions/{clientID}", role: .viewer, scope: .tenant,
+                SessionEndpoint.show),
+            Route(
+                "DELETE", "/api/v1/sessions/{clientID}", role: .operator, scope: .tenant,
+                SessionEndpoint.end),
+        ],
+        SubscriptionEndpoint.routes,
+        ClusterEndpoint.routes,
+        RangeEndpoint.routes,
+        PresplitEndpoint.routes,
+        BalancerEndpoint.routes,
+        ReplicaEndpoint.routes,
+        RecoveryEndpoint.routes,
+    ]
+
+    /// The routes that a listener serves.
+    static func routes(for options: AdminOptions) -> [Route] {
+        routes
+    }
+
+    /// The result of matching a method and a path.
+    enum Match {
+        case route(Route, parameters: [String])
+        /// The path exists, but supports only these other methods.
+        case otherMethods([String])
+        case nothing
+    }
+
+    static func match(_ method: String, _ segments: [String], _ options: AdminOptions) -> Match {
+        var methods: [String] = []
+        for route in routes(for: options) {
+            guard let parameters = route.parameters(of: segments) else { continue }
+            if route.method == method { return .route(route, parameters: parameters) }
+            methods.append(route.method)
+        }
+        return methods.isEmpty ? .nothing : .otherMethods(methods)
+    }
+}
