@@ -1,4 +1,5 @@
 import ArgumentParser
+import Broker
 
 /// The `apus` command line.
 @main
@@ -14,5 +15,5 @@ struct Apus: ParsableCommand {
 
 /// The version of this build.
 enum Release {
-    static let version = "0.4.0-dev"
+    static let version = NodeVersion.text
 }

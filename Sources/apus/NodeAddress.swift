@@ -9,19 +9,6 @@ enum NodeAddress {
     /// How often to re-resolve a DNS name that points to another host.
     private static let watchInterval = Duration.seconds(5)
 
-    /// Replaces wildcard addresses with the IPv4 wildcard if the kernel has no IPv6, so that
-    /// `:1883` still means every address.
-    static func fittingWildcards(_ configuration: Configuration) -> Configuration {
-        if HostLookup.hasIPv6 { return configuration }
-        var fitted = configuration
-        for (index, listener) in configuration.listeners.enumerated()
-        where listener.endpoint.isWildcard {
-            fitted.listeners[index].address = .ip(
-                IPAddress(v4: 0), port: listener.endpoint.port ?? 0)
-        }
-        return fitted
-    }
-
     /// Waits until the node knows the address that it advertises, and logs it.
     static func locate(
         _ configuration: Configuration, _ log: ProcessLog, notice: (String) -> Void

@@ -34,7 +34,7 @@ enum Serve {
         // Block signals before starting any thread, so that all threads inherit the mask.
         ProcessSignal.block()
         MainThread.restoreName(program: CommandLine.arguments[0])
-        let configuration = NodeAddress.fittingWildcards(written)
+        let configuration = written.fittingWildcards()
         let log = ProcessLog(configuration.log)
         defer { log.flush() }
         let descriptorLimit = DescriptorLimit.raise()
@@ -53,7 +53,6 @@ enum Serve {
             configuration, access: access, certificates: certificates,
             random: SecureRandom.uint64())
         options.sinks = [eventLog(configuration.log, log)]
-        options.sysTopics = sysTopics(configuration)
         // Start the HTTP listeners early, because a node may wait a long time for the rest of its
         // cluster.
         let adminGateway = AdminGateway()
@@ -93,31 +92,19 @@ enum Serve {
             _ = try NodeOptions.links(configuration)
             return try NodeAddress.locate(configuration, log, notice: notice)
         }
-        options.listedAs = location.listedAs
-        try configureCluster(&options, location.configuration, log)
-        try attempt(log, ServeExit.machine) { () throws(StoreError) in
-            try options.openStore(
-                location.configuration, process: getpid(), notice: notice, boot: { Clocks.boot })
+        handleMembership(&options, configuration, log)
+        do throws(NodeStartError) {
+            return try options.start(at: location, process: getpid())
+        } catch {
+            log.write(.error, "\(error)")
+            throw error.isInConfiguration ? ServeExit.configuration : ServeExit.machine
         }
-        return try attempt(log, ServeExit.machine) { () throws(LoopError) in try Node(options) }
     }
 
-    /// Configures how the node talks to its cluster, and how it reacts to being fenced, recovered
-    /// or removed.
-    private static func configureCluster(
+    /// Sets how the process reacts when the node is fenced, recovered or removed.
+    private static func handleMembership(
         _ options: inout NodeOptions, _ configuration: Configuration, _ log: ProcessLog
-    ) throws {
-        options.cluster = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in
-            try NodeOptions.links(configuration)
-        }
-        options.gossip = try attempt(log, ServeExit.configuration) { () throws(ClusterError) in
-            try NodeOptions.gossip(configuration)
-        }
-        options.itself = PeerDirectory.Node(
-            version: Release.version, clientAddress: configuration.cluster.clientAddress)
-        options.votersMax = configuration.cluster.voters
-        options.balancer = configuration.cluster.balancer.options
-        options.copiesMax = configuration.cluster.replicas
+    ) {
         options.nodeWasFenced = {
             SelfRestart.begin(log, "the other nodes have declared this node dead")
         }
@@ -143,13 +130,6 @@ enum Serve {
             node.join()
             throw error
         }
-    }
-
-    private static func sysTopics(_ configuration: Configuration) -> SysTopicOptions {
-        SysTopicOptions(
-            interval: configuration.sysTopicsInterval,
-            tenant: TenantName(configuration.sysTopicsTenant) ?? .standard,
-            version: Release.version)
     }
 
     private static func attempt<R, Failure: Error>(

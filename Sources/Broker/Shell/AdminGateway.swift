@@ -48,6 +48,9 @@ package final class AdminGateway: Sendable {
         /// The ticket of a `clusterInit` request that is waiting for the thread that starts the
         /// node.
         var initTicket: UInt64?
+        var isStartCancelled = false
+        /// The barrier at which the thread that starts the node waits.
+        var readiness: Readiness?
 
         var isInitWanted: Bool { initTicket.flatMap { open[$0] } != nil }
     }
@@ -177,6 +180,26 @@ package final class AdminGateway: Sendable {
             return table.open.values.map(\.completion)
         }
         for completion in left { completion(.refused(.stopped)) }
+    }
+}
+
+/// Lets another thread interrupt the thread that starts the node, which may wait for other nodes.
+extension AdminGateway {
+    /// Makes `NodeOptions.start` fail within a few seconds, unless it has already succeeded.
+    package func cancelStart() {
+        table.withLock { table in
+            table.isStartCancelled = true
+            table.readiness?.abandon()
+        }
+    }
+
+    package var isStartCancelled: Bool { table.withLock { $0.isStartCancelled } }
+
+    func abandonOnCancellation(_ readiness: Readiness) {
+        table.withLock { table in
+            table.readiness = readiness
+            if table.isStartCancelled { readiness.abandon() }
+        }
     }
 }
 

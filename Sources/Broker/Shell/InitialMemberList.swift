@@ -15,14 +15,16 @@ struct InitialMemberList {
         return NodeOptions.newID(digest.prefix(8).reduce(0) { $0 << 8 | UInt64($1) })
     }
 
-    /// Blocks until every name resolves.
-    func awaitAddresses(notice: (String) -> Void) -> [NodeID: ListenAddress] {
+    /// Blocks until every name resolves. The result is incomplete after a cancellation.
+    func awaitAddresses(notice: (String) -> Void, isCancelled: () -> Bool) -> [NodeID:
+        ListenAddress]
+    {
         var attempts = 0
         while true {
             var found = [ownID: ownAddress]
             for entry in others { found[Self.id(of: entry)] = addresses(of: entry).first }
             let missing = others.filter { found[Self.id(of: $0)] == nil }
-            if missing.isEmpty { return found }
+            if missing.isEmpty || isCancelled() { return found }
             if attempts % NodeLocator.attemptsPerNotice == 0 {
                 let names = missing.map { "\($0) (the name does not resolve)" }
                 notice("waiting for \(names.joined(separator: ", ")) to bootstrap the cluster")

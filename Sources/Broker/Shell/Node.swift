@@ -193,11 +193,19 @@ package final class Node {
 
     /// Starts accepting clients once the ranges respond.
     private func open(after readiness: Readiness, _ options: NodeOptions) throws(LoopError) {
+        adminGateway.abandonOnCancellation(readiness)
         if let search = options.search, let plan = options.cluster {
             search.run(plan, until: readiness, waking: group.handles[0], notice: options.notice)
         }
         readiness.wait()
-        try group.open()
+        do throws(LoopError) {
+            if options.isStartCancelled { throw .cannotStart(reason: "the start was cancelled") }
+            try group.open()
+        } catch {
+            group.stop()
+            group.join()
+            throw error
+        }
     }
 
     /// Waits until the loops have stopped and pending writes have completed.

@@ -40,7 +40,9 @@ package struct NodeLocator: Sendable {
     }
 
     /// Waits until the names that are needed resolve.
-    package func wait(notice: (String) -> Void) throws(ClusterError) -> Location {
+    package func wait(notice: (String) -> Void, isCancelled: () -> Bool = { false })
+        throws(ClusterError) -> Location
+    {
         var attempts = 0
         while true {
             do {
@@ -49,6 +51,7 @@ package struct NodeLocator: Sendable {
                 switch error {
                 case .wrong(let problem): throw ClusterError(problem)
                 case .pending(let reason):
+                    if isCancelled() { throw ClusterError(reason) }
                     if attempts % Self.attemptsPerNotice == 0 { notice("waiting: " + reason) }
                 }
             }

@@ -147,7 +147,8 @@ extension NodeOptions {
         plan.cluster = Self.clusterID(list.nodes, votersMax: votersMax)
         while true {
             let stage = try bootstrapStage(directory, plan.cluster)
-            let addresses = list.awaitAddresses(notice: notice)
+            let addresses = list.awaitAddresses(notice: notice) { isStartCancelled }
+            try checkCancellation(directory)
             initialMembers = addresses
             plan.peers = addresses.filter { $0.key != list.ownID }.mapValues { ListenerAddress($0) }
             // The first start may have ended before it stored the initial ranges.
@@ -158,7 +159,7 @@ extension NodeOptions {
             plan.epoch = directory.identity.epoch
             let counts = stage == .willing ? rangeCounts : try RangeCounts(agreedIn: directory)
             let outcome = try Self.agreeOnBootstrap(plan, stage, counts, directory, notice) {
-                list.hasMoved(from: addresses)
+                isStartCancelled || list.hasMoved(from: addresses)
             }
             switch outcome {
             case .begin:
@@ -275,6 +276,7 @@ extension NodeOptions {
     ) throws(StoreError) -> SeedShell.Response? {
         repeat {
             if let response = try ask(seeds, plan, directory, notice) { return response }
+            try checkCancellation(directory)
             // Ask once more: attempts back off, so a seed may have bootstrapped a cluster since the
             // last one.
             if let response = try ask(seeds, plan, directory, notice, within: .seconds(2)) {
@@ -310,7 +312,8 @@ extension NodeOptions {
         _ notice: @escaping @Sendable (String) -> Void, within limit: Duration? = nil
     ) throws(StoreError) -> SeedShell.Response? {
         let isCancelled: @Sendable () -> Bool = { [adminGateway] in
-            limit == nil && adminGateway?.isInitWanted == true
+            adminGateway?.isStartCancelled == true
+                || limit == nil && adminGateway?.isInitWanted == true
         }
         while true {
             let (addresses, hasNames) = Self.lookUp(seeds, besides: plan.options.address, notice)

@@ -18,5 +18,11 @@ final class Readiness: Sendable {
 
     var isComplete: Bool { passed.acquire(0) == UInt64(workers) }
 
+    /// Ends the wait although not every worker has passed.
+    func abandon() { gate.open() }
+
+    /// Whether the barrier is complete or abandoned.
+    var isOver: Bool { gate.hasOpened }
+
     func wait() { gate.wait() }
 }

@@ -26,15 +26,15 @@ final class SeedSearch: Sendable {
         _ plan: ClusterLinks, until readiness: Readiness, waking worker: LoopHandle,
         notice: (String) -> Void
     ) {
-        while !readiness.isComplete {
+        while !readiness.isOver {
             // Names often do not resolve until their nodes run.
             let addresses = NodeOptions.lookUp(seeds, besides: plan.options.address) { _ in }
                 .addresses
             do {
                 let responses = try SeedShell.ask(
                     addresses, plan, kind: MessageKind.linked.rawValue, for: .all,
-                    within: Self.roundTime, isCancelled: { readiness.isComplete }, notice: { _ in })
-                if readiness.isComplete { return }
+                    within: Self.roundTime, isCancelled: { readiness.isOver }, notice: { _ in })
+                if readiness.isOver { return }
                 let others = responses.filter { $0.cluster == plan.cluster && $0.node != plan.node }
                 found.withLock { $0 = others }
                 _ = worker.post([])
