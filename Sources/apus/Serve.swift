@@ -55,7 +55,7 @@ enum Serve {
         options.sinks = [eventLog(configuration.log, log)]
         // Start the HTTP listeners early, because a node may wait a long time for the rest of its
         // cluster.
-        let adminGateway = AdminGateway()
+        let adminGateway = AdminGateway(configuration: access.store)
         options.adminGateway = adminGateway
         let admin = try attempt(log, ServeExit.machine) { () throws(AdminError) in
             try AdminPorts(configuration, adminGateway: adminGateway, keys: keys, log: log)

@@ -26,6 +26,15 @@ package struct IPNetwork: Hashable, Sendable {
         self.prefixCount = prefixCount
     }
 
+    /// Returns nil if `prefixCount`, which is out of 128 bits, does not cover all set bits.
+    package init?(address: IPAddress, prefixCount: Int) {
+        guard (0...128).contains(prefixCount), address.prefix(prefixCount) == address else {
+            return nil
+        }
+        self.address = address
+        self.prefixCount = prefixCount
+    }
+
     /// Whether the address is in the network. `::/0` contains every address of both families.
     package func contains(_ other: IPAddress) -> Bool {
         other.prefix(prefixCount) == address

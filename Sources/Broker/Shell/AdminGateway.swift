@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import Policy
 
 /// The only way to send a request to a node from outside its loops. Requests are posted to a
 /// worker's mailbox, and responses are passed to the caller's completion handler.
@@ -57,7 +58,12 @@ package final class AdminGateway: Sendable {
 
     private let table = Guarded(Table())
 
-    package init() {}
+    /// This node's view of the replicated configuration.
+    package let configuration: ConfigurationStore
+
+    package init(configuration: ConfigurationStore = ConfigurationStore()) {
+        self.configuration = configuration
+    }
 
     package var node: NodeID { table.withLock { $0.node } }
     package var workers: Int { table.withLock { $0.workers } }
@@ -98,6 +104,10 @@ package final class AdminGateway: Sendable {
         _ request: NodeRequest, _ target: Target, _ completion: @escaping Completion
     ) -> UInt64? {
         if case .clusterInit = request { return askInit(completion) }
+        if case .changeConfiguration(let batch) = request, !StoredChange.fits(batch) {
+            completion(.refused(.tooLarge))
+            return nil
+        }
         let outcome = table.withLock { table in admit(request, target, completion, &table) }
         switch outcome {
         case .failure(let refusal):

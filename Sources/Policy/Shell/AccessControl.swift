@@ -54,6 +54,8 @@ package final class AccessControl: Authenticator, Authoriser {
     }
 
     package let tenants: TenantStore
+    /// This node's view of the replicated configuration.
+    package let store: ConfigurationStore
     private let parts: Guarded<Parts>
     private let pool: BlockingPool
     /// Shared across reloads, because it caches verified passwords.
@@ -75,6 +77,7 @@ package final class AccessControl: Authenticator, Authoriser {
         passwords = PasswordAuthenticator(
             files.passwords, pool: pool, rule: configuration.tenancy.rule, random: random)
         tenants = TenantStore(Self.table(configuration.tenancy, TenantTable()))
+        store = ConfigurationStore(tenants: tenants)
         parts = Guarded(Parts(configuration, files, passwords))
         published.publish(0, 1)
     }

@@ -90,6 +90,7 @@ final class AdminHandler<Port: WorkerPort> {
         case .unsubscribeConnection(let name, let filter):
             unsubscribeConnection(name, filter, ticket)
         case .recover(let request): recover(request, ticket)
+        case .changeConfiguration(let batch): changeConfiguration(batch, ticket)
         case .snapshot: respond(ticket, .snapshot(snapshot))
         case .health: respond(ticket, .health(health))
         case .nodes: respond(ticket, .nodes(nodeList))
@@ -129,6 +130,7 @@ final class AdminHandler<Port: WorkerPort> {
         switch task.step {
         case .retainedList(let position, let isWildcard):
             retainedListed(position, isWildcard: isWildcard, ticket, result)
+        case .configuration: configurationChanged(ticket, result)
         case .retainedShow: retainedShown(ticket, result)
         case .retainedClear: retainedCleared(ticket, result)
         case .storedSessions(let list): storedListed(list, ticket, result)

@@ -21,6 +21,7 @@ package enum AdminResponse: Equatable, Sendable {
     case subscriptionPage([AdminSubscription], hasMore: Bool)
     /// A subscription was created, or updated if it already existed.
     case subscribed(maximumQoS: QoS, isNew: Bool)
+    case configurationChanged(StoredOutcome)
     case snapshot(MetricsSnapshot)
     case health(WorkerHealth)
     case nodes([AdminNode])
@@ -186,6 +187,7 @@ extension AdminResponse {
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
         case rangeChange, balancer, replicaCounts
+        case configurationChanged = 100
     }
 
     private var kind: Kind {
@@ -201,6 +203,7 @@ extension AdminResponse {
         case .subscriptionPage: .subscriptionPage
         case .subscribed: .subscribed
         case .recovery: .recovery
+        case .configurationChanged: .configurationChanged
         case .snapshot: .snapshot
         case .health: .health
         case .ranges: .ranges
@@ -235,6 +238,7 @@ extension AdminResponse {
             writer.append(qos.rawValue)
             writer.append(flag: isNew)
         case .recovery(let response): response.encode(into: &writer)
+        case .configurationChanged(let outcome): outcome.encode(into: &writer)
         case .rangeChange(let outcome): outcome.encode(into: &writer)
         case .balancer(let status): status.encode(into: &writer)
         case .replicaCounts(let counts): counts.encode(into: &writer)
@@ -293,6 +297,7 @@ extension AdminResponse {
         case .subscribed:
             return .subscribed(maximumQoS: try reader.qos(bytes), isNew: try reader.flag(bytes))
         case .recovery: return .recovery(try RecoveryResponse(bytes, &reader))
+        case .configurationChanged: return .configurationChanged(try StoredOutcome(bytes, &reader))
         case .rangeChange: return .rangeChange(try RangeChangeOutcome(bytes, &reader))
         case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
         case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))

@@ -4,6 +4,7 @@ import Retain
 /// The step of an admin request that is waiting for a range's response.
 enum AdminStep {
     case retainedList(RetainPosition, isWildcard: Bool)
+    case configuration
     case retainedShow
     case retainedClear
     case storedSessions(AdminList)

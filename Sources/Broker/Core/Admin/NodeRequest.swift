@@ -42,6 +42,9 @@ package enum NodeRequest: Equatable, Sendable {
     /// Adds a subscription to a transient session. Sent to the session's worker.
     case subscribeConnection(AdminConnectionName, AdminSubscription)
     case unsubscribeConnection(AdminConnectionName, filter: [UInt8])
+    /// Applies a batch of changes to the replicated configuration, completely or not at all. The
+    /// response is `configurationChanged`, or a refusal such as `unavailable` or `tooLarge`.
+    case changeConfiguration([StoredChange])
     /// The counters and gauges of the target worker.
     case snapshot
     /// Whether the target worker is able to serve clients.
@@ -153,6 +156,7 @@ extension NodeRequest {
         case unsubscribeConnection, snapshot, health, nodes, nodeLeave, nodeRemove
         case ranges, nodeDrain, clusterInit, recover
         case changeRange, balancer, pauseBalancer, replicaCounts, setVoters
+        case changeConfiguration = 100
     }
 
     private var kind: Kind {
@@ -174,6 +178,7 @@ extension NodeRequest {
         case .subscribeConnection: .subscribeConnection
         case .unsubscribeConnection: .unsubscribeConnection
         case .recover: .recover
+        case .changeConfiguration: .changeConfiguration
         case .snapshot: .snapshot
         case .health: .health
         case .nodes: .nodes
@@ -244,6 +249,7 @@ extension NodeRequest {
             name.encode(into: &writer)
             writer.append(lengthPrefixed16: filter)
         case .recover(let request): request.encode(into: &writer)
+        case .changeConfiguration(let batch): StoredChange.encode(batch, into: &writer)
         case .nodeLeave(let node): writer.append(bigEndian: node.rawValue)
         case .nodeRemove(let node, let flag), .nodeDrain(let node, let flag):
             writer.append(bigEndian: node.rawValue)
@@ -328,6 +334,7 @@ extension NodeRequest {
         case .nodeDrain:
             .nodeDrain(NodeID(try reader.readUInt64(bytes)), isDrained: try reader.flag(bytes))
         case .recover: .recover(try RecoveryRequest(bytes, &reader))
+        case .changeConfiguration: .changeConfiguration(try StoredChange.decode(bytes, &reader))
         case .nodeLeave: .nodeLeave(NodeID(try reader.readUInt64(bytes)))
         case .nodeRemove:
             .nodeRemove(NodeID(try reader.readUInt64(bytes)), isForced: try reader.flag(bytes))

@@ -12,6 +12,8 @@ import Base
 ///          3                               version u8 = 2 | settings (see ClusterSettings)
 /// ```
 package final class NodeRegistryMachine: RangeMachine {
+    /// The first byte of the commands and keys of the replicated configuration.
+    package static let configurationTag: UInt8 = 128
     private static let nodes: UInt8 = 1
     private static let bootstrap: UInt8 = 2
     private static let settings: UInt8 = 3

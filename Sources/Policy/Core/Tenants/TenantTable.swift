@@ -68,10 +68,14 @@ package struct TenantTable: Sendable {
         guard stored[tenant] != nil || stored.count < Self.maximumTenants else {
             throw .contradiction("tenant limit reached: \(stored.count) tenants already exist")
         }
-        let base = configured[tenant].map { $0.applied(to: defaults.applied(to: .standard)) }
-        let checked = overrides.check(over: base ?? defaults.applied(to: .standard))
-        if let first = checked.errors.first { throw .contradiction(first) }
+        if let conflict = conflict(of: overrides, for: tenant) { throw .contradiction(conflict) }
         stored[tenant] = overrides
         epoch += 1
+    }
+
+    /// The first conflict that arises if these settings override the configured ones.
+    package func conflict(of overrides: TenantOverrides, for tenant: TenantName) -> String? {
+        let base = defaults.applied(to: .standard)
+        return overrides.check(over: configured[tenant]?.applied(to: base) ?? base).errors.first
     }
 }

@@ -1,0 +1,110 @@
+import Base
+
+/// A ban of a client ID, a user or a network. The `system` range deletes it when it has expired.
+///
+/// ```
+///   name:   1 | client ID      2 | user      3 | prefix length u8 (of 128) | address, 16 bytes
+///   value:  until u64 (milliseconds since 1970) | reason
+/// ```
+package struct StoredBan: StoredRecord {
+    /// What a ban applies to. A single address is a network with the longest prefix.
+    package enum Target: Hashable, Sendable {
+        case client(String)
+        /// Matches like a user in a ban file: by the name within the tenant, or as `tenant/user`.
+        case user(String)
+        case network(IPNetwork)
+    }
+
+    package static let kind = StoredKind.ban
+
+    /// Nil if the ban applies to the clients of every tenant.
+    package var tenant: TenantName?
+    package var target: Target
+    /// `distantFuture` if the ban never expires.
+    package var until: WallTime
+    package var reason: String
+
+    package init(
+        tenant: TenantName?, target: Target, until: WallTime = .distantFuture, reason: String = ""
+    ) {
+        self.tenant = tenant
+        self.target = target
+        self.until = until
+        self.reason = reason
+    }
+
+    package var key: StoredKey { .ban(target, in: tenant) }
+
+    package var problem: String? {
+        switch target {
+        case .client(let name), .user(let name):
+            guard (1...StoredLimits.nameBytesMax).contains(name.utf8.count) else {
+                return "the banned name must have 1 to \(StoredLimits.nameBytesMax) bytes"
+            }
+            if Self.hasControls(name) { return "the banned name cannot contain control characters" }
+        case .network: break
+        }
+        guard reason.utf8.count <= StoredLimits.reasonBytesMax else {
+            return "the reason cannot be longer than \(StoredLimits.reasonBytesMax) bytes"
+        }
+        return Self.hasControls(reason) ? "the reason cannot contain control characters" : nil
+    }
+
+    private static func hasControls(_ text: String) -> Bool {
+        text.unicodeScalars.contains { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) }
+    }
+
+    package var value: [UInt8] { until.milliseconds.bigEndianBytes + Array(reason.utf8) }
+
+    package init?(key: StoredKey, value: [UInt8]) {
+        guard let target = Target(bytes: key.name), value.count >= 8 else { return nil }
+        self.init(
+            tenant: key.tenant, target: target, until: Self.until(of: value[...]),
+            reason: String(decoding: value.dropFirst(8), as: UTF8.self))
+    }
+
+    /// Reads the expiry time from an encoded value.
+    static func until(of value: ArraySlice<UInt8>) -> WallTime {
+        WallTime(milliseconds: UInt64(bigEndianBytes: value))
+    }
+}
+
+extension StoredBan.Target {
+    private static let clientTag: UInt8 = 1
+    private static let userTag: UInt8 = 2
+    static let networkTag: UInt8 = 3
+
+    var bytes: [UInt8] {
+        switch self {
+        case .client(let name): [Self.clientTag] + Array(name.utf8)
+        case .user(let name): [Self.userTag] + Array(name.utf8)
+        case .network(let network):
+            [Self.networkTag] + Self.bytes(of: network.address, prefixCount: network.prefixCount)
+        }
+    }
+
+    /// The encoding of the network with that prefix length which contains the address.
+    static func bytes(of address: IPAddress, prefixCount: Int) -> [UInt8] {
+        let first = address.prefix(prefixCount)
+        return [UInt8(prefixCount)] + first.high.bigEndianBytes + first.low.bigEndianBytes
+    }
+
+    init?(bytes: [UInt8]) {
+        let name = String(decoding: bytes.dropFirst(), as: UTF8.self)
+        if bytes.first == Self.clientTag {
+            self = .client(name)
+        } else if bytes.first == Self.userTag {
+            self = .user(name)
+        } else if bytes.first == Self.networkTag, bytes.count == 18 {
+            let address = IPAddress(
+                high: UInt64(bigEndianBytes: bytes[2...]), low: UInt64(bigEndianBytes: bytes[10...])
+            )
+            guard let network = IPNetwork(address: address, prefixCount: Int(bytes[1])) else {
+                return nil
+            }
+            self = .network(network)
+        } else {
+            return nil
+        }
+    }
+}

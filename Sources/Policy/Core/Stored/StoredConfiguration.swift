@@ -1,0 +1,125 @@
+import Base
+
+/// All tenants, users, rules, bans and API keys of the cluster, at one revision.
+///
+/// A value whose copies are cheap, so any thread may keep and read one. A lookup is a binary
+/// search. Bounded by `StoredLimits`.
+package struct StoredConfiguration: Sendable {
+    /// Selects records by their tenant.
+    package enum Scope: Equatable, Sendable {
+        /// The records of one tenant, or with nil those of the whole cluster.
+        case only(TenantName?)
+        case all
+    }
+
+    /// Part of a list, sorted by tenant and name.
+    package struct Page<Record: StoredRecord>: Sendable {
+        package let items: [Versioned<Record>]
+        /// The cursor of the next page; empty if this is the last page.
+        package let cursor: [UInt8]
+    }
+
+    /// One map for each kind. A value is `revision u64 | the record's value`.
+    private var maps = [SortedPairs](repeating: SortedPairs(), count: StoredKind.allCases.count)
+    var revisions = StoredRevisions()
+
+    package init() {}
+
+    /// The revision of the last change; 0 if nothing was ever stored.
+    package var revision: UInt64 { revisions.last }
+
+    /// The revision of the last change to a record of this kind, including a deletion; 0 if no
+    /// such record was ever stored.
+    package func revision(of kind: StoredKind) -> UInt64 { revisions[kind] }
+
+    package func count(of kind: StoredKind, in scope: Scope = .all) -> Int {
+        guard case .only(let tenant) = scope else { return self[kind].count }
+        let start = StoredKey(kind: kind, tenant: tenant, name: []).bytes
+        return self[kind].count(from: start, to: start.dropLast() + [1])
+    }
+
+    /// The total size of the records.
+    package var byteCount: Int { maps.reduce(0) { $0 + $1.byteCount } }
+
+    // MARK: Lookup
+
+    package func tenant(_ name: TenantName) -> Versioned<StoredTenant>? { record(.tenant(name)) }
+
+    package func user(_ name: String, in tenant: TenantName) -> Versioned<StoredUser>? {
+        record(.user(name, in: tenant))
+    }
+
+    package func rules(of tenant: TenantName?) -> Versioned<StoredRules>? {
+        record(.rules(of: tenant))
+    }
+
+    package func ban(_ target: StoredBan.Target, in tenant: TenantName?) -> Versioned<StoredBan>? {
+        record(.ban(target, in: tenant))
+    }
+
+    package func apiKey(_ name: String, in tenant: TenantName?) -> Versioned<StoredAPIKey>? {
+        record(.apiKey(name, in: tenant))
+    }
+
+    /// Finds the API key that a caller presented. If several records have its digest, a key of the
+    /// whole cluster comes first. The time taken does not reveal how close a guess was.
+    package func apiKey(withSecret secret: String) -> StoredAPIKey? {
+        let digest = StoredAPIKey.digest(of: secret)
+        var found: SortedPairs.Pair?
+        self[.apiKey].scan(from: []) { pair in
+            let stored = Array(pair.value.dropFirst(8).prefix(StoredAPIKey.digestBytes))
+            if ConstantTime.equals(stored, digest), found == nil { found = pair }
+            return true
+        }
+        return found.flatMap { Versioned<StoredAPIKey>($0)?.record }
+    }
+
+    /// Returns up to `limit` records. Every page takes the same time. `prefix` selects users or API
+    /// keys by the start of their name, and is ignored for the scope `all`. Any cursor is safe: the
+    /// page never leaves the scope.
+    package func page<Record: StoredRecord>(
+        of type: Record.Type, in scope: Scope, prefix: String = "", cursor: [UInt8] = [], limit: Int
+    ) -> Page<Record> {
+        var common = [Record.kind.rawValue]
+        if case .only(let tenant) = scope {
+            common = StoredKey(kind: Record.kind, tenant: tenant, name: Array(prefix.utf8)).bytes
+        }
+        var items: [Versioned<Record>] = []
+        var next: [UInt8] = []
+        self[Record.kind].scan(from: cursor.lexicographicallyPrecedes(common) ? common : cursor) {
+            guard $0.key.starts(with: common) else { return false }
+            guard items.count < max(limit, 1) else {
+                next = Array($0.key)
+                return false
+            }
+            if let item = Versioned<Record>($0) { items.append(item) }
+            return true
+        }
+        return Page(items: items, cursor: next)
+    }
+
+    private func record<Record: StoredRecord>(_ key: StoredKey) -> Versioned<Record>? {
+        self[key.kind][key.bytes].flatMap { Versioned($0) }
+    }
+
+    subscript(kind: StoredKind) -> SortedPairs {
+        get { maps[Int(kind.rawValue) - 1] }
+        _modify { yield &maps[Int(kind.rawValue) - 1] }
+    }
+}
+
+extension SortedPairs.Pair {
+    /// The revision of a stored record.
+    var revision: UInt64 { UInt64(bigEndianBytes: value) }
+    /// The record's own value, after its revision.
+    var recordValue: ArraySlice<UInt8> { value.dropFirst(8) }
+}
+
+extension Versioned {
+    init?(_ pair: SortedPairs.Pair) {
+        guard let key = StoredKey(bytes: pair.key),
+            let record = Record(key: key, value: Array(pair.recordValue))
+        else { return nil }
+        self.init(record: record, revision: pair.revision)
+    }
+}

@@ -1,0 +1,30 @@
+/// The limits of the replicated configuration. Every node keeps all of it in memory.
+package enum StoredLimits {
+    /// The most changes in one batch, and their most bytes.
+    package static let batchChangesMax = 1_000
+    package static let batchBytesMax = 12 << 20
+    /// The longest user name or client ID, in bytes.
+    package static let nameBytesMax = 1_024
+    /// The longest reason of a ban, in bytes.
+    package static let reasonBytesMax = 256
+    /// The largest rule set of the cluster, and of one tenant, in bytes.
+    package static let clusterRulesBytesMax = 8 << 20
+    package static let tenantRulesBytesMax = 1 << 20
+    /// The most memory that verifying one stored password hash may take.
+    package static let hashMemoryBytesMax = 256 << 20
+    /// Beyond this total size, records of tenants may no longer grow. Records of the whole cluster
+    /// still may, so that no tenant can prevent the operator from adding a ban or a key.
+    package static let bytesMax = 2 << 30
+
+    /// The most records of a kind: tenants and users in total, and bans and API keys for each
+    /// tenant and for the whole cluster.
+    package static func countMax(of kind: StoredKind) -> Int {
+        switch kind {
+        case .tenant: TenantTable.maximumTenants
+        case .user: 10_000_000
+        case .rules: TenantTable.maximumTenants + 1
+        case .ban: 100_000
+        case .apiKey: 1_000
+        }
+    }
+}

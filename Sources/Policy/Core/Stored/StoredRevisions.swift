@@ -1,0 +1,27 @@
+/// The revisions at which the replicated configuration last changed, in total and by kind. A node
+/// compares them with those that it has put into force, and so finds out what to do.
+///
+/// ```
+///   last u64 | restriction u64 | u64 for each kind
+/// ```
+struct StoredRevisions: Equatable, Sendable {
+    var last: UInt64 = 0
+    /// The last change that may have taken access away from a connected client.
+    var restriction: UInt64 = 0
+    private var byKind = [UInt64](repeating: 0, count: StoredKind.allCases.count)
+
+    init() {}
+
+    subscript(kind: StoredKind) -> UInt64 {
+        get { byKind[Int(kind.rawValue) - 1] }
+        set { byKind[Int(kind.rawValue) - 1] = newValue }
+    }
+
+    var bytes: [UInt8] { ([last, restriction] + byKind).flatMap(\.bigEndianBytes) }
+
+    init(bytes: [UInt8]) {
+        last = UInt64(bigEndianBytes: bytes[...])
+        restriction = UInt64(bigEndianBytes: bytes.dropFirst(8))
+        byKind = byKind.indices.map { UInt64(bigEndianBytes: bytes.dropFirst(16 + 8 * $0)) }
+    }
+}
