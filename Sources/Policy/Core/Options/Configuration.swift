@@ -201,5 +201,6 @@ package struct Configuration: Equatable, Sendable {
         /// The path of the API key file. If empty, the API is served on loopback only.
         package var apiKeyFile = ""
         package var bodyBytesMax = 12_582_912
+        package var servesBifroMQ = false
     }
 }

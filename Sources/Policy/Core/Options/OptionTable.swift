@@ -206,6 +206,10 @@ package enum OptionTable {
         .bytes(
             "admin.bodyBytesMax", \.admin.bodyBytesMax, 1_024...268_435_456, .reload,
             "Maximum size of an HTTP API request body."),
+        .flag(
+            "admin.bifromqAPI", \.admin.servesBifroMQ, .restart,
+            "Also serve the HTTP API of BifroMQ 2.0 and 4.0, on the same listeners and with the "
+                + "same keys. See Docs/MIGRATING.md."),
         .duration(
             "sysTopicsInterval", \.sysTopicsInterval, .zero...(.seconds(86_400)), .reload,
             "How often the $SYS topics are published. 0 disables them."),
